@@ -1,5 +1,6 @@
 # docker build -f docs/deploy/Dockerfile -t millrace .
-FROM swift:6.3 AS build
+# Both stages use the same Debian, because the program needs a C library as new as the one it was built with.
+FROM swift:6.3-bookworm AS build
 WORKDIR /src
 COPY . .
 RUN swift build -c release --product millrace --static-swift-stdlib \
