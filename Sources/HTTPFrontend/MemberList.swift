@@ -6,7 +6,7 @@ public struct MemberList: Codable, Equatable, Sendable {
         case voter
         /// It gets a copy of the log, and will vote when it has caught up.
         case joining
-        /// It will belong to the cluster, but has not answered yet.
+        /// It will belong to the cluster, but is not connected.
         case expected
         /// It still votes until the change is complete.
         case leaving
@@ -32,6 +32,8 @@ public struct MemberList: Codable, Equatable, Sendable {
     public var members: [Member]
     /// The leader, if one is known.
     public var leader: Int?
+    /// True if the node could not confirm with a majority that the list is current.
+    public var stale: Bool?
 
     public init(members: [Member], leader: Int?) {
         self.members = members

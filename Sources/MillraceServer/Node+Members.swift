@@ -10,19 +10,21 @@ extension Node {
     private static let transferPatience = Duration.seconds(3)
 
     public func members() async -> MemberList {
-        guard let view = try? await driver.withRuntime({ runtime, _ in runtime.view }) else {
-            return MemberList(members: [], leader: nil)
-        }
-        var members = knownMembers(view)
+        guard let view = try? await driver.withRuntime({ runtime, _ in runtime.view }),
+            let (_, connected) = try? await driver.transportStatistics()
+        else { return MemberList(members: [], leader: nil) }
+        var members = knownMembers(view).map { (node: $0.node, address: "\($0.address)") }
         // A node that is leaving is no longer on the list, but votes until the others have taken over.
-        for voter in view.membership.voters where !members.contains(where: { $0.node == voter.id }) {
-            members.append(ClusterMember(node: voter.id, address: Address(host: "", port: 0)))
+        for voter in view.membership.voters + view.membership.outgoing
+        where !members.contains(where: { $0.node == voter.id }) {
+            members.append((voter.id, view.contacts.first { $0.node == voter.id }?.address?.description ?? ""))
         }
         return MemberList(
-            members: members.sorted { $0.node < $1.node }.map { member in
+            members: members.sorted { $0.node < $1.node }.map { node, address in
                 MemberList.Member(
-                    id: Int(member.node.rawValue), address: member.address.port == 0 ? "" : "\(member.address)",
-                    state: state(of: member.node, view), behind: behind(member.node, view.raft))
+                    id: Int(node.rawValue), address: address,
+                    state: state(of: node, view, isReached: node == view.raft.id || connected.contains(node)),
+                    behind: behind(node, view.raft))
             }, leader: view.raft.leader.map { Int($0.rawValue) })
     }
 
@@ -32,17 +34,13 @@ extension Node {
             ? options.members.map { ClusterMember(node: NodeID($0.id), address: $0.address) } : view.members.all
     }
 
-    private func state(of node: NodeID, _ view: NodeView) -> MemberList.State {
+    private func state(of node: NodeID, _ view: NodeView, isReached: Bool) -> MemberList.State {
         let (wanted, now) = (view.members, view.membership)
-        if now.learners.contains(node) {
-            // Only the leader knows whether it has ever answered.
-            let isUnheard = view.raft.peers.contains {
-                $0.id == node && !$0.isVoter && $0.match == 0 && !$0.recentlyActive
-            }
-            return isUnheard ? .expected : .joining
-        }
-        guard now.voters.contains(where: { $0.id == node }) else { return now.isUnknown ? .voter : .expected }
-        return wanted.all.isEmpty || wanted[node] != nil ? .voter : .leaving
+        guard wanted.all.isEmpty || wanted[node] != nil else { return .leaving }
+        // While two majorities decide, a new voter is only in one of them.
+        let votes = now.voters.contains { $0.id == node && (!now.isJoint || now.outgoing.contains($0)) }
+        if now.isUnknown || (votes && !now.learners.contains(node)) { return .voter }
+        return isReached ? .joining : .expected
     }
 
     private func behind(_ node: NodeID, _ raft: Status) -> UInt64? {

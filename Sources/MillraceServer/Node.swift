@@ -155,17 +155,15 @@ public final class Node: Service {
     private var peerConfiguration: PeerTransport.Configuration {
         // The log knows the members. The configuration may know newer addresses.
         var others = Dictionary(uniqueKeysWithValues: driver.membersAtStart.all.map { ($0.node, $0.address) })
-        let isNew = others.isEmpty
-        for member in options.members where isNew || others[NodeID(member.id)] != nil {
+        let needed = others.isEmpty ? options.founders.map { NodeID($0) } : driver.electorsAtStart
+        for member in options.members where needed.contains(NodeID(member.id)) || others[NodeID(member.id)] != nil {
             others[NodeID(member.id)] = member.address
         }
         others[NodeID(options.node)] = nil
         var peers = PeerTransport.Configuration(
             node: NodeID(options.node), cluster: driver.clusterAtStart ?? 0, incarnation: incarnation,
             listen: options.address, peers: others, seed: peerSeed)
-        if isNew {
-            peers.expected = options.founders.map { NodeID($0) }.filter { $0 != peers.node && others[$0] == nil }
-        }
+        peers.expected = needed.filter { $0 != peers.node && $0.rawValue != 0 && others[$0] == nil }
         peers.seeds = options.members.map(\.address).filter { $0 != options.address }
         if !options.members.isEmpty { peers.oldName = options.members.map(\.description).joined(separator: ",") }
         let limits = ConnectionLimits(files: options.maximumFiles)

@@ -51,6 +51,8 @@ final class NodeDriver: @unchecked Sendable {
     let clusterAtStart: UInt64?
     /// The members that the log on the disk names.
     let membersAtStart: ClusterMembers
+    /// The nodes whose votes count by that log. Those that are leaving are not among the members.
+    let electorsAtStart: [NodeID]
 
     // Only on the loop.
     private var runtime: NodeRuntime<DecisionPath>
@@ -85,6 +87,7 @@ final class NodeDriver: @unchecked Sendable {
         self.onFatal = onFatal
         clusterAtStart = runtime.cluster
         membersAtStart = runtime.membersAtStart
+        electorsAtStart = runtime.electors
         watchdog = DiskWatchdog(maximumTime: NodeDriver.maximumWriteTime)
         observer = NodeObserver(node: runtime.configuration.node)
         recorder = NodeRecorder(node: runtime.configuration.node, path: path)
@@ -272,6 +275,7 @@ final class NodeDriver: @unchecked Sendable {
         guard !isStopped else { return }
         let outputs = runtime.finish(now: now)
         if let cluster = runtime.cluster { transport.join(cluster: cluster) }
+        transport.acceptsUnknownMembers = runtime.mayHaveMissedMembers
         if let peers = outputs.peers {
             transport.setPeers(Dictionary(uniqueKeysWithValues: peers.map { ($0.node, $0.address) }))
         }

@@ -108,7 +108,6 @@ extension NodeRuntime {
             state.skip(to: entry.index)
             return
         }
-        let membersBefore = state.members
         let effects = state.apply(command, at: entry.index)
         owner.applied(effects, state: state, now: now)
         holder.applied(effects, state: state, now: now)
@@ -121,7 +120,8 @@ extension NodeRuntime {
                 outputs.events.append(.rulesChanged(count: state.rules.count, index: entry.index))
                 renewDirectory()
             case .membersChanged:
-                membersChanged(from: membersBefore)
+                outputs.events.append(.membersChanged(state.members.all))
+                updatePeers()
             case .upgraded(let format):
                 raft.mayChangeMembers = format >= .members
                 holder.canSettle = format >= .members
@@ -257,9 +257,11 @@ extension NodeRuntime {
         }
         if raft.leader != lastLeader || (raft.term != lastTerm && raft.leader != nil) {
             lastLeader = raft.leader
+            leaderChangedAt = ticks
             if raft.leader != nil {
                 owner.leaderChanged()
                 slotDesk.leaderChanged()
+                updatePeers()
             }
             outputs.events.append(.leaderChanged(raft.leader, term: raft.term))
         }

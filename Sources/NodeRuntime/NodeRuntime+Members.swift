@@ -35,29 +35,27 @@ extension NodeRuntime {
 
     // MARK: Whom to talk to
 
-    /// How long a node that was removed stays connected, so that it learns of that; in ticks.
-    private static var farewell: UInt64 { 3_000 }
+    /// The nodes whose votes count, in ascending order. While the voters change, these are the old and the new ones.
+    public var electors: [NodeID] { Set((raft.membership.voters + raft.membership.outgoing).map(\.id)).sorted() }
 
-    mutating func membersChanged(from before: ClusterMembers) {
-        for member in before.all where state.members[member.node] == nil {
-            formerMembers.append((member, ticks + Self.farewell))
-        }
-        outputs.events.append(.membersChanged(state.members.all))
-        updatePeers()
+    private var neededNodes: [NodeID] { electors + (raft.leader.map { [$0] } ?? []) }
+
+    /// Whether this node has had no leader for longer than an election takes. The members may have changed while it
+    /// was away, so it should also listen to nodes of its cluster that it does not know.
+    public var mayHaveMissedMembers: Bool {
+        raft.leader == nil && !isRemoved && ticks >= leaderChangedAt + 4 * configuration.raft.electionTicks
     }
 
     mutating func forgetFormerMembers() {
-        guard formerMembers.contains(where: { $0.until <= ticks }) else { return }
-        formerMembers.removeAll { $0.until <= ticks }
-        updatePeers()
+        if contacts.hasUnlisted, contacts.expire(needed: neededNodes, at: ticks) { updatePeers() }
     }
 
     mutating func updatePeers() {
         // An older version that has formed the cluster did not note the members.
         guard !state.members.all.isEmpty else { return }
-        let (members, own) = (state.members, configuration.node)
-        formerMembers.removeAll { members[$0.member.node] != nil }
-        outputs.peers = (members.all + formerMembers.map(\.member)).filter { $0.node != own }
+        contacts.update(state.members, needed: neededNodes, at: ticks)
+        let own = configuration.node
+        outputs.peers = contacts.all.filter { $0.node != own }
     }
 
     /// Whether there is another member.
@@ -103,7 +101,9 @@ extension NodeRuntime {
         if state.format < .newest {
             // A node that does not answer now may be of an older version.
             let allKnowIt = reports.count == voters.count && reports.allSatisfy { $0.report.newestFormat >= .newest }
-            return allKnowIt ? .upgrade(to: .newest) : nil
+            // So may one that is joining or leaving, since only voters report.
+            let hasOnlyVoters = raft.membership.learners.isEmpty && !raft.membership.isJoint
+            return allKnowIt && hasOnlyVoters ? .upgrade(to: .newest) : nil
         }
         let request = RequestID(incarnation: configuration.incarnation, number: 0)
         let known = reports.compactMap { node, report in report.address.map { ClusterMember(node: node, address: $0) } }

@@ -25,7 +25,9 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// so it only says where to look for the others.
     public private(set) var membersAtStart = ClusterMembers()
     /// The number of this node's cluster; nil until it belongs to one.
-    public var cluster: UInt64? { state.genesis?.cluster }
+    public var cluster: UInt64? { state.genesis?.cluster ?? clusterOnDisk }
+    /// The cluster that the committed entries on the disk name. It is needed before they are applied.
+    private var clusterOnDisk: UInt64?
     /// The rules in force; nil until the cluster exists.
     public var directory: RuleDirectory? { holder.directory }
 
@@ -47,6 +49,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var isEncoding = false
     var lastRole = Role.follower
     var lastLeader: NodeID?
+    var leaderChangedAt: UInt64 = 0
     var lastTerm: Term = 0
     var lastServed: UInt64 = 0
     /// Forms a new cluster; nil once there is one.
@@ -54,8 +57,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// The tick of the leader's last proposal about members or formats.
     var membersAskedAt: UInt64 = 0
     var isRemoved = false
-    /// Nodes that were removed, with the tick until which this one still talks to them.
-    var formerMembers: [(member: ClusterMember, until: UInt64)] = []
+    var contacts = Contacts()
     var lastReport: NodeReport?
     /// The numbers of the newest write that was handed out, and of the newest one that is durable.
     var lastWrite: UInt64 = 0
@@ -105,8 +107,12 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         }
         membersAtStart = state.members
         for entry in restored.entries where entry.kind == .command {
-            guard case .members(let changes, _)? = try? Command(decoding: entry.payload) else { continue }
-            _ = membersAtStart.apply(changes)
+            switch try? Command(decoding: entry.payload) {
+            case .members(let changes, _): _ = membersAtStart.apply(changes)
+            case .genesis(let genesis) where entry.index <= restored.hardState.commit:
+                clusterOnDisk = clusterOnDisk ?? genesis.cluster
+            default: continue
+            }
         }
     }
 

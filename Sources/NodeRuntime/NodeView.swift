@@ -16,6 +16,8 @@ public struct NodeView: Sendable {
     /// The members as the log wants them, and as Raft has them now.
     public var members: ClusterMembers
     public var membership: Membership
+    /// The nodes that this one talks to, and itself.
+    public var contacts: [Contact]
     public var cluster: UInt64?
     public var rules: [VersionedRule]
     public var ranges: [Range]
@@ -43,7 +45,7 @@ extension NodeRuntime {
 
     public var view: NodeView {
         NodeView(
-            raft: raft.status, members: state.members, membership: raft.membership,
+            raft: raft.status, members: state.members, membership: raft.membership, contacts: contacts.all,
             cluster: state.genesis?.cluster, rules: state.rules,
             ranges: RangeID.all.map {
                 NodeView.Range(range: $0, owner: state.owner(of: $0)?.node, epoch: state.epoch(of: $0))

@@ -92,7 +92,7 @@ public struct Outputs: Sendable {
     /// The rules in force from now on, if they have changed.
     public var directory: RuleDirectory?
     /// The other nodes to be connected with from now on, and where they are; nil if that is as before.
-    public var peers: [ClusterMember]?
+    public var peers: [Contact]?
     public var completions: [Completion] = []
     /// Answers to requests for slots, by number.
     public var slotAnswers: [(number: UInt64, answer: SlotAnswer)] = []

@@ -72,7 +72,7 @@ public struct Assigner: Sendable {
     private var commits: [(tick: UInt64, commit: LogIndex)] = []
     private var lastDivision: Division?
     /// The voters that are to leave the cluster while others stay. They are asked for their ranges like nodes that are
-    /// about to stop.
+    /// about to stop, but the change may be taken back.
     private var leaving: [NodeID] = []
     /// The nodes whose processes ended a moment ago, with the number of ticks for which this is remembered. After that,
     /// their silence says the same.
@@ -100,8 +100,6 @@ public struct Assigner: Sendable {
     public mutating func heard(_ report: NodeReport, from node: NodeID) {
         guard var member = members[node] else { return }
         ended.removeAll { $0.node == node }
-        var report = report
-        if leaving.contains(node) { report.isDraining = true }
         if member.lastHeard + detection <= tick { member.returnedAt = tick }
         // This is its first report, or the first after a silence: only from now on does it count how long it lags.
         if member.report == nil || member.lastHeard + detection <= tick { member.caughtUpAt = tick }
@@ -132,7 +130,7 @@ public struct Assigner: Sendable {
     ) -> Wishes {
         tick += 1
         forgetEnded()
-        follow(voters, state: state)
+        follow(voters)
         if term != self.term {
             self.term = term
             leaderSince = tick
@@ -144,6 +142,7 @@ public struct Assigner: Sendable {
         for voter in voters where members[voter] == nil {
             members[voter] = Member(report: nil, lastHeard: tick, caughtUpAt: tick)
         }
+        noteLeaving(wanted: state.members)
         commits.append((tick, commit))
         while commits.count > 1, commits[1].tick + detection / 2 <= tick { commits.removeFirst() }
         guard state.genesis != nil else { return Wishes() }
@@ -151,15 +150,16 @@ public struct Assigner: Sendable {
     }
 
     /// Takes note of the members, which rarely change.
-    private mutating func follow(_ voters: [NodeID], state: borrowing ReplicatedState) {
-        if voters != self.voters {
-            for node in self.voters where !voters.contains(node) { members[node] = nil }
-            self.voters = voters
-        }
-        let wanted = state.members
-        leaving = wanted.all.isEmpty ? [] : voters.filter { wanted[$0] == nil }
-        // If all of them leave, they keep their ranges until the new members can take these.
-        if leaving == voters { leaving = [] }
+    private mutating func follow(_ voters: [NodeID]) {
+        guard voters != self.voters else { return }
+        for node in self.voters where !voters.contains(node) { members[node] = nil }
+        self.voters = voters
+    }
+
+    private mutating func noteLeaving(wanted: ClusterMembers) {
+        // Nodes keep their ranges while no voter that stays could take them.
+        let hasHeir = voters.contains { wanted[$0] != nil && isAlive($0) }
+        leaving = hasHeir ? voters.filter { wanted[$0] == nil } : []
     }
 
     /// The last report of a voter to this leader.
@@ -198,7 +198,7 @@ public struct Assigner: Sendable {
 
     private func isEligible(_ node: NodeID) -> Bool {
         guard let report = members[node]?.report else { return false }
-        return isAlive(node) && !report.isDraining
+        return isAlive(node) && !report.isDraining && !leaving.contains(node)
     }
 
     /// Whether a node is not one that was silent a moment ago. That may happen again, and each time its keys would
@@ -301,7 +301,7 @@ public struct Assigner: Sendable {
     /// know yet that they drain would assign the returned ranges, perhaps to the same node.
     private func askDraining(state: borrowing ReplicatedState, into wishes: inout Wishes) {
         for (node, member) in members.entries {
-            guard let report = member.report, report.isDraining else { continue }
+            guard let report = member.report, report.isDraining || leaving.contains(node) else { continue }
             for range in RangeMask(report.served) where state.owner(of: range)?.node == node {
                 wishes.handOvers.append((node, range, state.epoch(of: range)))
             }

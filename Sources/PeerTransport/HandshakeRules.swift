@@ -10,6 +10,8 @@ package struct HandshakeRules: Sendable {
     package let oldName: String?
     package var node: NodeID
     package var incarnation: UInt64
+    /// Whether to accept nodes of this cluster that are not among the peers.
+    package var acceptsUnknownMembers = false
 
     package init(cluster: UInt64, oldName: String? = nil, node: NodeID, incarnation: UInt64) {
         self.cluster = cluster
@@ -56,7 +58,9 @@ package struct HandshakeRules: Sendable {
                     + " address of node \(dialled!) in the configuration of node \(node)")
         }
         // A node without a cluster does not know the members. They find it, once it has been added.
-        guard isMember(hello.node) || (cluster == 0 && hello.cluster != .number(0)) else {
+        let mayBeMember =
+            cluster == 0 ? hello.cluster != .number(0) : acceptsUnknownMembers && hello.cluster == .number(cluster)
+        guard isMember(hello.node) || mayBeMember else {
             return Refusal(
                 .unknownNode,
                 "node \(hello.node) is not a member of the cluster as node \(node) knows it; add it with 'millrace member"

@@ -24,8 +24,8 @@ extension PeerTransport {
         /// Addresses of nodes whose numbers are not known. A node that is connected to nobody asks there for its
         /// cluster.
         public var seeds: [Address] = []
-        /// Nodes that form a new cluster with this one and whose addresses are not known. They are looked for at the
-        /// seeds, too.
+        /// Nodes that vote or form a new cluster with this one, and whose addresses are not known. They are looked for
+        /// at the seeds, too.
         public var expected: [NodeID] = []
         /// Authenticates and encrypts connections between nodes; nil for neither.
         public var protection: (any PeerProtection)?

@@ -202,6 +202,13 @@ public final class PeerTransport {
         inCall { for peer in peers { leaveOtherCluster(peer) } }
     }
 
+    /// Whether to accept nodes of this cluster that are not among the peers. A node that has missed changes of the
+    /// members needs them to catch up. They stay peers until the next ``setPeers(_:)``.
+    public var acceptsUnknownMembers: Bool {
+        get { handshake.acceptsUnknownMembers }
+        set { handshake.acceptsUnknownMembers = newValue }
+    }
+
     /// Whether `peer` knew only the previous version of the protocol when it was last connected.
     public func knowsOnlyOldVersion(_ peer: NodeID) -> Bool { self.peer(peer)?.version == Hello.oldVersion }
 
@@ -228,8 +235,8 @@ public final class PeerTransport {
     /// The maximum number of nodes without a known address.
     package static let maximumStrangers = 16
 
-    /// A new peer that this node did not know. That is possible only while it does not know its cluster: the members
-    /// find it, or it finds them at a seed. Nil if there are too many.
+    /// A new peer whose address this node does not know: a member has found this node, or was found at a seed. Nil if
+    /// there are too many.
     func stranger(_ id: NodeID) -> Peer? {
         let strangers = peers.filter { $0.address == nil && !isExpected($0) }
         if strangers.count >= Self.maximumStrangers {
@@ -315,10 +322,13 @@ public final class PeerTransport {
     /// The peers to which there is a working direct connection, in ascending order.
     public var connectedPeers: [NodeID] { peers.map(\.id).filter { isConnected($0) } }
 
-    /// Makes these the peers: adds and moves as ``setPeer(_:address:)`` does, and removes all others.
-    public func setPeers(_ addresses: [NodeID: Address]) {
-        for peer in peers where addresses[peer.id] == nil { removePeer(peer.id) }
-        for (id, address) in addresses.sorted(by: { $0.key < $1.key }) { setPeer(id, address: address) }
+    /// Makes these the peers: adds and moves as ``setPeer(_:address:)`` does, and removes all others. A node without an
+    /// address keeps the one that it has, or has to dial.
+    public func setPeers(_ addresses: [NodeID: Address?]) {
+        for peer in peers where !addresses.keys.contains(peer.id) { removePeer(peer.id) }
+        for (id, address) in addresses.sorted(by: { $0.key < $1.key }) {
+            if let address { setPeer(id, address: address) } else if peer(id) == nil { _ = stranger(id) }
+        }
     }
 
     /// The current counters.

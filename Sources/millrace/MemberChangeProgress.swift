@@ -52,6 +52,8 @@ struct MemberChangeProgress {
         var (failures, standstill) = (0, 0)
         while !list.isSettled {
             for member in list.members where member.state != .voter && said[member.id] != member.stateText {
+                // The first answer comes before the cluster has had time to dial a new node.
+                if member.state == .expected, standstill == 0 { continue }
                 said[member.id] = member.stateText
                 progress.begin("node \(member.id) \(member.stateText)")
             }
@@ -100,13 +102,26 @@ extension MemberList {
     fileprivate var advice: [String] {
         let missing = members.filter { $0.state == .expected || $0.state == .joining }
         let leaving = members.filter { $0.state == .leaving }
-        return missing.map { node in
-            "node \(node.id): if it does not run, start it with 'millrace serve --node \(node.id) --join' and the address of a "
-                + "member; 'millrace member remove \(node.id)' takes it back"
+        let toStart = missing.filter { $0.state == .expected }.map { node in
+            "node \(node.id): if it does not run, start it with 'millrace serve --node \(node.id) --address \(node.address) "
+                + "--join' and the address of a member"
         }
-            + leaving.map { node in
-                "node \(node.id): it leaves once the others have its ranges"
-                    + (missing.isEmpty ? " and a majority of them is running" : ", and all new nodes have the log")
-            }
+        let toWait = leaving.map { node in
+            "node \(node.id): keep it running if you can. It leaves once the others have its ranges"
+                + (missing.isEmpty ? " and a majority of them is running" : ", and all new nodes have the log")
+        }
+        return toStart + toWait + (isSettled ? [] : [Self.undoing(missing, leaving) + " takes it back"])
+    }
+
+    /// The commands that bring back the members from before a change.
+    private static func undoing(_ missing: [Member], _ leaving: [Member]) -> String {
+        let new = missing.map { String($0.id) }.joined(separator: " ")
+        let old = leaving.map { "\($0.id) \($0.address.isEmpty ? "HOST:PORT" : $0.address)" }.joined(separator: " ")
+        switch (missing.count, leaving.count) {
+        case (_, 0): return "'millrace member remove \(new)'"
+        case (0, _): return "'millrace member add \(old)'"
+        case (1, 1): return "'millrace member replace \(new) \(old)'"
+        default: return "'millrace member add \(old)', followed by 'millrace member remove \(new)',"
+        }
     }
 }

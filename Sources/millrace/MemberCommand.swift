@@ -35,7 +35,11 @@ struct MemberCommand: AsyncParsableCommand {
             try await withExitCodes {
                 let data = try await HTTPClient(target.http).get("GET", "/v1/members")
                 if json { return print(String(decoding: data, as: UTF8.self)) }
-                print(try MemberList(decoding: data, from: target).table)
+                let list = try MemberList(decoding: data, from: target)
+                print(list.table)
+                if list.stale == true {
+                    say("this list may be out of date: the node could not confirm it with a majority")
+                }
             }
         }
     }
@@ -157,7 +161,7 @@ extension MemberList.Member {
     var stateText: String {
         switch state {
         case .voter: "votes"
-        case .expected: "has not been reached yet: start it with --join"
+        case .expected: "is not connected yet"
         case .leaving: "is leaving"
         case .joining:
             behind.map { $0 == 0 ? "has the log, and will vote" : "lacks \($0) entries of the log" } ?? "joins"

@@ -33,6 +33,47 @@ extension IntegrationTests {
             }
         }
 
+        @Test("A node whose replacement never comes still votes after a restart, and the advice brings it back")
+        func unfinishedReplacement() throws {
+            try ClusterHarness.run(nodes: 3, spares: 1) { cluster in
+                let nodes = cluster.nodes
+                let output = cluster.folder.file("output")
+                let child = try ChildProcess(
+                    Binary.path(),
+                    ["member", "replace", "1", "4", nodes[3].address, "--http", "127.0.0.1:\(nodes[1].httpPort)"],
+                    output: output, errors: output)
+                let advice = "'millrace member replace 4 1 \(nodes[0].address)' takes it back"
+                #expect(eventually(within: 60) { Binary.text(of: output).contains(advice) })
+                child.destroy()
+                for node in nodes.prefix(3) { cluster.kill(node) }
+                for node in nodes.prefix(2) { try cluster.start(node) }
+                try cluster.waitUntilWhole()
+                try member("replace", "4", "1", nodes[0].address, of: cluster)
+                #expect(try members(of: cluster) == [1, 2, 3])
+            }
+        }
+
+        @Test("A node that was down while the members changed follows a leader that it has never heard of")
+        func missedChange() throws {
+            try ClusterHarness.run(nodes: 3, spares: 1) { cluster in
+                let nodes = cluster.nodes
+                #expect(cluster.terminate(nodes[0]) == .exited(0))
+                try cluster.waitUntilWhole()
+                try cluster.start(nodes[3])
+                try member("add", "4", nodes[3].address, of: cluster)
+                makeLeader(4, of: cluster)
+                try cluster.start(nodes[0])
+                try cluster.waitUntilWhole()
+                #expect(try voters(of: cluster) == [1, 2, 3, 4])
+            }
+        }
+
+        /// On a busy machine, a transfer may need several attempts.
+        private func makeLeader(_ node: Int, of cluster: ClusterHarness) {
+            let leads = eventually(within: 30) { (try? member("transfer", "\(node)", of: cluster)) != nil }
+            #expect(leads)
+        }
+
         private func members(of cluster: ClusterHarness) throws -> [Int] {
             let list = try cluster.nodes[1].get("/v1/members").json["members"] as? [[String: Any]]
             return (list ?? []).compactMap { $0["id"] as? Int }
@@ -44,43 +85,29 @@ extension IntegrationTests {
         func years() throws {
             try ClusterHarness.run(nodes: 3, spares: 3) { cluster in
                 let nodes = cluster.nodes
-                var streams = (0..<8).map {
-                    Stream(name: "fast-\($0)", tokens: 100, period: 1_000_000_000, burst: 100, perSecond: 60)
-                }
-                streams.append(.ping)
                 // The load is at the nodes that stay.
-                let load = LoadGenerator(streams, at: [nodes[1], nodes[2]])
-                var moments: [(what: String, from: Int64, to: Int64)] = []
-                func note(_ what: String, _ body: () throws -> Void) throws {
-                    let start = MachineClock.now()
-                    try body()
-                    try cluster.waitUntilWhole()
-                    pause(seconds: 1)
-                    moments.append((what, start, MachineClock.now()))
-                }
-
-                pause(seconds: 2)
-                try note("nodes 4 and 5 join") {
+                let load = try MaintenanceLoad(at: [nodes[1], nodes[2]], of: cluster)
+                try load.step("nodes 4 and 5 join") {
                     try cluster.start(nodes[3])
                     try cluster.start(nodes[4])
                     try member("add", "4", nodes[3].address, "5", nodes[4].address, of: cluster)
                 }
                 #expect(try members(of: cluster) == [1, 2, 3, 4, 5])
 
-                try note("node 1 is killed, and its disk is gone") {
+                makeLeader(1, of: cluster)
+                try load.step("node 1, the leader, is killed, and its disk is gone", isCrash: true) {
                     cluster.kill(nodes[0])
                     try FileManager.default.removeItem(atPath: nodes[0].dataFolder)
                 }
-                try note("node 6 takes its place") {
+                try load.step("node 6 takes its place") {
                     try cluster.start(nodes[5])
                     try member("replace", "1", "6", nodes[5].address, of: cluster)
                 }
                 #expect(try members(of: cluster) == [2, 3, 4, 5, 6])
 
                 for old in [nodes[3], nodes[4]] {
-                    // If the machine is too busy for a transfer, another node leads.
-                    try? member("transfer", "\(old.id)", of: cluster)
-                    try note("node \(old.id) leaves") {
+                    try load.step("node \(old.id) takes the lead and leaves") {
+                        makeLeader(old.id, of: cluster)
                         try member("remove", "\(old.id)", of: cluster)
                         #expect(
                             eventually(within: 20) { old.logText.contains("this node was removed from the cluster") })
@@ -88,16 +115,7 @@ extension IntegrationTests {
                     }
                 }
                 #expect(try members(of: cluster) == [2, 3, 6])
-
-                let record = load.stop()
-                #expect(try PromiseChecker.violations(cluster.admissions()).isEmpty)
-                #expect(record.violations.isEmpty)
-                for (what, from, to) in moments {
-                    let pauses = streams.indices.dropLast().map { record.longestPause(of: $0, from: from, to: to) }
-                    let errors = record.outcomes.count { $0.kind == .error && (from..<to).contains($0.sent) }
-                    print("  \(what): the longest pause of a key is \(milliseconds(pauses.max()!)), \(errors) errors")
-                    #expect(pauses.max()! < (what.contains("killed") ? generousPause : generousPlannedPause), "\(what)")
-                }
+                try load.finish()
             }
         }
 
@@ -153,37 +171,25 @@ extension IntegrationTests {
                 let http = "127.0.0.1:\(cluster.nodes[0].httpPort)"
                 #expect(try Binary.run("rules", "apply", "-f", rules, "--http", http).code == 0)
                 #expect(try cluster.nodes[0].client().ask("MR.ACQUIRE", "kept", "key", "5").integers?.first == 0)
-                var streams = (0..<8).map {
-                    Stream(name: "fast-\($0)", tokens: 100, period: 1_000_000_000, burst: 100, perSecond: 60)
-                }
-                streams.append(.ping)
 
+                let load = try MaintenanceLoad(at: cluster.nodes, of: cluster)
                 for node in cluster.nodes {
-                    // The load is at the other nodes, as clients go there when theirs stops.
-                    let load = LoadGenerator(streams, at: cluster.nodes.filter { $0.id != node.id })
-                    pause(seconds: 1)
-                    let from = MachineClock.now()
-                    #expect(cluster.terminate(node) == .exited(0), "\(node.logTail)")
-                    node.program = nil
-                    try cluster.start(node)
-                    try cluster.waitUntilWhole()
-                    pause(seconds: 1)
-                    let to = MachineClock.now()
-                    let record = load.stop()
-                    let longest = streams.indices.dropLast().map { record.longestPause(of: $0, from: from, to: to) }
-                        .max()!
-                    let errors = record.outcomes.count { $0.kind == .error }
-                    print(
-                        "  node \(node.id) restarts\(program == nil ? "" : " with the new version"): the longest pause of a "
-                            + "key is \(milliseconds(longest)), \(errors) errors in \(record.outcomes.count)")
-                    #expect(longest < generousPlannedPause)
-                    #expect(record.violations.isEmpty)
+                    try load.step("node \(node.id) restarts\(program == nil ? "" : " with the new version")") {
+                        #expect(cluster.terminate(node) == .exited(0), "\(node.logTail)")
+                        node.program = nil
+                        try cluster.start(node)
+                    }
                 }
-                #expect(try PromiseChecker.violations(cluster.admissions()).isEmpty)
+                try load.finish()
                 for node in cluster.nodes {
                     let refused = try node.client().ask("MR.ACQUIRE", "kept", "key", "1")
                     #expect(refused.integers?.first == 1, "\(refused)")
                 }
+                let names = cluster.nodes.map { node in
+                    node.logText.split(separator: "\n").last { $0.contains("node started") }?
+                        .firstMatch(of: #/cluster=[0-9a-f]+/#)?.output
+                }
+                #expect(names[0] != nil && Set(names).count == 1, "each node says which cluster it has found")
                 // With all nodes new, members can change.
                 let isUpgraded = eventually(within: 30) {
                     ((try? cluster.nodes[0].get("/v1/members"))?.json["members"] as? [[String: Any]])?.count == 3

@@ -40,6 +40,17 @@ struct HandshakeTests {
         }
     }
 
+    @Test("a node that may have missed new members accepts unknown nodes, but only of its own cluster")
+    func unknownMembers() throws {
+        for (accepts, theirs, fits) in [(false, 5, false), (true, 5, true), (true, 0, false), (true, 6, false)] {
+            var handshake = HandshakeRules(cluster: 5, node: NodeID(1), incarnation: 10)
+            handshake.acceptsUnknownMembers = accepts
+            let refusal = handshake.refusal(
+                of: try read(hello(2, to: 1, cluster: UInt64(theirs))), dialled: nil, isMember: { _ in false })
+            #expect((refusal == nil) == fits)
+        }
+    }
+
     @Test("nodes of the old version know a cluster by the list of its members, which may be long")
     func oldVersion() throws {
         let long = (1...7).map { "\($0)=\(String(repeating: "h", count: 200)):7100" }.joined(separator: ",")
