@@ -73,8 +73,8 @@ package struct ElectionStudy: Sendable {
     private func ring(_ algorithm: Algorithm, _ order: Order, _ n: Int) -> [String] {
         // Without randomness, one run is enough. Large rings have fewer runs, above all with the algorithm that needs
         // n^2 messages.
-        let most = min(size.ringSeeds, n <= 100 ? .max : algorithm == .toldGreaterPasses ? 10 : 200)
-        let seeds = order == .random ? most : 1
+        let maximumSeeds = min(size.ringSeeds, n <= 100 ? .max : algorithm == .toldGreaterPasses ? 10 : 200)
+        let seeds = order == .random ? maximumSeeds : 1
         var conditions = ElectionConditions()
         conditions.delay = ElectionStudy.hop...ElectionStudy.hop
         conditions.limit = .max / 2

@@ -203,11 +203,11 @@ enum Injector {
 
     /// Changes a property of a node for some time.
     private static func set<Value>(
-        _ property: ReferenceWritableKeyPath<SimulatedNode, Value>, to value: Value, then usual: Value, at node: Int,
+        _ property: ReferenceWritableKeyPath<SimulatedNode, Value>, to value: Value, then normal: Value, at node: Int,
         for duration: Int64, _ cluster: SimulatedCluster
     ) {
         cluster.nodes[node][keyPath: property] = value
-        cluster.after(duration) { $0.nodes[node][keyPath: property] = usual }
+        cluster.after(duration) { $0.nodes[node][keyPath: property] = normal }
     }
 
     // MARK: - The network

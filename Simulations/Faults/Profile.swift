@@ -153,8 +153,8 @@ package enum Profile: String, CaseIterable, Sendable {
         var at: Int64 = draws.within(0...1_000_000_000, .schedule)
         while at < faultTime - 700_000_000, let kind = draws.pick(swarm.isEmpty ? kinds : swarm) {
             faults.append(fault(kind, at: at, nodes: count, loads: workload.loads.count, rho: conditions.rho, &draws))
-            let most: Int64 = self == .raft ? 150_000_000 : 1_200_000_000
-            at += draws.within(most / 60...most, .schedule)
+            let maximum: Int64 = self == .raft ? 150_000_000 : 1_200_000_000
+            at += draws.within(maximum / 60...maximum, .schedule)
         }
         let onDisk: [Fault.Kind] = [.rot, .misdirect, .fullDisk, .lie]
         conditions.logsInFiles = faults.contains { onDisk.contains($0.kind) } || isWild && chance(300)
@@ -263,8 +263,8 @@ package enum Profile: String, CaseIterable, Sendable {
             duration = draws.within(100 * ms...2_000 * ms, .schedule)
             amount = draws.within(ms...500 * ms, .schedule)
         case .drift:
-            let most = self == .beyond ? 4 * rho : rho / 2
-            amount = [most, -most, draws.within(-most...most, .schedule)][draws.below(3, .schedule)]
+            let maximum = self == .beyond ? 4 * rho : rho / 2
+            amount = [maximum, -maximum, draws.within(-maximum...maximum, .schedule)][draws.below(3, .schedule)]
         case .step: amount = draws.within(-200 * ms...200 * ms, .schedule)
         case .drain: duration = draws.within(10 * ms...300 * ms, .schedule)
         case .changeRule: amount = draws.within(100...3_000, .schedule)

@@ -110,8 +110,8 @@ struct Takeovers: FigureScript {
         let other = (node + 1 + draws.below(nodes - 1, .schedule)) % nodes
         switch figure {
         case .zombie:
-            let most = one(of: [rho / 2, rho / 2, -rho / 2])
-            for i in 0..<nodes { add(.drift, .node(i), i == node ? -most : most) }
+            let drift = one(of: [rho / 2, rho / 2, -rho / 2])
+            for i in 0..<nodes { add(.drift, .node(i), i == node ? -drift : drift) }
             let length = within(focus == nil ? 500 * ms...6_000 * ms : 2_500 * ms...5_000 * ms)
             add(.cutFromLog, .node(node), for: length)
             if focus != nil { at += length } else if chance(500) { at += within(1_000 * ms...4_000 * ms) }

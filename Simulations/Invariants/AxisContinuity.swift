@@ -55,15 +55,15 @@ final class AxisContinuity: Invariant {
         let epoch = process.runtime.epoch(of: range)
         let last = process.runtime.coveredEpoch(of: range).flatMap { begun[range.index][$0]?.reading } ?? seen
         // A process that still serves under the last tenure's epoch knows its axis.
-        var most: Int64?
+        var ceiling: Int64?
         for other in cluster.living where other != node {
             let runtime = cluster.nodes[other].process!
             if runtime.runtime.epoch(of: range) == last.epoch, let reading = self.axis(of: range, other, cluster) {
-                most = reading
+                ceiling = reading
             }
         }
         let elapsed = cluster.time - last.time
-        let limit = most ?? last.axis + elapsed + Int64(Int128(elapsed) * Int128(rho) / 2_000_000_000) + 2
+        let limit = ceiling ?? last.axis + elapsed + Int64(Int128(elapsed) * Int128(rho) / 2_000_000_000) + 2
         let reading = Reading(epoch: epoch, axis: axis, time: cluster.time)
         begun[range.index][epoch] = (reading, axis - limit)
     }

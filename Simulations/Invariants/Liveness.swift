@@ -50,8 +50,8 @@ package struct Liveness {
     private static func timeToCatchUp(_ cluster: SimulatedCluster) -> Int64 {
         guard cluster.options.conditions.tinyBatches else { return 0 }
         let last = cluster.living.map { cluster.nodes[$0].process!.runtime.lastIndex }
-        guard let most = last.max(), let least = last.min() else { return 0 }
-        return Int64(most - least) * (cluster.options.timeToSync.upperBound + 2 * cluster.options.delay.upperBound)
+        guard let highest = last.max(), let lowest = last.min() else { return 0 }
+        return Int64(highest - lowest) * (cluster.options.timeToSync.upperBound + 2 * cluster.options.delay.upperBound)
     }
 
     /// How long a node that was removed just before healing needs to leave, to join again, and to get its part of the

@@ -13,7 +13,7 @@ final class Promise: Invariant {
         var interval: Int64
         /// The sum of the admitted virtual time, and its smallest lead over real time so far.
         var sum: Int64 = 0
-        var least: Int64 = .max
+        var minimum: Int64 = .max
         /// Admissions that are due later, earliest last.
         var later: [(time: Int64, span: Int64)] = []
     }
@@ -116,11 +116,11 @@ final class Promise: Invariant {
     private func add(_ id: Name, _ span: Int64, at time: Int64) {
         let stretched = time + Int64((Int128(time) * Int128(rho) + 999_999_999) / 1_000_000_000)
         var shadow = shadows[id]!
-        shadow.least = min(shadow.least, shadow.sum - stretched)
+        shadow.minimum = min(shadow.minimum, shadow.sum - stretched)
         shadow.sum += span
         shadows[id] = shadow
         // 2 ns: rounding of the two stretched times.
-        let excess = shadow.sum - stretched - shadow.least - shadow.tolerance - 2
+        let excess = shadow.sum - stretched - shadow.minimum - shadow.tolerance - 2
         if excess > 0 {
             violated(
                 "\(id.id) admitted \(id.isNormal ? "for normal requests " : "")\(Double(excess) / Double(shadow.interval)) tokens too many (\(excess) ns of virtual time)",

@@ -25,7 +25,9 @@ final class QueueLimits: Invariant {
         }
     }
 
-    private func check(_ count: Int, _ most: Int, _ what: String, _ node: Int, _ cluster: SimulatedCluster) {
-        if count > most { violated("\(count) \(what) at node \(node + 1), at most \(most) may", at: cluster.time) }
+    private func check(_ count: Int, _ maximum: Int, _ what: String, _ node: Int, _ cluster: SimulatedCluster) {
+        if count > maximum {
+            violated("\(count) \(what) at node \(node + 1), but the maximum is \(maximum)", at: cluster.time)
+        }
     }
 }

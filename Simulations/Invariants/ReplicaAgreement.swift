@@ -1,3 +1,4 @@
+import Basics
 import LimiterCore
 import NodeRuntime
 import Raft
@@ -32,9 +33,7 @@ final class ReplicaAgreement: Invariant {
         for node in cluster.living {
             let runtime = cluster.nodes[node].process!.runtime.appliedIndex
             guard applied[runtime]! > 1 || states[runtime] != nil else { continue }
-            let digest = cluster.nodes[node].process!.runtime.stateBytes.reduce(0xCBF2_9CE4_8422_2325 as UInt64) {
-                ($0 ^ UInt64($1)) &* 0x100_0000_01B3
-            }
+            let digest = FNV1a.hash(cluster.nodes[node].process!.runtime.stateBytes)
             if let known = states[runtime], known != digest {
                 violated("node \(node + 1) has another state after entry \(runtime)", at: cluster.time)
             }

@@ -126,9 +126,9 @@ package struct Chart: Sendable {
         var out = ""
         let band = points.filter { $0.low != nil && $0.high != nil }
         if band.count > 1 {
-            let least = y.low ?? (y.isLogarithmic ? points.map(\.y).min()! / 10 : -Double.infinity)
+            let lowest = y.low ?? (y.isLogarithmic ? points.map(\.y).min()! / 10 : -Double.infinity)
             let upper = band.map { "\(text(px($0.x))) \(text(py($0.high!)))" }
-            let lower = band.reversed().map { "\(text(px($0.x))) \(text(py(max($0.low!, least))))" }
+            let lower = band.reversed().map { "\(text(px($0.x))) \(text(py(max($0.low!, lowest))))" }
             out += "<path class=\"band f\(colour)\" d=\"M\((upper + lower).joined(separator: "L"))Z\"/>\n"
         }
         let path = points.map { "\(text(px($0.x))) \(text(py($0.y)))" }.joined(separator: "L")

@@ -78,13 +78,13 @@ package struct Ledger {
     package func worstExcess(rho: Int64) -> Int64 {
         // In virtual time: the sum of the spans in (t1, t2] is at most tau + (t2 - t1) * (1 + rho).
         func stretched(_ t: Int64) -> Int64 { t + Int64((Int128(t) * Int128(rho) + 999_999_999) / 1_000_000_000) }
-        var least = Int64.max
+        var minimum = Int64.max
         var sum: Int64 = 0
         var worst = Int64.min
         for (time, span, _) in admitted.sorted(by: { $0.time < $1.time }) {
-            least = min(least, sum - stretched(time))
+            minimum = min(minimum, sum - stretched(time))
             sum += span
-            worst = max(worst, sum - stretched(time) - least - terms.tolerance)
+            worst = max(worst, sum - stretched(time) - minimum - terms.tolerance)
         }
         // Rounding of the two stretched times.
         return worst == .min ? -terms.tolerance : worst - 2

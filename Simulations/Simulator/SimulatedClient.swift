@@ -72,14 +72,14 @@ extension SimulatedCluster {
     @discardableResult
     package func addClient(weight: UInt32 = 1) -> Int {
         let i = clients.count
-        let most = options.conditions.drift
+        let maximumDrift = options.conditions.drift
         let entity = 1_000 + i
         clients.append(
             SimulatedClient(
                 index: i, weight: weight,
                 clock: SimulatedClock(
                     start: draws.within(0...1_000_000_000_000_000, .clock, entity),
-                    drift: draws.within(-most...most, .clock, entity))))
+                    drift: draws.within(-maximumDrift...maximumDrift, .clock, entity))))
         startClient(i)
         return i
     }

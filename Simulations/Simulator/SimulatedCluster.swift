@@ -123,12 +123,14 @@ package final class SimulatedCluster {
         genesis = Genesis(
             secretHigh: draws.next(.secrets), secretLow: draws.next(.secrets), cluster: draws.next(.secrets),
             parameters: parameters)
-        let most = options.conditions.drift
+        let maximumDrift = options.conditions.drift
         for i in 0..<options.nodes {
             // Clocks with the maximum drift find more bugs.
             let isAtEnd = draws.chance(permille: 600, .clock, i)
             let isFast = draws.chance(permille: 500, .clock, i)
-            let drift = isAtEnd ? (isFast ? most : -most) : draws.within(-most...most, .clock, i)
+            let drift =
+                isAtEnd
+                ? (isFast ? maximumDrift : -maximumDrift) : draws.within(-maximumDrift...maximumDrift, .clock, i)
             let clock = SimulatedClock(start: draws.within(0...1_000_000_000_000_000, .clock, i), drift: drift)
             nodes.append(
                 SimulatedNode(index: i, clock: clock, disk: SimulatedDisk(inFiles: options.conditions.logsInFiles)))

@@ -1,3 +1,5 @@
+import Basics
+
 /// The events of a run. They are always hashed. They are kept only on request.
 ///
 /// The hash is FNV-1a over every event's time, kind, node and numbers: equal hashes mean equal runs.
@@ -16,7 +18,8 @@ package struct Trace: Sendable {
         case bool(Bool)
     }
 
-    package private(set) var hash: UInt64 = 0xCBF2_9CE4_8422_2325
+    private var hasher = FNV1a()
+    package var hash: UInt64 { hasher.value }
     package private(set) var count = 0
     package private(set) var events: [Event] = []
     let keeps: Bool
@@ -53,5 +56,5 @@ package struct Trace: Sendable {
     }
 
     /// Adds a number to the hash without an event.
-    mutating func fold(_ number: UInt64) { hash = (hash ^ number) &* 0x100_0000_01B3 }
+    mutating func fold(_ number: UInt64) { hasher.combine(number) }
 }

@@ -41,8 +41,8 @@ extension Drawing {
     /// The text, its beginning, or nothing, as there is room.
     private static func fit(_ text: String, room: Double) -> String {
         if width(of: text) <= room { return text }
-        let most = Int(room / 6.1)
-        return most >= 4 ? Markup.short(text, most) : ""
+        let maximumLength = Int(room / 6.1)
+        return maximumLength >= 4 ? Markup.short(text, maximumLength) : ""
     }
 
     private mutating func network(_ bands: [NetworkBand]) {

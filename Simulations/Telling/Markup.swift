@@ -18,9 +18,9 @@ package enum Markup {
         return result
     }
 
-    /// `text` in one line of at most `most` characters.
-    static func short(_ text: String, _ most: Int) -> String {
+    /// `text` in one line of at most `maximumLength` characters.
+    static func short(_ text: String, _ maximumLength: Int) -> String {
         let line = String(text.map { $0.isNewline ? " " : $0 })
-        return line.count > most ? String(line.prefix(max(1, most - 1))) + "…" : line
+        return line.count > maximumLength ? String(line.prefix(max(1, maximumLength - 1))) + "…" : line
     }
 }

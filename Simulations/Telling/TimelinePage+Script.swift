@@ -12,7 +12,7 @@ extension TimelinePage {
           var axis = document.getElementById('axis'), pick = document.getElementById('pick');
           var now = document.getElementById('now'), from = 0, to = plot, held = null;
           // Further in there is nothing more to see: what was drawn has steps of its own.
-          var least = Math.max(plot / 2000, plot * 1000 / end);
+          var minimumSize = Math.max(plot / 2000, plot * 1000 / end);
 
           function make(name, attributes, text) {
             var node = document.createElementNS('http://www.w3.org/2000/svg', name);
@@ -55,7 +55,7 @@ extension TimelinePage {
             drawAxis();
           }
           function show(a, b) {
-            var size = Math.min(plot, Math.max(least, b - a));
+            var size = Math.min(plot, Math.max(minimumSize, b - a));
             from = Math.max(0, Math.min(plot - size, a));
             to = from + size;
             draw();

@@ -30,9 +30,9 @@ final class GatheringDriver {
 
     private func gather(_ i: Int, _ cluster: SimulatedCluster) {
         func below(_ bound: Int) -> Int { cluster.draws.below(bound, .gathering, i) }
-        func wish(_ most: Int) -> (rule: String, key: String, cost: Int64) {
+        func wish(_ maximum: Int) -> (rule: String, key: String, cost: Int64) {
             let load = workload.loads[below(workload.loads.count)]
-            return (load.rule, load.key(below(load.keys)), Int64(1 + below(most)))
+            return (load.rule, load.key(below(load.keys)), Int64(1 + below(maximum)))
         }
         if i < cluster.nodes.count, below(4) == 0 {
             let load = workload.loads[below(workload.loads.count)]
@@ -50,8 +50,8 @@ final class GatheringDriver {
         if isReservation {
             // Sometimes the caller uses more than it reserved, or ends the reservation too late.
             let actual = Int64(below(Int(wishes[0].cost) + 2))
-            let most = 5 * SimulatedCluster.reservationTime / 2
-            use = .reserve(actual: actual, after: cluster.draws.within(0...most, .gathering, i))
+            let maximum = 5 * SimulatedCluster.reservationTime / 2
+            use = .reserve(actual: actual, after: cluster.draws.within(0...maximum, .gathering, i))
         }
         let nodes = cluster.nodes.count
         if i < nodes { cluster.gather(node: i, wishes, use) } else { cluster.gather(client: i - nodes, wishes, use) }

@@ -140,8 +140,8 @@ enum RecordingFile {
 
     /// The names in `path`, or in the file that lies beside the recording. Without any, keys go by their numbers.
     static func names(_ path: String?, of recording: Recording, in file: String) throws -> KeyNames {
-        let usual = file + ".names"
-        guard let path = path ?? (FileManager.default.fileExists(atPath: usual) ? usual : nil) else {
+        let defaultPath = file + ".names"
+        guard let path = path ?? (FileManager.default.fileExists(atPath: defaultPath) ? defaultPath : nil) else {
             return KeyNames(numbersOf: recording)
         }
         guard let handle = FileHandle(forReadingAtPath: path),

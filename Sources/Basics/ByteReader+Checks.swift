@@ -1,10 +1,12 @@
 extension ByteReader {
-    /// Reads a value that is written only if it differs from the `usual` one. This way, each message has one encoding.
-    package mutating func read<T: FixedWidthInteger>(_ type: T.Type, otherThan usual: T) throws(DecodingFailure) -> T {
+    /// Reads a value that is written only if it differs from `defaultValue`. This way, each message has one encoding.
+    package mutating func read<T: FixedWidthInteger>(
+        _ type: T.Type, otherThan defaultValue: T
+    ) throws(DecodingFailure) -> T {
         let value = try read(T.self)
-        guard value != usual else {
+        guard value != defaultValue else {
             throw DecodingFailure(
-                "\(usual) at offset \(consumed - MemoryLayout<T>.size) is the default and must be omitted")
+                "\(defaultValue) at offset \(consumed - MemoryLayout<T>.size) is the default and must be omitted")
         }
         return value
     }

@@ -28,27 +28,7 @@ extension Command {
             writer.write(UInt8(2))
             writer.write(request)
             writer.write(origin)
-            writer.write(each: changes) { writer, change in
-                switch change {
-                case .put(let rule):
-                    writer.write(UInt8(0))
-                    writer.write(rule)
-                case .delete(let name):
-                    writer.write(UInt8(1))
-                    writer.write(name)
-                case .rollBack(let version, let prefix):
-                    writer.write(UInt8(2))
-                    writer.write(version)
-                    writer.write(prefix)
-                case .putDomain(let domain, let rules):
-                    writer.write(UInt8(3))
-                    writer.write(domain)
-                    writer.write(each: rules) { $0.write($1) }
-                case .deleteDomain(let name):
-                    writer.write(UInt8(4))
-                    writer.write(name)
-                }
-            }
+            writer.write(each: changes) { $0.write($1) }
         case .assign(let assignments):
             writer.write(UInt8(3))
             writer.write(each: assignments) { writer, assignment in
@@ -79,19 +59,7 @@ extension Command {
         case .members(let changes, let request):
             writer.write(UInt8(6))
             writer.write(request)
-            writer.write(each: changes) { writer, change in
-                switch change {
-                case .add(let member):
-                    writer.write(UInt8(0))
-                    writer.write(member)
-                case .move(let member):
-                    writer.write(UInt8(1))
-                    writer.write(member)
-                case .remove(let node):
-                    writer.write(UInt8(2))
-                    writer.write(node.rawValue)
-                }
-            }
+            writer.write(each: changes) { $0.write($1) }
         case .upgrade(let format):
             writer.write(UInt8(7))
             writer.write(format.rawValue)
@@ -202,6 +170,42 @@ extension ByteWriter {
 }
 
 extension ByteWriter {
+    fileprivate mutating func write(_ change: RuleChange) {
+        switch change {
+        case .put(let rule):
+            write(UInt8(0))
+            write(rule)
+        case .delete(let name):
+            write(UInt8(1))
+            write(name)
+        case .rollBack(let version, let prefix):
+            write(UInt8(2))
+            write(version)
+            write(prefix)
+        case .putDomain(let domain, let rules):
+            write(UInt8(3))
+            write(domain)
+            write(each: rules) { $0.write($1) }
+        case .deleteDomain(let name):
+            write(UInt8(4))
+            write(name)
+        }
+    }
+
+    fileprivate mutating func write(_ change: MemberChange) {
+        switch change {
+        case .add(let member):
+            write(UInt8(0))
+            write(member)
+        case .move(let member):
+            write(UInt8(1))
+            write(member)
+        case .remove(let node):
+            write(UInt8(2))
+            write(node.rawValue)
+        }
+    }
+
     mutating func write(_ member: ClusterMember) {
         write(member.node.rawValue)
         write(member.address)

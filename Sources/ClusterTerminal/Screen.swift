@@ -163,7 +163,7 @@ public struct Screen: Sendable {
     static func count(_ number: Double) -> String {
         // Figures come from the network, and must not be too large for `Int`.
         let number = min(max(0, number), 1e15)
-        for (least, size, unit) in [(1e9, 1e9, "G"), (1e6, 1e6, "M"), (1e4, 1e3, "k")] where number >= least {
+        for (threshold, size, unit) in [(1e9, 1e9, "G"), (1e6, 1e6, "M"), (1e4, 1e3, "k")] where number >= threshold {
             return "\(Int((number / size).rounded()))\(unit)"
         }
         if number >= 9.95 || number == number.rounded() { return "\(Int(number.rounded()))" }

@@ -1,3 +1,5 @@
+import Basics
+
 /// The names of the rules that the limits of a ``Domain`` become: `envoy.DOMAIN.PATH`, as in `envoy.web.user_vip`.
 ///
 /// Rules' names have fewer characters than those of Envoy, and are short. Where something had to be changed, a hash
@@ -44,13 +46,10 @@ extension Domain {
 
     private static let hashDigits = 12
 
-    /// FNV-1a (Fowler, Noll and Vo), cut to 48 bits. It needs no secret: who writes the file chooses all its names.
+    /// A hash of 48 bits. It needs no secret, because the file's author chooses all its names.
     private static func hash(_ parts: [String]) -> UInt64 {
-        var hash: UInt64 = 0xcbf2_9ce4_8422_2325
-        for part in parts {
-            // No UTF-8 has the byte 0xff, so it ends a part.
-            for byte in Array(part.utf8) + [0xff] { hash = (hash ^ UInt64(byte)) &* 0x0000_0100_0000_01b3 }
-        }
-        return hash >> 16
+        // The byte 0xff never occurs in UTF-8, so it marks the end of a part.
+        let bytes: [UInt8] = parts.flatMap { Array($0.utf8) + [0xff] }
+        return FNV1a.hash(bytes) >> 16
     }
 }

@@ -78,7 +78,7 @@ extension AdminRoutes {
         _ query: [(name: String, value: String)]
     ) throws(Problem) -> (rule: String?, top: Int) {
         var rule: String?
-        var top = AdminRoutes.usualKeys
+        var top = AdminRoutes.defaultKeyCount
         for (name, value) in query {
             switch name {
             case "rule": rule = value

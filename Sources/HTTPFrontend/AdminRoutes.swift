@@ -14,7 +14,7 @@ struct AdminRoutes: Sendable {
     static let maximumBytes = RuleFile.maximumBytes
     /// The maximum number of items in an answer to `GET /v1/keys` and `GET /v1/history`.
     static let maximumKeys = 1000
-    static let usualKeys = 20
+    static let defaultKeyCount = 20
 
     // MARK: Health
 

@@ -79,7 +79,7 @@ extension OpenAPI {
             "rule": \(ruleInForce), "key": \(reference("Key")), "priority": \(reference("Priority")),
               "cost": {"type": "integer", "format": "int64", "minimum": 1, "maximum": \(Int64.max), "default": 1},
               "ttlMs": {"type": "integer", "minimum": 1, "maximum": \(Reserver.maximumTTL),
-                        "default": \(Reserver.usualTTL)}
+                        "default": \(Reserver.defaultTTL)}
             """)),
         "Commit": \(closed(required: ["actual"], "\"actual\": \(milliseconds)")),
         "ChargeRequest": \(closed(

@@ -272,7 +272,7 @@ enum OpenAPI {
     private static let top: String = """
         {"name": "top", "in": "query", "description": "The maximum number of entries.",
          "schema": {"type": "integer", "minimum": 1, "maximum": \(AdminRoutes.maximumKeys),
-                    "default": \(AdminRoutes.usualKeys)}}
+                    "default": \(AdminRoutes.defaultKeyCount)}}
         """
 
     private static let cluster: String = """

@@ -55,7 +55,7 @@ final class Reserver: Sendable {
     /// The maximum for `ttlMs`, in milliseconds: an hour.
     static let maximumTTL: Int64 = 3_600_000
     /// The time limit of requests without `ttlMs`, in milliseconds.
-    static let usualTTL: Int64 = 60_000
+    static let defaultTTL: Int64 = 60_000
 
     init(acquirer: Acquirer) { self.acquirer = acquirer }
 
@@ -95,7 +95,7 @@ final class Reserver: Sendable {
         guard request.cost > 0 else {
             throw .malformed("a reservation of 0 tokens holds nothing", remedy: "reserve at least 1")
         }
-        let ttl = request.ttlMs ?? Reserver.usualTTL
+        let ttl = request.ttlMs ?? Reserver.defaultTTL
         guard (1...Reserver.maximumTTL).contains(ttl) else {
             throw .malformed("'ttlMs' is \(ttl)", remedy: "use 1 to \(Reserver.maximumTTL) milliseconds")
         }

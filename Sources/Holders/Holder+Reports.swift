@@ -66,7 +66,7 @@ extension Holder {
     /// Gives tickets to the first requests of the queue. Returns them as items, one for each bucket.
     private mutating func askWaiting(_ i: Int, now: ClockTime) -> [ReportItem] {
         var items: [ReportItem] = []
-        let taken = roomForKeys(in: conversations[i].queue, most: Report.maximumItems / 2)
+        let taken = roomForKeys(in: conversations[i].queue, maximumCount: Report.maximumItems / 2)
         // Grouped by bucket, so that equal requests for one bucket get consecutive tickets and travel as one group.
         var order = Array(conversations[i].queue.prefix(taken))
         conversations[i].queue.removeFirst(taken)
@@ -150,14 +150,14 @@ extension Holder {
     }
 
     /// How many of the first requests fit into one report. A client sends their keys, which may be long.
-    private func roomForKeys(in queue: [Waiting], most: Int) -> Int {
-        guard role.isClient else { return min(most, queue.count) }
+    private func roomForKeys(in queue: [Waiting], maximumCount: Int) -> Int {
+        guard role.isClient else { return min(maximumCount, queue.count) }
         var bytes = 0
-        for (i, waiting) in queue.prefix(most).enumerated() {
+        for (i, waiting) in queue.prefix(maximumCount).enumerated() {
             bytes += waiting.request.key.count
             if bytes > Report.maximumKeyBytes { return i + 1 }
         }
-        return min(most, queue.count)
+        return min(maximumCount, queue.count)
     }
 
     private func name(_ bucket: RequestedBucket, key: [UInt8]) -> ItemName? {

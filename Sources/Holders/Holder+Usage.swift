@@ -30,8 +30,8 @@ extension Holder {
                 limited: isShadow ? 0 : over, shadowed: isShadow ? over : 0, clientTokens: UInt64(max(0, used))),
             for: bucket)
         // The numbers come from a message. More than a whole bucket of each is not believed.
-        let most = bucket.room / interval
-        let asked = (Amount(min(most, used / bucket.terms.unit)) + min(most, refused)) * interval
+        let maximumTokens = bucket.room / interval
+        let asked = (Amount(min(maximumTokens, used / bucket.terms.unit)) + min(maximumTokens, refused)) * interval
         keys.ask(bucket, key: key, asked: asked.value, now: now)
         keys.count(bucket.id, admitted: used, refused: refused)
         guard let owner = owners[bucket.range.index] else { return }

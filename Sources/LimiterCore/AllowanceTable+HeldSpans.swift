@@ -50,20 +50,22 @@ extension AllowanceTable {
             held: held(id, scaled: scaled))
     }
 
-    /// Takes a span out of one of the bucket's spans: as long as possible, from `least` to `most` nanoseconds, in whole
-    /// `unit`s. Returns nil if no span has so much left. With a `tag`, only spans of that epoch count.
+    /// Takes a span out of one of the bucket's spans: as long as possible, from `minimum` to `maximum` nanoseconds, in
+    /// whole `unit`s. Returns nil if no span has so much left. With a `tag`, only spans of that epoch count.
     ///
     /// `scaled` is the holder's stretched clock, as for a decision. What is taken counts neither as used nor as asked
     /// for.
     public mutating func take(
-        _ id: BucketID, from least: Int64, to most: Int64, unit: Int64, tag: UInt16? = nil, scaled: Int64
+        _ id: BucketID, from minimum: Int64, to maximum: Int64, unit: Int64, tag: UInt16? = nil, scaled: Int64
     ) -> HeldSpan? {
-        precondition(unit > 0 && least > 0 && most >= least, "a span of \(least) to \(most) ns in units of \(unit) ns")
+        precondition(
+            unit > 0 && minimum > 0 && maximum >= minimum,
+            "a span of \(minimum) to \(maximum) ns in units of \(unit) ns")
         guard let at = table.find(id) else { return nil }
         if tag == nil || tag == table[at].tag {
             let x = max(table[at].start, table[at].base &+ scaled)
-            let length = min(most, table[at].end &- x) / unit &* unit
-            if length >= least {
+            let length = min(maximum, table[at].end &- x) / unit &* unit
+            if length >= minimum {
                 table[at].start = x &+ length
                 return HeldSpan(
                     start: AxisTime(ns: x), end: AxisTime(ns: x &+ length), base: table[at].base, tag: table[at].tag,
@@ -77,8 +79,8 @@ extension AllowanceTable {
             index = extra.next
             guard tag == nil || tag == extra.tag else { continue }
             let x = max(extra.start, extra.base &+ scaled)
-            let length = min(most, extra.end &- x) / unit &* unit
-            guard length >= least else { continue }
+            let length = min(maximum, extra.end &- x) / unit &* unit
+            guard length >= minimum else { continue }
             // An emptied span stays in the list: the next pass over it removes it.
             extras[place].start = x &+ length
             return HeldSpan(

@@ -23,7 +23,7 @@ public struct Concurrency: Hashable, Sendable {
     /// How long a lease may be, in nanoseconds: from a second to an hour.
     public static let leases: ClosedRange<Int64> = 1_000_000_000...3_600_000_000_000
     /// The lease of rules that name none, in nanoseconds.
-    public static let usualLease: Int64 = 30_000_000_000
+    public static let defaultLease: Int64 = 30_000_000_000
     /// The maximum number of clients of a rule with a weight of their own.
     public static let maximumWeights = 1024
     /// The highest weight.
@@ -31,7 +31,7 @@ public struct Concurrency: Hashable, Sendable {
     /// The longest name of a client, in bytes.
     public static let maximumClientBytes = 256
 
-    public init(slots: Int, lease: Int64 = usualLease, weights: [Weight] = []) throws(RuleError) {
+    public init(slots: Int, lease: Int64 = defaultLease, weights: [Weight] = []) throws(RuleError) {
         guard (1...Concurrency.maximumSlots).contains(slots) else {
             throw RuleError("a key can have 1 to \(Concurrency.maximumSlots) slots, not \(slots)")
         }

@@ -138,7 +138,7 @@ public struct KeyedTable<Value: BitwiseCopyable>: ~Copyable {
         _ steps: Int, rank: (BucketID, Value) -> Int64? = { _, _ in nil }, removing: (BucketID, Value) -> Bool
     ) -> (BucketID, Int64)? {
         guard count > 0 else { return nil }
-        var least: (BucketID, Int64)?
+        var lowest: (BucketID, Int64)?
         var left = min(steps, mask + 1)
         while left > 0 {
             left -= 1
@@ -146,9 +146,9 @@ public struct KeyedTable<Value: BitwiseCopyable>: ~Copyable {
             // The removal may have shifted another value into this cell: look at it again.
             while cells[hand].id.high != 0, removing(cells[hand].id, cells[hand].value) { remove(at: hand) }
             guard cells[hand].id.high != 0, let value = rank(cells[hand].id, cells[hand].value) else { continue }
-            if least == nil || value < least!.1 { least = (cells[hand].id, value) }
+            if lowest == nil || value < lowest!.1 { lowest = (cells[hand].id, value) }
         }
-        return least
+        return lowest
     }
 
     /// Removes everything.

@@ -24,8 +24,8 @@ extension RuleDirectory {
         of bucket: RequestedBucket, key: [UInt8], axis: AxisTime = .never
     ) -> [Predecessor] {
         guard remembersVersions, bucket.ruleIndex >= 0 else { return [] }
-        let usual = Int(bucket.ruleIndex)
-        if usual < rules.count, let found = predecessors(of: bucket, key: key, ruleIndex: usual, axis: axis) {
+        let likely = Int(bucket.ruleIndex)
+        if likely < rules.count, let found = predecessors(of: bucket, key: key, ruleIndex: likely, axis: axis) {
             return found
         }
         return rules.indices.lazy.compactMap {

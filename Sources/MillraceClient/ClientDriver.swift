@@ -13,8 +13,8 @@ import SystemTime
 /// Drives one ``ClientRuntime`` on one event loop: brings it messages, requests and ticks, carries out its outputs, and
 /// keeps a connection to a node. It decides nothing itself.
 ///
-/// `@unchecked Sendable` is safe because other threads use only the inbox and `lastTrouble`, which have locks. The rest
-/// is used on the loop.
+/// `@unchecked Sendable` is safe because other threads use only the inbox, the waiters, the shelf and `lastTrouble`,
+/// which have locks. The rest is used on the loop.
 final class ClientDriver: @unchecked Sendable {
     private struct Inbox {
         var requests: [PendingRequest] = []
@@ -28,9 +28,9 @@ final class ClientDriver: @unchecked Sendable {
     private let configuration: MillraceClient.Configuration
     private let path: DecisionPath
     private let lookup: RuleLookup
-    private let waiters: Waiters<DecidedRequest>
-    private let slotWaiters: Waiters<SlotAnswer>
-    private let shelf: SlotShelf
+    let waiters = Waiters<DecidedRequest>()
+    let slotWaiters = Waiters<SlotAnswer>()
+    let shelf = SlotShelf()
     private let metrics: ClientMetrics
     private let logger: Logger
     private let inbox = Mutex(Inbox())
@@ -77,19 +77,11 @@ final class ClientDriver: @unchecked Sendable {
     /// whether that node is back.
     private static let secondsAfterForcedMove: ClosedRange<Int64> = 15...60
 
-    init(
-        _ configuration: MillraceClient.Configuration, path: DecisionPath, lookup: RuleLookup,
-        waiters: Waiters<DecidedRequest>,
-        slotWaiters: Waiters<SlotAnswer>, shelf: SlotShelf,
-        metrics: ClientMetrics, logger: Logger
-    ) {
+    init(_ configuration: MillraceClient.Configuration, path: DecisionPath, lookup: RuleLookup, logger: Logger) {
         self.configuration = configuration
         self.path = path
         self.lookup = lookup
-        self.waiters = waiters
-        self.slotWaiters = slotWaiters
-        self.shelf = shelf
-        self.metrics = metrics
+        metrics = ClientMetrics(name: configuration.name)
         self.logger = logger
         recorder = TrafficRecorder(path: path, isClient: true)
         loop = configuration.eventLoopGroup.next()

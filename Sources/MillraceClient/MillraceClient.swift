@@ -27,10 +27,10 @@ public final class MillraceClient: Service {
     let configuration: Configuration
     let path: DecisionPath
     let lookup = RuleLookup()
-    let waiters = Waiters<DecidedRequest>()
-    let slotWaiters = Waiters<SlotAnswer>()
-    let shelf = SlotShelf()
     let driver: ClientDriver
+    var waiters: Waiters<DecidedRequest> { driver.waiters }
+    var slotWaiters: Waiters<SlotAnswer> { driver.slotWaiters }
+    var shelf: SlotShelf { driver.shelf }
     private let life = Mutex(Life.made)
     let openReservations = Atomic<Int>(0)
 
@@ -53,10 +53,7 @@ public final class MillraceClient: Service {
         try configuration.validate()
         self.configuration = configuration
         path = DecisionPath(capacity: configuration.capacity, clock: SystemClock.quick, observer: observer)
-        driver = ClientDriver(
-            configuration, path: path, lookup: lookup, waiters: waiters, slotWaiters: slotWaiters, shelf: shelf,
-            metrics: ClientMetrics(name: configuration.name),
-            logger: logger)
+        driver = ClientDriver(configuration, path: path, lookup: lookup, logger: logger)
     }
 
     // MARK: Life

@@ -45,9 +45,9 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
     private let cost: @Sendable (Request, Context) -> Int
     private let whenUnavailable: WhenUnavailable
     /// Takes a slot for each request; nil if only the rate is limited.
-    private let slots: (any SlotTaking)?
+    private var slots: (any SlotTaking)?
     /// How long a request waits for a free slot.
-    private let patience: Duration
+    private var patience = Duration.zero
 
     /// Limits requests by `key` under `rule`. Each request takes `cost` tokens.
     public init(
@@ -55,33 +55,23 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
         cost: @escaping @Sendable (Request, Context) -> Int = { _, _ in 1 },
         whenUnavailable: WhenUnavailable = .refuse
     ) {
-        self.init(
-            limiter, slots: nil, patience: .zero, rule: rule, key: key, cost: cost, whenUnavailable: whenUnavailable)
+        self.limiter = limiter
+        self.rule = rule
+        self.key = key
+        self.cost = cost
+        self.whenUnavailable = whenUnavailable
     }
 
-    /// Limits also how many requests are in progress, as the rule's `concurrency` says. A request waits for a free slot
+    /// Also limits how many requests are in progress, as the rule's `concurrency` says. A request waits for a free slot
     /// for at most `patience`, and is then refused with 429.
     public init(
         _ limiter: some RateLimiting & SlotTaking, rule: String, key: Key, waitingForSlot patience: Duration,
         cost: @escaping @Sendable (Request, Context) -> Int = { _, _ in 1 },
         whenUnavailable: WhenUnavailable = .refuse
     ) {
-        self.init(
-            limiter, slots: limiter, patience: patience, rule: rule, key: key, cost: cost,
-            whenUnavailable: whenUnavailable)
-    }
-
-    private init(
-        _ limiter: any RateLimiting, slots: (any SlotTaking)?, patience: Duration, rule: String, key: Key,
-        cost: @escaping @Sendable (Request, Context) -> Int, whenUnavailable: WhenUnavailable
-    ) {
-        self.limiter = limiter
-        self.slots = slots
+        self.init(limiter, rule: rule, key: key, cost: cost, whenUnavailable: whenUnavailable)
+        slots = limiter
         self.patience = patience
-        self.rule = rule
-        self.key = key
-        self.cost = cost
-        self.whenUnavailable = whenUnavailable
     }
 
     /// Passes the request on if there are enough tokens, and otherwise answers with a problem document (RFC 9457).

@@ -93,7 +93,7 @@ public final class Node: Service {
         self.diskClaim = diskClaim
         runtimeGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         driver = NodeDriver(
-            runtime: runtime, loop: runtimeGroup.next(), path: path, wal: wal, decisionLog: decisionLog, logger: logger,
+            runtime: runtime, loop: runtimeGroup.next(), wal: wal, decisionLog: decisionLog, logger: logger,
             onFatal: onFatal)
         self.options = options
         let limits = ConnectionLimits(files: options.maximumFiles)

@@ -76,11 +76,11 @@ final class NodeDriver: @unchecked Sendable {
     private var catchingUp = CatchingUp.notAsked
 
     init(
-        runtime: consuming NodeRuntime<DecisionPath>, loop: any EventLoop, path: DecisionPath, wal: WriteAheadLog,
+        runtime: consuming NodeRuntime<DecisionPath>, loop: any EventLoop, wal: WriteAheadLog,
         decisionLog: DecisionLog?, logger: Logger, onFatal: @escaping @Sendable (StartFailure) -> Void
     ) {
         self.loop = loop
-        self.path = path
+        path = runtime.store
         self.wal = wal
         self.logger = logger
         self.decisionLog = decisionLog

@@ -101,7 +101,7 @@ extension NodeRuntime {
     package mutating func campaign() { raft.campaign() }
 
     /// Limits the number of bounds in a command, for the same purpose.
-    package mutating func limitCommands(toBounds most: Int) { owner.maximumBounds = most }
+    package mutating func limitCommands(toBounds maximum: Int) { owner.maximumBounds = maximum }
 
     /// Starts an election without pre-votes, for the same purpose.
     package mutating func stand() { raft.stand() }

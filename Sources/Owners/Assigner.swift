@@ -312,15 +312,15 @@ public struct Assigner: Sendable {
     /// its part.
     private mutating func balance(_ load: VoterMap<Int>, state: borrowing ReplicatedState, into wishes: inout Wishes) {
         guard wishes.assignments.isEmpty, tick >= settledSince + detection, tick >= lastHandOver + detection / 4,
-            let most = load.entries.max(by: { ($0.value, $0.key) < ($1.value, $1.key) }),
-            let least = load.entries.filter({ isSteady($0.key) }).min(by: {
+            let busiest = load.entries.max(by: { ($0.value, $0.key) < ($1.value, $1.key) }),
+            let idlest = load.entries.filter({ isSteady($0.key) }).min(by: {
                 ($0.value, $0.key) < ($1.value, $1.key)
-            }), most.value - least.value >= 2
+            }), busiest.value - idlest.value >= 2
         else { return }
         lastHandOver = tick
-        var left = min(Assigner.maximumMoves, (most.value - least.value) / 2)
-        for range in RangeID.all where left > 0 && state.owner(of: range)?.node == most.key {
-            wishes.handOvers.append((most.key, range, state.epoch(of: range)))
+        var left = min(Assigner.maximumMoves, (busiest.value - idlest.value) / 2)
+        for range in RangeID.all where left > 0 && state.owner(of: range)?.node == busiest.key {
+            wishes.handOvers.append((busiest.key, range, state.epoch(of: range)))
             left -= 1
         }
     }

@@ -165,7 +165,7 @@ public struct Lender: ~Copyable {
             place = self.place(of: item.id, at: clock)
             share = contention.share(
                 place, holder: conversation, weight: Int64(item.weight), of: item.terms, at: clock)
-            requests[Int(place) - 1] = item.waiting.usualRequest(after: requests[Int(place) - 1])
+            requests[Int(place) - 1] = item.waiting.typicalRequest(after: requests[Int(place) - 1])
         }
         var isHungry = item.refused > 0
         var granted = Amount.zero
@@ -346,15 +346,15 @@ public struct Lender: ~Copyable {
         let span: HeldSpan? = store.withTable(for: item.id) { table in
             guard let standing = table.standing(item.id, scaled: scaled) else { return nil }
             let room = standing.held - share.closed
-            let least = max(interval, request)
+            let minimum = max(interval, request)
             // Each client gets its share. Among many, the first ones get at least enough for two requests, or nobody
             // would get anything useful. A client over its fair share cannot use the closed part.
-            let offer = max(share.portion(of: room), min(room, item.want, 2 * least))
+            let offer = max(share.portion(of: room), min(room, item.want, 2 * minimum))
             // If the spans lie right before the axis, they expire before they are used up.
             let isNear = standing.tat - standing.axis < item.terms.room(for: .normal) / 2
-            let most = min(offer, isNear ? max(item.want, Lender.pieceTime) : item.want)
-            guard most >= least else { return nil }
-            return table.take(item.id, from: least, to: most, unit: interval, tag: bracket.tag, scaled: scaled)
+            let maximum = min(offer, isNear ? max(item.want, Lender.pieceTime) : item.want)
+            guard maximum >= minimum else { return nil }
+            return table.take(item.id, from: minimum, to: maximum, unit: interval, tag: bracket.tag, scaled: scaled)
         }
         guard let span else { return nil }
         if span.end.ns - (bracket.base + scaled) < Lender.minimumLife {

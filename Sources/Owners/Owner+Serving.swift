@@ -61,7 +61,7 @@ extension Owner {
             share = tenures[range].contention.share(
                 place, holder: conversation, weight: Int64(item.weight), of: item.terms, at: axis)
         }
-        bucket.record.request = item.waiting.usualRequest(after: bucket.record.request)
+        bucket.record.request = item.waiting.typicalRequest(after: bucket.record.request)
         let before = tenures[range].shownTat(of: bucket, axis: axis)
         var isHungry = item.refused > 0
         for group in item.waiting {

@@ -137,14 +137,14 @@ extension Tenure {
         let covered = coveredEnd(of: bucket, log: log, axis: axis) - bucket.tat
         let from = min(bucket.tat, axis + terms.tolerance)
         let ahead = lookAhead(terms, from: from, axis: axis, commitTime: commitTime)
-        let least = max(ahead / 2, min(ahead, commitTime + Owner.batchingTime))
+        let minimumAhead = max(ahead / 2, min(ahead, commitTime + Owner.batchingTime))
         let slack = parameters.slack(tolerance: terms.tolerance, exact: terms.exact)
         // A bucket needs no bound within its slack. A slow bucket asks for one when its next token is due.
         guard bucket.tat > axis + slack / 2, slack < terms.tolerance, 2 * terms.emissionInterval <= ahead,
-            covered < least
+            covered < minimumAhead
         else { return [] }
         var need: Need = []
-        if bucket.record.proposed - bucket.tat < least {
+        if bucket.record.proposed - bucket.tat < minimumAhead {
             propose(from + ahead, for: &bucket)
             need.insert(.sometime)
         }

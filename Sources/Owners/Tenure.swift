@@ -110,8 +110,8 @@ struct Tenure: ~Copyable {
     /// it forgets the fullest bucket that it saw and raises the floor of its class to that bucket's `tat`. All buckets
     /// of the class without a record then lose the part of a burst that this one had used.
     private mutating func makeRoom(log: borrowing RangeState, axis: AxisTime) {
-        let least = sweep(128, log: log, axis: axis)
-        guard buckets.isFull, let (id, _) = least, let position = buckets.find(id) else {
+        let leastUsed = sweep(128, log: log, axis: axis)
+        guard buckets.isFull, let (id, _) = leastUsed, let position = buckets.find(id) else {
             if buckets.isFull { makeRoom(log: log, axis: axis) }
             return
         }

@@ -62,8 +62,7 @@ package struct Hello: Equatable, Sendable {
     package static func abbreviated(members: String) -> String {
         guard members.utf8.count > maximumMembersBytes else { return members }
         // FNV-1a is enough to tell clusters apart. It does not protect them.
-        var hash: UInt64 = 0xCBF2_9CE4_8422_2325
-        for byte in members.utf8 { hash = (hash ^ UInt64(byte)) &* 0x0100_0000_01B3 }
+        let hash = FNV1a.hash(Array(members.utf8))
         // If the cut divides a character, the text may become three bytes longer.
         return String(decoding: members.utf8.prefix(maximumMembersBytes - 32), as: UTF8.self)
             + "…" + String(hash, radix: 16)

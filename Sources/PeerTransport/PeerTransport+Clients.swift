@@ -16,13 +16,13 @@ extension PeerTransport {
     ) {
         loop.assertInEventLoop()
         guard let client = clients[id], client.isOpen else { return }
-        let most = configuration.maximumBufferedBytesPerClient
+        let maximumBytes = configuration.maximumBufferedBytesPerClient
         let own = client.ownBytes + Frame.lengthBytes + 1 + message.count
         let shared = client.bufferedBytes - client.ownBytes + rest.readableBytes
         // A client may still be reading one copy of what is shared when the next one comes, however long they are.
-        guard own <= most, shared <= max(most, 2 * total) else {
+        guard own <= maximumBytes, shared <= max(maximumBytes, 2 * total) else {
             return disconnect(
-                client, "more than \(most) bytes wait for a client that does not read them: connect again")
+                client, "more than \(maximumBytes) bytes wait for a client that does not read them: connect again")
         }
         client.queue(message, sharing: rest)
         totals.clientMessagesSent += 1

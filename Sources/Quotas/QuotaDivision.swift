@@ -112,9 +112,9 @@ public struct QuotaDivision: Sendable {
                 .map { assign(0, to: $0, at: now) }
             return step
         }
-        let most = max(1, min(level / 2, share))
-        let shares = shares(of: most, fullness: level / Double(burst), at: now)
-        if !shares.isEmpty { step.cost = divide(Int64(most), by: shares) }
+        let maximumTokens = max(1, min(level / 2, share))
+        let shares = shares(of: maximumTokens, fullness: level / Double(burst), at: now)
+        if !shares.isEmpty { step.cost = divide(Int64(maximumTokens), by: shares) }
         return step
     }
 
@@ -165,16 +165,19 @@ public struct QuotaDivision: Sendable {
         let equal = rate / Double(planes.count)
         let demands = planes.compactMap(\.demand)
         // Somebody new counts as much as the others.
-        let usual = demands.isEmpty ? equal : demands.reduce(0, +) / Double(demands.count)
+        let average = demands.isEmpty ? equal : demands.reduce(0, +) / Double(demands.count)
         // Every data plane gets something, since the next requests may come anywhere.
-        return planes.map { max($0.demand ?? usual, equal / 32) }
+        return planes.map { max($0.demand ?? average, equal / 32) }
     }
 
-    /// The data planes that should get new tokens now, with their demand. There are at most `most` tokens for them.
+    /// The data planes that should get new tokens now, with their demand. There are at most `maximumTokens` tokens for
+    /// them.
     ///
     /// An assignment replaces what is left of the one before. So the less the bucket has, the longer data planes have
     /// to wait until theirs is used up.
-    private func shares(of most: Double, fullness: Double, at now: ClockTime) -> [(index: Int, weight: Double)] {
+    private func shares(
+        of maximumTokens: Double, fullness: Double, at now: ClockTime
+    ) -> [(index: Int, weight: Double)] {
         let (weights, equal) = (weights, rate / Double(planes.count))
         let total = weights.reduce(0, +)
         let isEarly = nextRound.map { now < $0 } ?? false
@@ -187,7 +190,7 @@ public struct QuotaDivision: Sendable {
             // Its demand may have grown since its last report.
             let use = max(planes[i].demand ?? equal, equal * fullness / 2)
             let left = Double(assignment.tokens) - use * age
-            return left <= most * weight / total * fullness / 2
+            return left <= maximumTokens * weight / total * fullness / 2
         }
     }
 

@@ -59,7 +59,7 @@ public enum Decimal {
     }
 
     /// The maximum number of bytes that ``write(_:to:)`` writes.
-    static let longest = 20
+    static let maximumLength = 20
 
     /// Writes `value` and returns the address after its last digit.
     @inline(__always)

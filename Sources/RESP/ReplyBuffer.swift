@@ -120,7 +120,7 @@ public struct ReplyBuffer: ~Copyable {
 
     /// Adds an array of five integers. It is the same in both versions.
     public mutating func throttle(_ reply: ThrottleReply) {
-        reserve(4 + 5 * (Decimal.longest + 3))
+        reserve(4 + 5 * (Decimal.maximumLength + 3))
         var at = base + count
         at[0] = UInt8(ascii: "*")
         at[1] = UInt8(ascii: "5")
@@ -153,7 +153,7 @@ public struct ReplyBuffer: ~Copyable {
     }
 
     private mutating func header(_ type: UInt8, _ value: Int64) {
-        reserve(Decimal.longest + 3)
+        reserve(Decimal.maximumLength + 3)
         put(type)
         count = Decimal.write(value, to: base + count) - base
         putLineEnd()

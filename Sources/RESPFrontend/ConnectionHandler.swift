@@ -55,16 +55,15 @@ final class ConnectionHandler: ChannelDuplexHandler {
 
     init(
         session: consuming Session, mailbox: ConnectionMailbox, slots: any SlotHandler, totals: SharedCounts,
-        budget: FrontendBudget,
-        idleTimeout: TimeAmount?, logger: Logger
+        options: RESPServer.Options, logger: Logger
     ) {
         number = session.number
         self.session = session
         self.mailbox = mailbox
         self.slots = slots
         self.totals = totals
-        share = FrontendBudget.Share(of: budget)
-        self.idleTimeout = idleTimeout
+        share = FrontendBudget.Share(of: options.budget)
+        idleTimeout = options.idleTimeout
         self.logger = logger
     }
 

@@ -64,8 +64,6 @@ final class Gate: Sendable {
             path: path, totals: totals)
         try channel.pipeline.syncOperations.addHandler(
             ConnectionHandler(
-                session: session, mailbox: mailbox, slots: slots, totals: totals, budget: budget,
-                idleTimeout: options.idleTimeout,
-                logger: logger))
+                session: session, mailbox: mailbox, slots: slots, totals: totals, options: options, logger: logger))
     }
 }

@@ -85,8 +85,8 @@ extension Recording {
         let terms = first.terms
         var text = "{\"key\":\(number)"
         if name.terms == nil { text += ",\"rule\":\(RuleFile.quoted(name.rule))" }
-        let isUsual = limits[name.rule].map { BucketTerms($0).hasSameArithmetic(as: terms) } ?? false
-        if !isUsual { text += ",\"limit\":\(Recording.limit(terms))" }
+        let hasRuleLimit = limits[name.rule].map { BucketTerms($0).hasSameArithmetic(as: terms) } ?? false
+        if !hasRuleLimit { text += ",\"limit\":\(Recording.limit(terms))" }
         let tokens = Double(first.left) / Double(terms.emissionInterval) * Double(terms.unit)
         return text + ",\"tokens\":\((tokens * 1_000).rounded() / 1_000)}"
     }

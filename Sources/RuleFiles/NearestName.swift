@@ -6,13 +6,13 @@ package enum NearestName {
     /// Complexity: O(n·m) for each candidate, where n and m are the lengths. Only the first 64 bytes of a name count.
     package static func near(_ name: String, among candidates: [String], limit: Int) -> [String] {
         let wanted = Array(name.lowercased().utf8.prefix(64))
-        let most = max(1, wanted.count / 3)
+        let maximumDistance = max(1, wanted.count / 3)
         var found: [(distance: Int, name: String)] = []
         for candidate in candidates {
             let letters = Array(candidate.lowercased().utf8.prefix(64))
-            if abs(letters.count - wanted.count) > most { continue }
+            if abs(letters.count - wanted.count) > maximumDistance { continue }
             let distance = distance(wanted, letters)
-            if distance <= most { found.append((distance, candidate)) }
+            if distance <= maximumDistance { found.append((distance, candidate)) }
         }
         found.sort { $0.distance != $1.distance ? $0.distance < $1.distance : $0.name < $1.name }
         return found.prefix(limit).map(\.name)
@@ -26,9 +26,9 @@ package enum NearestName {
         for i in 0..<a.count {
             var next = [i + 1]
             for j in 0..<b.count {
-                var least = min(row[j] + (a[i] == b[j] ? 0 : 1), row[j + 1] + 1, next[j] + 1)
-                if i > 0, j > 0, a[i] == b[j - 1], a[i - 1] == b[j] { least = min(least, before[j - 1] + 1) }
-                next.append(least)
+                var minimum = min(row[j] + (a[i] == b[j] ? 0 : 1), row[j + 1] + 1, next[j] + 1)
+                if i > 0, j > 0, a[i] == b[j - 1], a[i - 1] == b[j] { minimum = min(minimum, before[j - 1] + 1) }
+                next.append(minimum)
             }
             before = row
             row = next

@@ -74,7 +74,7 @@ extension RuleFile {
 
     private static func yaml(_ concurrency: Concurrency, into text: inout String) {
         text += "    concurrency: \(concurrency.slots)\n"
-        if concurrency.lease != Concurrency.usualLease {
+        if concurrency.lease != Concurrency.defaultLease {
             text += "    lease: \(DurationText.render(concurrency.lease))\n"
         }
         guard !concurrency.weights.isEmpty else { return }

@@ -166,7 +166,7 @@ package struct RuleReader {
         let slots = integer(node, path: path, name: "concurrency", range: 1...Int64(Concurrency.maximumSlots))
         let lease =
             fields["lease"].map { duration($0, path: path, name: "lease", range: Concurrency.leases) }
-            ?? Concurrency.usualLease
+            ?? Concurrency.defaultLease
         let weights = weights(fields["weights"], path: path)
         guard let slots, let lease, let weights else { return nil }
         do { return try Concurrency(slots: Int(slots), lease: lease, weights: weights) } catch {

@@ -93,8 +93,8 @@ public struct SlotTable: Sendable {
 
         /// The newest caller of the client with the most that wait, unless that is hardly more than `count`.
         func greediest(than count: Int) -> SlotID? {
-            let most = clients.max { ($0.waiting.count, $1.id) < ($1.waiting.count, $0.id) }
-            return most.flatMap { $0.waiting.count > count + 1 ? $0.waiting.last?.id : nil }
+            let busiest = clients.max { ($0.waiting.count, $1.id) < ($1.waiting.count, $0.id) }
+            return busiest.flatMap { $0.waiting.count > count + 1 ? $0.waiting.last?.id : nil }
         }
 
         mutating func change(_ client: UInt64, _ body: (inout Client) -> Void) {

@@ -36,7 +36,7 @@ public final class PlainSlots: Sendable {
                 operation = .take(
                     SlotClaim(
                         id: id, rule: rule, pool: BucketID(high: 1, low: 0), client: 0, weight: 1,
-                        lease: Concurrency.usualLease, origin: 1))
+                        lease: Concurrency.defaultLease, origin: 1))
             case .renew(let id): operation = .renew(id)
             case .giveBack(let id): operation = .giveBack(id)
             }
@@ -73,6 +73,6 @@ public final class PlainSlots: Sendable {
     }
 
     private static func answer(_ grant: SlotTable.Grant) -> SlotAnswer {
-        .granted(slot: grant.slot, generation: grant.generation, lease: Concurrency.usualLease)
+        .granted(slot: grant.slot, generation: grant.generation, lease: Concurrency.defaultLease)
     }
 }

@@ -60,7 +60,7 @@ struct Chaos {
     /// What was committed when each read was asked for.
     private var reads: [ReadID: LogIndex] = [:]
     /// A hash of all events.
-    private(set) var trace: UInt64 = 0xCBF2_9CE4_8422_2325
+    private(set) var trace = FNV1a()
     /// How often each of these happened. A sweep fails if one of them no longer happens.
     private(set) var seen: [Event: Int] = [:]
 
@@ -424,7 +424,7 @@ struct Chaos {
     private func place(of id: NodeID) -> Int { Int(id.rawValue) - 1 }
 
     mutating func note(_ event: UInt64, _ detail: Int) {
-        for number in [event, UInt64(bitPattern: Int64(detail))] { trace = (trace ^ number) &* 0x100_0000_01B3 }
+        for number in [event, UInt64(bitPattern: Int64(detail))] { trace.combine(number) }
     }
 
     private mutating func note(_ event: UInt64, _ message: Message) {
@@ -440,9 +440,7 @@ struct Chaos {
     }
 
     private static func fold(_ hash: UInt64, _ entry: Entry) -> UInt64 {
-        entry.payload.reduce((hash ^ entry.term) &* 0x9E37_79B9_7F4A_7C15 &+ entry.index) {
-            ($0 ^ UInt64($1)) &* 0x100_0000_01B3
-        }
+        SplitMix64.mix(SplitMix64.mix(hash ^ entry.term) &+ entry.index) ^ FNV1a.hash(entry.payload)
     }
 
     /// A state of several chunks.

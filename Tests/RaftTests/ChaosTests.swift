@@ -1,3 +1,4 @@
+import Basics
 import Testing
 
 /// Checks the properties of the paper's figure 3 under all faults that its section 2 allows.
@@ -51,8 +52,8 @@ struct ChaosTests {
             size: 5, steps: 1500, preVote: true, checkQuorum: true, changesMembers: changesMembers)
         var traces: Set<UInt64> = []
         for seed in 1...20 as ClosedRange<UInt64> {
-            let first = try Chaos.run(seed: seed, options).trace
-            #expect(try Chaos.run(seed: seed, options).trace == first)
+            let first = try Chaos.run(seed: seed, options).trace.value
+            #expect(try Chaos.run(seed: seed, options).trace.value == first)
             traces.insert(first)
         }
         #expect(traces.count == 20)

@@ -61,8 +61,8 @@ struct RateLimitCheck {
                 continue
             }
             // No bucket can have and owe more.
-            let most = bucket.terms.tokens(in: bucket.terms.tolerance + bucket.terms.maximumDebt)
-            let hits = min(descriptors[index].hits, most)
+            let maximumHits = bucket.terms.tokens(in: bucket.terms.tolerance + bucket.terms.maximumDebt)
+            let hits = min(descriptors[index].hits, maximumHits)
             descriptors[index].asked = hits
             switch path.charge(hits, to: bucket, key: key, drift: drift, now: now) {
             case .paid(let decision): descriptors[index].decision = decision

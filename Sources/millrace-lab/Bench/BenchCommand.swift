@@ -103,7 +103,7 @@ struct Bench: AsyncParsableCommand {
         var connections = 50
 
         func validate() throws {
-            guard seconds > 0, seconds <= LoadGenerator.longest, (1...100).contains(rounds),
+            guard seconds > 0, seconds <= LoadGenerator.maximumSeconds, (1...100).contains(rounds),
                 (1...1000).contains(connections)
             else { throw ValidationError("seconds from 0 to 60, rounds from 1 to 100, connections from 1 to 1000") }
         }

@@ -34,11 +34,12 @@ struct LoadGenerator {
     }
 
     /// The maximum duration of a measurement, in seconds.
-    static let longest: Double = 60
+    static let maximumSeconds: Double = 60
 
     /// Runs for `seconds` and counts the answers.
     func run(seconds: Double, group: any EventLoopGroup) async throws -> Result {
-        precondition(seconds <= LoadGenerator.longest, "a measurement takes at most \(LoadGenerator.longest) s")
+        precondition(
+            seconds <= LoadGenerator.maximumSeconds, "a measurement takes at most \(LoadGenerator.maximumSeconds) s")
         let end = DispatchTime.now().uptimeNanoseconds + UInt64(seconds * 1e9)
         let start = DispatchTime.now().uptimeNanoseconds
         var channels: [(any Channel, EventLoopFuture<(Int, Int)>)] = []
@@ -55,10 +56,7 @@ struct LoadGenerator {
                                 NIOSSLClientHandler(context: tls, serverHostname: nil))
                         }
                         try channel.pipeline.syncOperations.addHandler(
-                            Connection(
-                                first: i, step: connections, pipeline: pipeline, framing: framing, request: request,
-                                end: end,
-                                done: promise))
+                            Connection(number: i, of: self, end: end, done: promise))
                     }
                 }
                 .connect(host: host, port: port).get()
@@ -92,16 +90,12 @@ private final class Connection: ChannelInboundHandler {
     private var answers = 0
     private var isDone = false
 
-    init(
-        first: Int, step: Int, pipeline: Int, framing: LoadGenerator.Framing,
-        request: @escaping @Sendable (Int) -> [UInt8],
-        end: UInt64, done: EventLoopPromise<(Int, Int)>
-    ) {
-        next = first
-        self.step = step
-        self.pipeline = pipeline
-        self.framing = framing
-        self.request = request
+    init(number: Int, of load: LoadGenerator, end: UInt64, done: EventLoopPromise<(Int, Int)>) {
+        next = number
+        step = load.connections
+        pipeline = load.pipeline
+        framing = load.framing
+        request = load.request
         self.end = end
         self.done = done
         counter = AnswerCounter(framing)
