@@ -6,7 +6,7 @@ import Raft
 final class Reads: Invariant {
     /// The last entry that any node has called committed.
     @exclusivity(unchecked) private var committed: LogIndex = 0
-    /// What each read that is under way must bring, by its number.
+    /// The log index that each pending read must reach, by the read's number.
     private var due: PerNode<[UInt64: LogIndex]> = PerNode()
 
     init() { super.init("Reads", actions: true) }

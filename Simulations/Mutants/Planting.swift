@@ -8,7 +8,7 @@ package struct Planting {
         var place: Range<Int>
     }
 
-    /// What is wrong with the edits, and how to mend it. Empty if all of them can be applied.
+    /// What is wrong with the edits, and how to fix it. Empty if all of them can be applied.
     package private(set) var problems: [String] = []
     private var sources: [String: SourceText] = [:]
     private var changes: [String: [Change]] = [:]
@@ -94,7 +94,7 @@ package struct Planting {
         return text + source[end..<source.bytes.count]
     }
 
-    /// The code that does what the bug in force at this place wants, and otherwise what it did before.
+    /// The code that runs the active bug's replacement, or the original if no bug is active here.
     private static func switched(_ changes: [Change], original: String) -> String {
         switch changes[0].edit.kind {
         case .expression:

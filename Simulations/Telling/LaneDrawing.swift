@@ -129,7 +129,7 @@ extension Drawing {
                 }
             }
         }
-        // Above the bar what it owns, on it how it ends and begins, below it what is done to its clock and disk.
+        // Ownership is drawn above the bar, starts and stops on it, and clock and disk faults below it.
         for (events, glyph, offset) in Drawing.glyphs {
             let some = moments.filter { events.contains($0.event) && !($0.event == "start" && $0.time == 0) }
             for mark in marks(some) {

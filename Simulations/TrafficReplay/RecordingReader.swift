@@ -72,7 +72,7 @@ package struct RecordingReader {
         for entry in entries {
             switch entry.key {
             case "at":
-                // Not a number is in no range.
+                // The range check also rejects NaN.
                 guard let seconds = entry.value.number, (0...Recording.maximumSeconds).contains(seconds),
                     case let time = Int64((seconds * 1e9).rounded()), time <= duration
                 else { throw wrong(entry, "seconds from 0 to the end of the recording") }

@@ -61,7 +61,7 @@ struct Domains: Hashable, Sendable {
         for (name, before) in then { set(name, to: before, version: version) }
     }
 
-    /// Why there cannot be so many domains; nil if there can.
+    /// The reason why the domains exceed a limit; nil if they do not.
     var refusal: String? {
         if current.count > Domain.maximumDomains {
             return "there would be \(current.count) domains, and the maximum is \(Domain.maximumDomains): delete some"

@@ -3,7 +3,7 @@
 /// Nodes of different versions share one log during a rolling upgrade. So a format is used only after all members have
 /// said that they know it, and an entry of the log has switched it on (design, section 3).
 public enum Format: UInt8, CaseIterable, Comparable, Sendable {
-    /// Of version 0.1, whose members never changed.
+    /// The format of version 0.1, in which members never change.
     case fixedMembers = 4
     /// The log also says who the members are, and where; and when the earlier versions of a rule have refilled. Bounds
     /// count a little longer. Nodes with this format also know settlements, charges and requests that give tokens back.

@@ -182,7 +182,7 @@ public struct ReplicatedState: ~Copyable {
                 }
                 deleted.add(next.remove(at: at), axis: axis)
             case .rollBack(let version, let prefix):
-                // What this makes of it are changes like any others, and so they refill no bucket either.
+                // This produces ordinary rule changes, so it refills no bucket either.
                 guard version < index, version >= domains.forgotten,
                     let back = history.changes(of: next, backTo: version, prefix: prefix)
                 else { return [.done(request, refusal: refusal(ofVersion: version))] }
@@ -227,7 +227,7 @@ public struct ReplicatedState: ~Copyable {
             : "there is no version \(version) yet: 'millrace rules history' shows the versions"
     }
 
-    /// Why there cannot be so many rules, or so many deleted ones; nil if there can.
+    /// The reason why there are too many rules or deleted rules; nil if both are within their limits.
     private static func refusal(rules: Int, _ deleted: inout DeletedRules, axis: AxisTime) -> String? {
         if rules > RuleDirectory.maximumRules {
             return "there would be \(rules) rules, and the maximum is \(RuleDirectory.maximumRules): delete some first"

@@ -5,8 +5,8 @@ import LimiterCore
 // `axis` is always the latest time up to which any owner may have handed out slack.
 
 extension VersionedRule {
-    /// What is added to the time that a rule's buckets take to refill: an hour for requests that waited, and an hour
-    /// for axes that are behind others. A restart of all nodes sets an idle range's axis back by up to a minute.
+    /// A margin on the time that a rule's buckets take to refill: an hour for requests that waited, and an hour for
+    /// axes that are behind others. A restart of all nodes sets an idle range's axis back by up to a minute.
     private static let spareTime = 2 * Rule.maximumDelay
 
     /// The rule after a change. It keeps its version if the arithmetic is the same. Otherwise it gets a new one, and
@@ -27,7 +27,7 @@ extension VersionedRule {
         return next
     }
 
-    /// Why the rule cannot have so many earlier versions yet; nil if it can.
+    /// The reason why the rule has too many earlier versions; nil if it is within the limit.
     func refusal(axis: AxisTime) -> String? {
         guard previous.count > VersionedRule.maximumPrevious, let first = previous.map(\.refilled).min() else {
             return nil

@@ -8,7 +8,7 @@ package import NIOCore
 ///
 /// Call all methods on the loop.
 package final class NodeFinder {
-    /// How long somebody who knows some addresses waits for the look-ups of the others.
+    /// How long to wait for the remaining look-ups once some addresses are known.
     private static let patience = TimeAmount.milliseconds(100)
 
     private let source: NodeSource

@@ -3,7 +3,7 @@ import HummingbirdCore
 import LimiterCore
 import RuleFiles
 
-/// Who changed which rule and when, and the way back.
+/// The routes for the rules' history and for rollbacks.
 extension AdminRoutes {
     /// Answers `GET /v1/history`.
     func history(_ query: [(name: String, value: String)]) async throws(Problem) -> Response {

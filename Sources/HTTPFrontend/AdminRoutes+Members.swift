@@ -3,7 +3,7 @@ import Basics
 import HummingbirdCore
 import NIOCore
 
-/// Who belongs to the cluster, and who leads it.
+/// The routes for the cluster's members and its leadership.
 extension AdminRoutes {
     /// Answers `GET /v1/members`.
     func members() async -> Response {

@@ -1,7 +1,7 @@
 import AccessTokens
 import HTTPTypes
 
-/// Who sends a request, and what it may do.
+/// The sender of a request, with its permissions.
 struct Caller: Sendable {
     /// Nil if the node needs no tokens. Then every caller may do everything.
     let token: AccessToken?

@@ -10,7 +10,7 @@ import Synchronization
 final class RecordRoute: Sendable {
     /// The time between two batches.
     private static let pause = Duration.milliseconds(100)
-    /// After so many pauses without a batch, a sign of life shows whether the client is still there.
+    /// After this many pauses without a batch, a sign of life shows whether the client is still there.
     private static let maximumSilence = 5
 
     private let control: any NodeControl

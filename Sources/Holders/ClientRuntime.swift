@@ -43,7 +43,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
 
     // MARK: Events
 
-    /// Takes note that one tick of the configured length has passed.
+    /// Records that one tick of the configured length has passed.
     public mutating func tick(now: ClockTime) {
         ticks += 1
         isTickDue = true
@@ -62,7 +62,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         assembly = RuleAssembly()
     }
 
-    /// Takes note that the connection is gone. Allowances stay valid, and requests wait for the next one.
+    /// Records that the connection is gone. Allowances stay valid, and requests wait for the next one.
     public mutating func disconnected() {
         isConnected = false
         node = nil
@@ -118,7 +118,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         slots.add(request, number: number, until: now + patience)
     }
 
-    /// Takes note that the caller of a request for a slot no longer waits.
+    /// Records that the caller of a request for a slot no longer waits.
     public mutating func withdrawSlotRequest(_ number: UInt64, now: ClockTime) { slots.withdraw(number, now: now) }
 
     /// Gives a slot back that nobody wants any more.
@@ -132,8 +132,8 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     /// The clock may have stood still or jumped. This drops all allowances and brackets.
     public mutating func distrustClock() { holder.distrustClock(store: store) }
 
-    /// Takes note that the client is about to stop. The next report has its last usage, and ``hasLeft`` says when that
-    /// has been acknowledged.
+    /// Records that the client is about to stop. The next report has its last usage, and ``hasLeft`` says when that has
+    /// been acknowledged.
     public mutating func leave(now: ClockTime) {
         isLeaving = true
         isTickDue = true
@@ -141,7 +141,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
 
     // MARK: What follows
 
-    /// Does what follows from the events since the last call, and returns what the driver has to carry out.
+    /// Processes the events since the last call, and returns the outputs for the driver.
     public mutating func finish(now: ClockTime) -> ClientOutputs {
         if isTickDue {
             isTickDue = false
@@ -202,14 +202,14 @@ public struct ClientConfiguration: Sendable {
     public init() {}
 }
 
-/// The node sent what no correct node of this cluster sends.
+/// The node sent a message that violates the protocol.
 public struct ClientViolation: Error, Equatable, Sendable, CustomStringConvertible {
     public var description: String
 
     init(_ description: String) { self.description = description }
 }
 
-/// What follows from one batch of a client's events. The driver carries it out.
+/// The outputs of one batch of a client's events. The driver carries them out.
 public struct ClientOutputs: Sendable {
     /// Messages to send to the node, in this order.
     public var messages: [ClientMessage] = []

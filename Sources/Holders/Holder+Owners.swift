@@ -1,7 +1,7 @@
 public import Basics
 public import LimiterCore
 
-// Who answers for each range, and what follows when that changes.
+// Tracks the owner of each range, and reroutes requests when it changes.
 
 extension Holder {
     /// Says how many nodes share each bucket while they cannot reach its owner (`onIsolation: share`).
@@ -53,7 +53,7 @@ extension Holder {
     }
 
     mutating func routeWaiting(now: ClockTime) {
-        // Usually none can go. Then tens of thousands need not be copied.
+        // Usually no request can be routed. This check avoids copying tens of thousands of them.
         guard unrouted.contains(where: { $0.notBefore <= now && owner(for: $0) != nil }) else { return }
         let waiting = unrouted
         unrouted = []

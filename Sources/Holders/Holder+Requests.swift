@@ -37,9 +37,9 @@ extension Holder {
         conversations[conversation(with: owner, now: now)].queue.append(waiting)
     }
 
-    /// Who can be asked now; nil if nobody.
+    /// The owner to ask for this request; nil if none is available.
     func owner(for waiting: Waiting) -> Tenant? {
-        // A new cluster needs a moment until all nodes know that all of them know charges.
+        // A new cluster needs a moment to learn that all its nodes support charges.
         guard waiting.request.purpose == .take || canSettle else { return nil }
         return owners[waiting.request.bucket.range.index]
     }
@@ -86,7 +86,7 @@ extension Holder {
         }
     }
 
-    /// Counts a decision for its rule. Requests that only look, and tokens that come back, are no decisions.
+    /// Counts a decision for its rule. Requests that only look, and tokens that come back, do not count as decisions.
     private mutating func count(_ decision: Decision, about request: PendingRequest) {
         guard request.purpose == .take, request.cost > 0 else { return }
         // For a client's request, the client makes the shadow rule's exception.
@@ -108,7 +108,7 @@ extension Holder {
         case .unavailable: counters.unavailable += 1
         }
         count(decision, about: waiting.request)
-        // A client tells its own requests, and a front end those that it gathers.
+        // A client reports its own requests to watchers, and a front end reports the requests that it gathers.
         if waiting.request.bucket.isWatched, waiting.sink != Holder.clientSink, !waiting.request.gathers {
             watched.append(WatchedRequest(waiting.request, decision, arrived: waiting.deadline + -patience))
         }

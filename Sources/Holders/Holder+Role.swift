@@ -1,9 +1,10 @@
 import LimiterCore
 
 extension Holder {
-    /// Whose holder it is. Where the two differ only by a number, it is here.
+    /// Whether a holder belongs to a node or to an embedded client, and the limits that depend on that.
     public enum Role: Hashable, Sendable {
-        /// A node in a cluster of so many. Its weight differs from key to key: it is the sum of its clients' weights.
+        /// A node in a cluster of the given size. Its weight differs from key to key: it is the sum of its clients'
+        /// weights.
         case node(ofCluster: Int)
         /// An embedded client. It names its buckets to its node, which looks up the rest.
         case client(weight: UInt32 = 1)

@@ -4,7 +4,7 @@ package import LimiterCore
 // report takes it to the owner. From there, any node can use it.
 
 extension Holder {
-    /// Notes the reservations that have ended since the last tick. What waits for an owner now asks for a report.
+    /// Notes the reservations that have ended since the last tick. Pending settlements make a report due.
     mutating func settle(_ reservations: [SettledReservation], now: ClockTime) {
         for reservation in reservations { settle(reservation, now: now) }
         for i in conversations.indices { conversations[i].isSettlementDue = !conversations[i].settled.isEmpty }

@@ -29,7 +29,7 @@ extension Holder {
             RuleDecisions(
                 limited: isShadow ? 0 : over, shadowed: isShadow ? over : 0, clientTokens: UInt64(max(0, used))),
             for: bucket)
-        // The numbers come from a message. More than a whole bucket of each is not believed.
+        // The numbers come from a message. Each is capped at one whole bucket.
         let maximumTokens = bucket.room / interval
         let asked = (Amount(min(maximumTokens, used / bucket.terms.unit)) + min(maximumTokens, refused)) * interval
         keys.ask(bucket, key: key, asked: asked.value, now: now)

@@ -38,7 +38,7 @@ public struct Holder: ~Copyable {
         var usage: [AllowanceTable.Usage] = []
         /// Reservations that have ended, for the next reports.
         var settled: [SettledReservation] = []
-        /// Whether these ask for a report of their own. They do so at most once in each tick.
+        /// Whether the ended reservations need a report of their own. That happens at most once per tick.
         var isSettlementDue = false
         /// The readings of the last answer. There are none after a report was given up.
         var readings: [AxisReading] = []
@@ -78,7 +78,7 @@ public struct Holder: ~Copyable {
     /// Requests that have been sent and wait for a verdict, by ticket.
     var tickets: [UInt64: Waiting] = [:]
     var nextTicket: UInt64 = 1
-    /// The deadlines of tickets. Those of decided requests stay until they pass.
+    /// The deadlines of tickets. A decided request's deadline stays here until it has passed.
     var deadlines = Deadlines()
     /// Requests whose range has no known owner.
     var unrouted: [Waiting] = []
@@ -101,7 +101,7 @@ public struct Holder: ~Copyable {
     /// Decided requests of this process's own callers, for those who watch their buckets.
     var watched: [WatchedRequest] = []
     public internal(set) var counters = Counters()
-    /// What owners, isolation and this node for its clients have decided, by rule.
+    /// Decision counts by rule. They include verdicts, `onIsolation`, and this node's decisions for its clients.
     package var decisions = DecisionCounts()
 
     public struct Counters: Hashable, Sendable {
@@ -123,14 +123,14 @@ public struct Holder: ~Copyable {
 
     /// The maximum number of requests that wait at a node.
     public static let maximumWaiting = 65_536
-    /// The sink of requests that a node's ``Lender`` makes for embedded clients. Those of callers count from 0.
+    /// The sink of requests that a node's ``Lender`` makes for embedded clients. Callers' sinks are numbered from 0.
     public static let clientSink = -1
-    /// The maximum number of ended reservations that wait for the next report to an owner. What others did not use
-    /// stays here.
+    /// The maximum number of ended reservations that wait for the next report to an owner. The unused tokens of further
+    /// reservations stay with this holder.
     static let maximumSettled = 16_384
     /// The maximum number of buckets whose usage waits for the next report to an owner.
     static let maximumUsage = Report.maximumItems
-    /// The maximum number of tokens that one message can report as used. More is not believed.
+    /// The maximum number of tokens that one message can report as used. Larger numbers are capped.
     static let maximumNotedUse: Int64 = 1 << 40
     /// How long a report waits for its answer before it is repeated.
     static let repeatAfter: Int64 = 50_000_000

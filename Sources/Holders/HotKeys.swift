@@ -8,7 +8,7 @@ struct HotKeys {
     struct Entry {
         var bucket: RequestedBucket
         var key: [UInt8]
-        /// The virtual time asked for per time: 1 is as much as the limit refills.
+        /// The demand relative to the refill rate: at 1, tokens are requested as fast as they refill.
         var demand: Double
         /// The virtual time asked for since ``updatedAt``.
         var asked: Amount

@@ -2,8 +2,8 @@ public import LimiterCore
 
 /// Notes the requests of a process while somebody records the cluster's traffic.
 ///
-/// If there are too many keys, it halves the part of the keys that it records. So of each key either all requests are
-/// recorded or none. Requests for which there is no room until the next batch are only counted.
+/// If there are too many keys, it halves the part of the keys that it records. So a key's requests are either all
+/// recorded or all skipped. Requests for which there is no room until the next batch are only counted.
 public struct Recorder: Sendable {
     /// The maximum number of keys that a process records.
     public static let maximumKeys = 65_536

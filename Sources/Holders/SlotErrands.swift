@@ -24,7 +24,7 @@ struct SlotErrands {
         unsent.append(number)
     }
 
-    /// There is another node now, which knows of nothing.
+    /// Handles a connection to a new node, which knows none of the requests.
     mutating func connected() {
         unsent = errands.keys.sorted()
     }

@@ -14,7 +14,7 @@ public final class TrafficRecorder: Sendable {
 
     public var isRecording: Bool { recorder.withLock { $0 != nil } }
 
-    /// Begins anew with the keys whose sample number is at most `sampled`. `process` is a random number.
+    /// Starts again with the keys whose sample number is at most `sampled`. `process` is a random number.
     public func begin(sampled: UInt32, process: UInt64) {
         recorder.withLock { $0 = Recorder(process: process, isClient: isClient, sampled: sampled) }
         path.record { [weak self] request, directory in

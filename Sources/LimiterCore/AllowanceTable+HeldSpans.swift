@@ -53,8 +53,7 @@ extension AllowanceTable {
     /// Takes a span out of one of the bucket's spans: as long as possible, from `minimum` to `maximum` nanoseconds, in
     /// whole `unit`s. Returns nil if no span has so much left. With a `tag`, only spans of that epoch count.
     ///
-    /// `scaled` is the holder's stretched clock, as for a decision. What is taken counts neither as used nor as asked
-    /// for.
+    /// `scaled` is the holder's stretched clock, as for a decision. The span counts neither as usage nor as demand.
     public mutating func take(
         _ id: BucketID, from minimum: Int64, to maximum: Int64, unit: Int64, tag: UInt16? = nil, scaled: Int64
     ) -> HeldSpan? {

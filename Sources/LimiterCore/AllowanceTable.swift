@@ -82,7 +82,8 @@ public struct AllowanceTable: ~Copyable, Sendable {
     private var dirtyCount = 0
     /// Reservations that have ended, for the next report.
     var settled: [SettledReservation] = []
-    /// The maximum number of ended reservations that wait for the next report. What others did not use stays here.
+    /// The maximum number of ended reservations that wait for the next report. The unused tokens of further
+    /// reservations stay with this holder.
     public static let maximumSettled = 1_024
 
     /// An empty shard for at most `capacity` buckets. It allocates all its memory now.

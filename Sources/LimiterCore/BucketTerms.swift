@@ -45,8 +45,8 @@ public struct BucketTerms: Hashable, Sendable, BitwiseCopyable {
         return overflow || time > tolerance + maximumDebt ? nil : time
     }
 
-    /// The virtual time that `cost` tokens take, or nil if requests of this priority can never have so many (or `cost`
-    /// is negative).
+    /// The virtual time that `cost` tokens take, or nil if requests of this priority can never have that many (or
+    /// `cost` is negative).
     @inline(__always)
     public func time(of cost: Int64, for priority: Priority) -> Int64? {
         guard cost >= 0 else { return nil }

@@ -17,8 +17,8 @@ package struct Deadlines: Sendable {
         }
     }
 
-    /// Takes the ticket with the earliest deadline; nil if that is later than `now`. Of equal deadlines, the older
-    /// ticket comes first.
+    /// Takes the ticket with the earliest deadline; nil if that is later than `now`. If two deadlines are equal, the
+    /// older ticket comes first.
     package mutating func takeDue(at now: ClockTime) -> UInt64? {
         guard let first = heap.first, first.deadline <= now else { return nil }
         heap.swapAt(0, heap.count - 1)

@@ -115,7 +115,7 @@ public struct Gathering: Sendable {
     /// Spends all that was gathered, or puts it back, as the caller has decided by ``decisions``.
     public func finish(isAdmitted: Bool, on store: some AllowanceStore, now: ClockTime) {
         for tokens in held {
-            // What an owner has just given goes back there. What came from an allowance stays in it.
+            // Tokens that an owner has just granted go back to that owner. What came from an allowance stays in it.
             tokens.settle(
                 used: isAdmitted ? tokens.cost : 0, returns: tokens.takenAt == nil, on: store, drift: drift, now: now)
         }

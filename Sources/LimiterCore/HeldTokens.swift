@@ -37,7 +37,7 @@ struct HeldTokens: Sendable {
 }
 
 extension AllowanceStore {
-    /// Takes `cost` tokens out of an allowance, to be spent or put back; nil if no allowance has so many. Also returns
+    /// Takes `cost` tokens out of an allowance, to be spent or put back; nil if no allowance has enough. Also returns
     /// what is known of the bucket.
     func hold(
         _ bucket: RequestedBucket, key: [UInt8], cost: Int64, drift: DriftBound, now: ClockTime

@@ -78,7 +78,7 @@ public struct Limit: Hashable, Sendable, BitwiseCopyable {
         return min(part, units - 1) * emissionInterval
     }
 
-    /// The virtual time that `cost` tokens take, or nil if no bucket can ever hold so many (or `cost` is negative).
+    /// The virtual time that `cost` tokens take, or nil if no bucket can ever hold that many (or `cost` is negative).
     public func time(of cost: Int64) -> Int64? { BucketTerms(self).time(of: cost, for: .critical) }
 
     /// The whole tokens in `time` nanoseconds of virtual time; 0 for negative ones.

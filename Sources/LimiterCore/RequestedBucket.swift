@@ -47,7 +47,8 @@ public struct RequestedBucket: Sendable {
     @inline(__always)
     public var room: Int64 { terms.room(for: priority) }
 
-    /// The virtual time that `cost` tokens take, or nil if this request can never have so many (or `cost` is negative).
+    /// The virtual time that `cost` tokens take, or nil if this request can never have that many (or `cost` is
+    /// negative).
     @inline(__always)
     public func time(of cost: Int64) -> Int64? { terms.time(of: cost, for: priority) }
 

@@ -5,7 +5,7 @@
 public struct Reservation: Sendable {
     /// How it ended.
     public enum End: Equatable, Sendable {
-        /// In time; so many tokens are on their way back.
+        /// The reservation was settled in time, and this many tokens are being returned.
         case returned(Int64)
         /// More was used than was reserved. All of the tokens count as used.
         case exceeded

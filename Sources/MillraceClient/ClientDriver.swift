@@ -18,7 +18,7 @@ import SystemTime
 final class ClientDriver: @unchecked Sendable {
     private struct Inbox {
         var requests: [PendingRequest] = []
-        /// Those of rules that are tried. Nobody waits for the answers.
+        /// Requests for rules that are being tried. Nobody waits for the answers.
         var trials: [PendingRequest] = []
         var slotErrands: [SlotErrand] = []
         var isScheduled = false

@@ -30,7 +30,7 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
         public static let invalidKey = Code(kind: .invalidKey)
         /// A cost must not be negative.
         public static let invalidCost = Code(kind: .invalidCost)
-        /// The bucket can never hold so many tokens, so trying again is useless.
+        /// The bucket can never hold that many tokens, so trying again is useless.
         public static let costAboveBurst = Code(kind: .costAboveBurst)
         /// There were no permits, or more than ``MillraceClient/maximumPermits``.
         public static let tooManyPermits = Code(kind: .tooManyPermits)

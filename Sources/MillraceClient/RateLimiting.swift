@@ -30,7 +30,7 @@ public protocol RateLimiting: Sendable {
 
 extension MillraceClient: RateLimiting {}
 
-/// What lets only so many callers work at a time: a ``MillraceClient``, or a stand-in in the tests of your application.
+/// A limiter of concurrent work: a ``MillraceClient``, or a stand-in in the tests of your application.
 public protocol SlotTaking: Sendable {
     /// Takes a slot; see ``MillraceClient/takeSlot(_:key:client:within:)``.
     func takeSlot(

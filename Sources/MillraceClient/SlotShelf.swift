@@ -74,7 +74,7 @@ final class SlotShelf: Sendable {
         }
     }
 
-    /// Takes note that somebody else waits for such a slot. Returns whether it lay here and must go back.
+    /// Records that somebody else waits for such a slot. Returns whether it lay here and must go back.
     func want(_ id: SlotID) -> Bool {
         state.withLock { state in
             for (place, leases) in state.idle {

@@ -41,7 +41,7 @@ final class NodeDriver: @unchecked Sendable {
     /// Where this node has looked for others, and what was there, for an operator.
     private var searchResult: String?
     private let readinessBox = Mutex<String?>("the node is starting")
-    /// Who wants to know what the data planes of other nodes have.
+    /// Receives the demand of other nodes' data planes.
     let demandReceiver = Mutex<(@Sendable (DemandNotice, NodeID) -> Void)?>(nil)
     let quotaFigures = Mutex(QuotaFigures())
     /// Reached when the node can decide for the first time, by the current rules.

@@ -118,7 +118,7 @@ struct NodeObserver {
 }
 
 extension PeerTransport {
-    /// Sends a message to all other nodes. Those of version 0.1 would not know it.
+    /// Sends a message to all other nodes. It skips nodes of version 0.1, which cannot read it.
     func sendToAll(_ bytes: [UInt8]) {
         for peer in statistics.peers.keys where !knowsOnlyOldVersion(peer) { send(bytes, to: peer) }
     }

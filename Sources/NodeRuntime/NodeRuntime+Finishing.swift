@@ -175,7 +175,7 @@ extension NodeRuntime {
         }
     }
 
-    /// Sends the reports that are due. Those to this node itself take the same path without the network.
+    /// Sends the reports that are due. Reports to this node itself take the same path without the network.
     private mutating func exchangeReports(now: ClockTime) -> Bool {
         let due = holder.reportsDue(store: store, now: now)
         for (target, report) in due {

@@ -46,7 +46,7 @@ extension NodeRuntime {
     /// Says that a peer's process seems to have ended, so that nobody waits until its silence shows it. If the process
     /// is alive after all, it loses its ranges or its leadership, as after a silence.
     public mutating func processEnded(of peer: NodeID) {
-        // What it has said before is no sign of life.
+        // Its earlier messages do not show that it is still alive.
         hearFollowers()
         assigner.processEnded(of: peer)
         raft.processEnded(of: peer)

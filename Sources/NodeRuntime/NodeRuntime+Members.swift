@@ -3,7 +3,7 @@ import LimiterCore
 import Owners
 public import Raft
 
-// Who belongs to the cluster, and in which format its log is written (design, section 3).
+// The cluster's members, and the format of its log (design, section 3).
 
 extension NodeRuntime {
     /// How often the leader repeats a proposal about members or formats that was not committed, in ticks.
@@ -87,7 +87,7 @@ extension NodeRuntime {
         state.members.all.isEmpty ? nil : Roster(voters: state.members.all.map(\.node))
     }
 
-    /// Who leads instead of this node, if it is not one of the wanted members; nil if nobody can.
+    /// The node that should take over if this leader has to leave; nil if there is none.
     private func successor(in roster: Roster) -> NodeID? {
         guard !roster.voters.contains(configuration.node) else { return nil }
         return roster.voters.first { raft.voters.contains($0) && assigner.isAlive($0) }

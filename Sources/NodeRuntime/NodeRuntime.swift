@@ -188,13 +188,13 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         slotDesk.submit(request, number: number, directory: holder.directory, table: state.slots, now: now)
     }
 
-    /// Takes note that a caller no longer waits for the slot that it has asked for.
+    /// Records that a caller no longer waits for the slot that it has asked for.
     public mutating func withdraw(_ slot: SlotID) { slotDesk.withdraw(slot) }
 
     /// Sends the rules to a new client. There are none before the cluster has been formed.
     public mutating func clientConnected(_ client: ClientID) { sendRules(to: [client]) }
 
-    /// Takes note that a client is gone. Its callers no longer wait for slots.
+    /// Records that a client is gone. Its callers no longer wait for slots.
     public mutating func clientDisconnected(_ client: ClientID) {
         for slot in slotClients.disconnected(client) { slotDesk.withdraw(slot) }
     }

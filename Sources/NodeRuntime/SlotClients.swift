@@ -13,13 +13,13 @@ struct SlotClients {
 
     /// The maximum number of requests of one client that wait for an answer.
     static let maximumPerClient = 4_096
-    /// Numbers from here on are of clients.
+    /// The first request number that belongs to a client.
     private static let first: UInt64 = 1 << 63
 
     private var asked: [UInt64: Asked] = [:]
     /// The clients that have slots, as far as this node has told them.
     private var holders: [SlotID: ClientID] = [:]
-    /// With so many, this looks for slots that have ended without an answer to their client.
+    /// The number of holders that triggers a search for slots that ended without an answer to their client.
     private var holdersToClean = 1_024
     private var counts: [ClientID: Int] = [:]
     private var next = first

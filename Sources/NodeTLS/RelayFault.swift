@@ -11,7 +11,8 @@ struct RelayFault: Error, Equatable, CustomStringConvertible {
             + " each other only directly")
     static let forged = RelayFault("the signature is wrong: somebody has taken over one of the two nodes")
     static let outdated = RelayFault(
-        "a later process of that node has been heard: somebody repeats old messages, or that node's clock was put back")
+        "a later process of that node has been heard: somebody is replaying old messages, or that node's clock was put back"
+    )
 
     static func malformed(_ failure: DecodingFailure) -> RelayFault { RelayFault("it is malformed: \(failure)") }
 }

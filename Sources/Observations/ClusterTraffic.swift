@@ -14,8 +14,8 @@ public struct ClusterTraffic: Equatable, Sendable {
     public var followed: [HotKey] = []
     /// The last events, oldest first.
     public var timeline: [TimelineEntry] = []
-    /// The time within which half of the decisions and 99 of 100 were made, in nanoseconds. Those made in place count
-    /// as 0, since they take less than a microsecond. Nil if there were none.
+    /// The median and the 99th percentile of the decision time, in nanoseconds. Local decisions count as 0, since they
+    /// take less than a microsecond. Nil if there were none.
     public var medianDelay: Int64?
     public var p99Delay: Int64?
 

@@ -1,7 +1,7 @@
 public import Basics
 public import LimiterCore
 
-/// Who records the cluster's traffic, and the batches that wait for somebody at this node.
+/// Tracks the recordings of the cluster's traffic, and holds the batches for a recording at this node.
 ///
 /// A node at which somebody records asks all others once a second to record, too. They go on as long as they are asked.
 public struct RecordingDesk: Sendable {
@@ -18,7 +18,7 @@ public struct RecordingDesk: Sendable {
 
     /// What this node's recorder has to do.
     public enum Order: Equatable, Sendable {
-        /// It begins anew, because somebody has come who does not know its earlier keys.
+        /// Start again, because a new listener does not know the earlier keys.
         case begin(sampled: UInt32)
         case end
     }

@@ -1,4 +1,4 @@
-/// The requests for one rule, each a second.
+/// The requests per second for one rule.
 public struct RuleTraffic: Equatable, Sendable {
     public var rule: String
     /// The rule beside which this one is tried; nil if it is in force.
@@ -8,7 +8,7 @@ public struct RuleTraffic: Equatable, Sendable {
     /// Over the limit, and allowed because the rule is a shadow rule.
     public var shadowed: Double = 0
     public var unavailable: Double = 0
-    /// Those of the above that a node decided without asking an owner.
+    /// The requests that a node decided without asking an owner.
     public var decidedInPlace: Double = 0
     /// Tokens that embedded clients spent from their allowances.
     public var clientTokens: Double = 0

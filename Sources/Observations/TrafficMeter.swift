@@ -69,7 +69,7 @@ public struct TrafficMeter: Sendable {
 }
 
 extension RuleTraffic {
-    /// Those with the most requests, at most ``NodeObservation/maximumRules``. Of equals, the first by name.
+    /// The rules with the most requests, at most ``NodeObservation/maximumRules``. Ties are broken by name.
     static func busiest(_ rules: [RuleTraffic]) -> [RuleTraffic] {
         let sorted = rules.sorted {
             $0.requests != $1.requests ? $0.requests > $1.requests : $0.rule < $1.rule

@@ -1,7 +1,7 @@
 public import Basics
 public import LimiterCore
 
-/// Who watches the cluster, and what each node has said of itself.
+/// Tracks the cluster's watchers and the latest observation of each node.
 ///
 /// A node that somebody watches asks all others once a second for their observations. They answer as long as they are
 /// asked. So a cluster that nobody watches does no work for this.

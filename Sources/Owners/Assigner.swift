@@ -75,12 +75,12 @@ public struct Assigner: Sendable {
     /// about to stop, but the change may be taken back.
     private var leaving: [NodeID] = []
     /// The nodes whose processes ended a moment ago, with the number of ticks for which this is remembered. After that,
-    /// their silence says the same.
+    /// their silence marks them as dead.
     private var ended: [(node: NodeID, ticks: UInt64)] = []
     private var settledSince: UInt64 = 0
     private var lastHandOver: UInt64 = 0
 
-    /// How long a node that was silent gets no ranges of others, in detection times.
+    /// How long a node is left out of load balancing after a silence, in detection times.
     static let detectionsUntilSteady: UInt64 = 5
     /// The maximum number of ranges that move at a time to balance the load.
     static let maximumMoves = 4
@@ -101,7 +101,7 @@ public struct Assigner: Sendable {
         guard var member = members[node] else { return }
         ended.removeAll { $0.node == node }
         if member.lastHeard + detection <= tick { member.returnedAt = tick }
-        // This is its first report, or the first after a silence: only from now on does it count how long it lags.
+        // This is its first report, or the first after a silence: its lag is measured from now on.
         if member.report == nil || member.lastHeard + detection <= tick { member.caughtUpAt = tick }
         // A process that is about to stop does not change its mind. An older report that arrives late changes nothing.
         let wasDraining = member.report.map { $0.isDraining && $0.incarnation == report.incarnation } ?? false
@@ -113,7 +113,7 @@ public struct Assigner: Sendable {
         members[node] = member
     }
 
-    /// Takes note that the process of a node has ended. The node counts as dead until it is heard again.
+    /// Records that the process of a node has ended. The node counts as dead until it is heard again.
     public mutating func processEnded(of node: NodeID) {
         ended.removeAll { $0.node == node }
         ended.append((node, detection * 2))
@@ -201,8 +201,7 @@ public struct Assigner: Sendable {
         return isAlive(node) && !report.isDraining && !leaving.contains(node)
     }
 
-    /// Whether a node is not one that was silent a moment ago. That may happen again, and each time its keys would
-    /// pause.
+    /// Whether a node has had no recent outage. A node that keeps dropping out would pause its keys each time.
     private func isSteady(_ node: NodeID) -> Bool {
         guard let returnedAt = members[node]?.returnedAt else { return true }
         return tick >= returnedAt + detection * Assigner.detectionsUntilSteady

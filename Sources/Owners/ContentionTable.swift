@@ -4,8 +4,9 @@ import LimiterCore
 /// Divides buckets fairly among the holders that compete for them, in proportion to their weights.
 ///
 /// While others go short, a holder that has had more than its share sees the bucket as if it held a few tokens less.
-/// The more of the others are behind, the more is closed to it. Nothing else changes: tokens that no hungry holder
-/// takes stay in the bucket, so none are lost, and holders that are behind catch up from what is closed to the others.
+/// This *closed* part grows with the number of holders that are behind. Nothing else changes: tokens that no hungry
+/// holder takes stay in the bucket, so none are lost, and holders that are behind catch up from what is closed to the
+/// others.
 ///
 /// This is weighted max-min fairness without queues, after start-time fair queueing (Goyal, Vin and Cheng, 1996): each
 /// holder has its own virtual time, which is what it was granted divided by its weight.
@@ -19,7 +20,7 @@ struct ContentionTable {
         /// The axis time until which it counts as hungry, because it wanted more than it got.
         var hungryUntil: AxisTime
         var lastSeen: AxisTime
-        /// When a request of it was last refused.
+        /// When one of its requests was last refused.
         var refusedAt: AxisTime
     }
 
@@ -32,12 +33,12 @@ struct ContentionTable {
     /// The maximum number of buckets of a range that are divided fairly. A new one replaces the one that was unused for
     /// longest.
     static let maximumBuckets = 256
-    /// The maximum number of holders of a bucket that are told apart. More count as one.
+    /// The maximum number of holders of a bucket that are told apart. Any further holders count as one.
     static let maximumHolders = 64
     /// How long a holder that got less than it wanted stays hungry, in nanoseconds of the axis.
     static let hungerLasts: Int64 = 60_000_000
-    /// The same in a bucket with many tokens. It is longer, since otherwise a light user would be refused once before
-    /// every grant.
+    /// How long a holder stays hungry in a bucket with many tokens. It is longer, since otherwise a light user would be
+    /// refused once before every grant.
     static let longHungerLasts: Int64 = 1_000_000_000
     /// How long after its last report a holder still gets a share of the bucket.
     static let presenceLasts = Report.presenceLasts
@@ -96,8 +97,8 @@ struct ContentionTable {
             }
         }
         var share = Share(weight: weight, total: total)
-        // The more of them are behind, the more is closed. So the holder that is furthest behind comes first, and then
-        // the next.
+        // The closed part grows with the number of holders that are behind. So the holder that is furthest behind comes
+        // first, and then the next.
         if behind > 0 { share.closed = Amount(ContentionTable.closed(terms)).share(behind, of: hungry) }
         return share
     }

@@ -39,7 +39,7 @@ public struct Lender: ~Copyable {
     private var contention = ContentionTable()
     /// The places of buckets in ``contention``. This is only a shortcut: when it has grown too large, it starts again.
     private var places: [BucketID: Int32] = [:]
-    /// The virtual time of a usual request, by place in ``contention``: a smaller allowance would be of no use.
+    /// The virtual time of a typical request, by place in ``contention``: a smaller allowance would be of no use.
     private var requests: [Int64] = []
     public private(set) var counters = Counters()
     /// Whether admissions are noted in ``admissions``.
@@ -228,10 +228,10 @@ public struct Lender: ~Copyable {
     private struct Ruling {
         var admitted: UInt32 = 0
         var refused: UInt32 = 0
-        /// By what it was decided.
+        /// The `tat` on which the decision is based.
         var tat = AxisTime.never
         var axis = AxisTime.never
-        /// What each of the admitted ones gathered, if that was asked for.
+        /// The span of each admitted request, if the group gathers.
         var gathered: [HeldSpan] = []
     }
 
@@ -241,7 +241,7 @@ public struct Lender: ~Copyable {
         now: ClockTime
     ) -> Ruling {
         var ruling = Ruling()
-        // The others look, or concern the bucket as a whole.
+        // Other requests only read the bucket, or affect it as a whole.
         guard group.time > 0, group.purpose == .take else { return ruling }
         let cost = bucket.terms.tokens(in: group.time)
         let scaled = holder.drift.longest(now.ns)
@@ -373,7 +373,7 @@ public struct Lender: ~Copyable {
     ) -> (tat: AxisTime, mayFall: Bool)? {
         guard let standing = store.withTable(for: item.id, { $0.standing(item.id, scaled: scaled) }) else { return nil }
         guard standing.held >= item.terms.emissionInterval else { return (standing.tat, standing.mayFall) }
-        // Of a bucket that holds only returned tokens no `tat` is known, and nothing lies before `never`.
+        // A bucket that holds only returned tokens has no known `tat`, and nothing lies before `never`.
         let tat = max(.never, min(standing.tat, standing.axis + item.terms.room(for: .normal)) - standing.held)
         return (tat, standing.mayFall)
     }

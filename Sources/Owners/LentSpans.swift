@@ -2,7 +2,7 @@ import Holders
 import LimiterCore
 
 /// What a node has lent to one embedded client. A client can give back only what it has, and only once: otherwise a
-/// wrong one could free what others hold.
+/// faulty client could free the spans of others.
 struct LentSpans {
     private var spans: [BucketID: [Allowance]] = [:]
     private var count = 0

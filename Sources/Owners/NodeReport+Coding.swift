@@ -2,7 +2,7 @@ import Basics
 import ClusterState
 
 extension NodeReport {
-    /// The length of the part that also leaders of version 0.1 know. It comes first.
+    /// The length of the part that leaders of version 0.1 can read. It comes first.
     public static let firstBytes = 25
 
     /// The report as bytes, which travel with a heartbeat's answer.

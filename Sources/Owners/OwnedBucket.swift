@@ -1,6 +1,6 @@
 import LimiterCore
 
-/// What an owner remembers of one bucket: with its identity 72 bytes.
+/// An owner's record of one bucket. It takes 72 bytes, including the bucket's identity.
 struct BucketRecord: BitwiseCopyable, Sendable {
     /// The bucket's virtual time is handed out up to here.
     var tat: AxisTime

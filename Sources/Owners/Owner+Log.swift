@@ -26,7 +26,7 @@ extension Owner {
 
     /// Marks the ranges whose horizon has to be renewed. These are the ranges in use when a quarter of the horizon has
     /// passed. Ranges with bounds ahead of their axis are renewed once a minute, so that a restart of all nodes does
-    /// not earn tokens for that time. So are all, while a rule's next change depends on it.
+    /// not earn tokens for that time. All ranges are renewed that often while a rule's next change depends on it.
     private mutating func renew(state: borrowing ReplicatedState, now: ClockTime) {
         let needsStamps = state.needsStamps
         for range in RangeMask(served) {

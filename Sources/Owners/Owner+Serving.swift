@@ -115,7 +115,7 @@ extension Owner {
         let group = waiter.group
         guard group.count > 0 else { return false }
         let ruling = tenures[range].admit(group, to: &bucket, closed: closed, log: state[range], axis: axis)
-        // The spans of those that gather end at the bucket's own `tat`.
+        // The spans of gathering requests end at the bucket's own `tat`.
         let tat = group.gathers ? bucket.tat : tenures[range].shownTat(of: bucket, axis: axis)
         if ruling.admitted > 0 {
             count { $0.admitted += UInt64(ruling.admitted) }
@@ -145,7 +145,7 @@ extension Owner {
         return ruling.refused > 0
     }
 
-    /// Admits requests that gather from what came back, as many as possible. Returns the others.
+    /// Admits as many gathering requests as possible from returned spans. Returns the others.
     private mutating func reuse(
         _ waiter: Tenure.Waiter, in range: RangeID, _ bucket: inout OwnedBucket, closed: Int64,
         state: borrowing ReplicatedState, now: ClockTime
@@ -220,7 +220,7 @@ extension Owner {
         }
     }
 
-    /// Serves what waited for the log, after a cover was applied.
+    /// Serves the requests that waited for the log, after a cover was applied.
     mutating func serveWaiting(_ range: RangeID, state: borrowing ReplicatedState, now: ClockTime) {
         guard !tenures[range].waiting.isEmpty else { return }
         let waiting = tenures[range].waiting.takeAll()
@@ -239,7 +239,7 @@ extension Owner {
         _ ruling: Tenure.Ruling, _ waiter: Tenure.Waiter, _ bucket: OwnedBucket, shown: AxisTime, in range: RangeID,
         now: ClockTime
     ) {
-        // Nobody has asked for what is charged, so the promise is not about it.
+        // A charge is not an admission, so the promise does not cover it.
         guard isTracing, waiter.group.purpose == .take else { return }
         let time = waiter.group.time
         for i in 1...ruling.admitted {

@@ -99,7 +99,7 @@ public struct Owner: ~Copyable {
         public var takeovers: UInt64 = 0
         /// Takeovers that the log has covered, so that this owner could grant.
         public var coveredTakeovers: UInt64 = 0
-        /// The time that these took together, in nanoseconds.
+        /// The total duration of the covered takeovers, in nanoseconds.
         public var takeoverTime: Int64 = 0
         public var forgotten: UInt64 = 0
     }
@@ -120,7 +120,7 @@ public struct Owner: ~Copyable {
     static let batchingTime: Int64 = 40_000_000
     /// How long a proposal may take before it is repeated.
     static let proposalPatience: Int64 = 150_000_000
-    /// The same where commits are slow: a lost proposal is repeated after this time at the latest.
+    /// The maximum time before a proposal is repeated, however slow commits are.
     static let maximumProposalPatience: Int64 = 500_000_000
     /// The longest time that counts as the duration of a commit. A longer one was an outage, which says nothing about
     /// the next commit.
@@ -150,7 +150,7 @@ public struct Owner: ~Copyable {
     var attention: UInt64 = 0
     /// Ranges that have something for the next batch of covers, whenever that leaves.
     var unhurried: UInt64 = 0
-    /// The first tick at which there were such ranges.
+    /// The first tick at which ``unhurried`` was not empty.
     var unhurriedSince: ClockTime?
 
     /// The range that comes first in the next batch.
@@ -183,7 +183,7 @@ public struct Owner: ~Copyable {
 
     // MARK: The log
 
-    /// Takes note of an applied entry: begins and ends tenures, and serves what waited for it.
+    /// Takes note of an applied entry: begins and ends tenures, and serves the requests that waited for it.
     public mutating func applied(_ effects: [Effect], state: borrowing ReplicatedState, now: ClockTime) {
         for effect in effects {
             switch effect {

@@ -15,7 +15,7 @@ struct ReturnedSpans {
 
     private var parts: [BucketID: [Part]] = [:]
 
-    /// The maximum number of buckets with returned time in a range. Of others, what comes back is lost.
+    /// The maximum number of buckets with returned time in a range. Time that is returned to further buckets is lost.
     static let maximumBuckets = 4_096
     /// The maximum number of parts of a bucket. Beyond that, the one with the least free time is lost.
     static let maximumParts = 64
@@ -32,7 +32,7 @@ struct ReturnedSpans {
     /// Adds a part that came back. If the bucket's last time is free afterwards, the bucket's `tat` falls.
     mutating func add(_ new: Part, to bucket: inout OwnedBucket, at axis: AxisTime) {
         var list = parts(of: bucket.id, at: axis)
-        // Nobody can give back what was never handed out, or what somebody else has given back.
+        // A span cannot be returned if it was never handed out, or has already been returned.
         guard new.end > axis, new.end <= bucket.tat, !list.contains(where: { $0.start < new.end && new.start < $0.end })
         else { return }
         var at = list.firstIndex { $0.start >= new.end } ?? list.count
@@ -46,7 +46,7 @@ struct ReturnedSpans {
         }
         if let last = list.last, last.end == bucket.tat {
             bucket.tat = last.free
-            // What is spent of it stays known. It may move down when something before it comes back.
+            // Keep the spent part. It may move down when an earlier span is returned.
             list[list.count - 1].end = last.free
             if last.start == last.free { list.removeLast() }
         }
@@ -56,8 +56,8 @@ struct ReturnedSpans {
         store(list, of: bucket.id, at: axis)
     }
 
-    /// Two parts that touch, as one. Only time that lies ahead of the axis may take on what was spent: a token must not
-    /// lie before the moment when it was spent.
+    /// Merges two adjacent parts. Spent tokens may only move to time that lies ahead of the axis: a token must not lie
+    /// before the moment when it was spent.
     private static func joined(_ first: Part, _ second: Part, at axis: AxisTime) -> Part {
         let spent = max(0, second.free - max(second.start, axis))
         return Part(start: first.start, free: max(first.free, axis) + spent, end: second.end)
@@ -78,7 +78,7 @@ struct ReturnedSpans {
         parts(of: id, at: axis).reduce(0) { $0 + max(0, min($1.end, limit) - max($1.free, axis)) }
     }
 
-    /// Spends `time` nanoseconds of the free time before `limit`, the earliest first. There must be as much.
+    /// Spends `time` nanoseconds of the free time before `limit`, the earliest first. That much time must be free.
     mutating func spend(_ time: Int64, of id: BucketID, upTo limit: AxisTime, at axis: AxisTime) {
         guard time > 0 else { return }
         var list = parts(of: id, at: axis)
@@ -99,7 +99,7 @@ struct ReturnedSpans {
     mutating func take(_ time: Int64, of id: BucketID, upTo limit: AxisTime, at axis: AxisTime) -> AxisTime? {
         var list = parts(of: id, at: axis)
         guard let i = list.firstIndex(where: { min($0.end, limit) - max($0.free, axis) >= time }) else { return nil }
-        // From the end, so that the rest stays beside what is spent.
+        // Take it from the end, so that the rest stays next to the spent part.
         let end = min(list[i].end, limit)
         let later = Part(start: end, free: end, end: list[i].end)
         list[i].end = end - time

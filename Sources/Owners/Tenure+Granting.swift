@@ -8,7 +8,7 @@ import LimiterCore
 //     b <= max(bound, min(A, horizon) + slack)       the log covers it        (coveredEnd)
 
 extension Tenure {
-    /// The first inequality: where the last span ends that the bucket allows now.
+    /// The first inequality: the latest end of a span that the bucket allows now.
     ///
     /// Requests that wait use future tokens, which would use up a reserve. So only requests that may use the whole
     /// bucket can wait. `closed` is the part of the bucket that a holder which has had more than its share cannot use.
@@ -41,8 +41,8 @@ extension Tenure {
     /// Admits as many of a group's requests as possible. `closed` is the part of the bucket that their holder cannot
     /// use.
     ///
-    /// They first use what came back, because that expires sooner. Those that gather need spans of their own, which
-    /// ``reuse(_:of:closed:log:axis:)`` finds.
+    /// Requests use returned spans first, because those expire sooner. Gathering requests need spans of their own,
+    /// which ``reuse(_:of:closed:log:axis:)`` finds.
     mutating func admit(
         _ group: WaitingGroup, to bucket: inout OwnedBucket, closed: Int64, log: borrowing RangeState, axis: AxisTime
     ) -> Ruling {
@@ -52,7 +52,7 @@ extension Tenure {
         let covered = coveredEnd(of: bucket, log: log, axis: axis)
         let limit = min(allowed, covered)
         let free = returned.isEmpty || group.gathers ? 0 : returned.time(of: bucket.id, upTo: limit, at: axis)
-        // Where the bucket is in debt, what came back pays for that first.
+        // If the bucket is in debt, returned spans pay the debt first.
         let fitting = max(0, min(Int64(group.count), (free + (allowed - start)) / group.time))
         let admitted = max(0, min(fitting, (free + (covered - start)) / group.time))
         if admitted > 0 {

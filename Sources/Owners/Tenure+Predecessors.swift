@@ -2,11 +2,11 @@ import ClusterState
 import LimiterCore
 
 extension Tenure {
-    /// Counts what was used under earlier versions of a rule as used of this version's bucket, once. So a change of a
-    /// rule hands out no burst again (design, section 7).
+    /// Carries the usage under earlier versions of a rule over to this version's bucket, once. So changing a rule does
+    /// not grant a new burst (design, section 7).
     ///
-    /// The earlier version of which the most is used counts, and not only the last one. The last one may have been too
-    /// small to hold what was used before it.
+    /// The earlier version with the highest usage counts, even if it is not the last one. The last one may have been
+    /// too small to hold what was used before it.
     func takeOver(
         from predecessors: [RuleDirectory.Predecessor], to bucket: inout OwnedBucket, log: borrowing RangeState,
         axis: AxisTime

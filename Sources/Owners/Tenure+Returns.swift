@@ -11,8 +11,9 @@ extension Tenure {
             ReturnedSpans.Part(start: span.start, free: span.start + span.used, end: span.end), to: &bucket, at: axis)
     }
 
-    /// Takes back tokens that their caller has not used. Nobody says which ones they were. So only the last ones that
-    /// this owner has admitted itself can come back, as far as the axis has not passed them. Returns how much does.
+    /// Takes back tokens that their caller has not used. The caller does not say which spans they had. So only the last
+    /// ones that this owner has admitted itself can come back, as far as the axis has not passed them. Returns the
+    /// amount that was taken back.
     mutating func takeBack(_ time: Int64, to bucket: inout OwnedBucket, axis: AxisTime) -> Int64 {
         let end = bucket.record.spentEnd
         let start = max(end - time, bucket.record.spentStart, axis)
@@ -28,7 +29,7 @@ extension Tenure {
         returned.isEmpty ? bucket.tat : bucket.tat - returned.time(of: bucket.id, upTo: bucket.tat, at: axis)
     }
 
-    /// Takes a span for a request that gathers out of what came back; nil if there is none as long.
+    /// Takes a returned span for a gathering request; nil if none is long enough.
     mutating func reuse(
         _ group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, log: borrowing RangeState, axis: AxisTime
     ) -> AxisTime? {
@@ -42,7 +43,7 @@ extension Tenure {
 }
 
 extension OwnedBucket {
-    /// Notes what may come back of the time from `start` on, which was handed out to these requests.
+    /// Records which part of these requests' spans may be returned. The spans begin at `start`.
     mutating func note(_ group: WaitingGroup, from start: AxisTime, axis: AxisTime) {
         guard !group.gathers else {
             record.mayFall = true

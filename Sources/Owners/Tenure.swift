@@ -37,7 +37,7 @@ struct Tenure: ~Copyable {
     /// Whether a cover of this epoch has been applied. Nothing is granted before.
     var isCovered = false
     private(set) var buckets: KeyedTable<BucketRecord>
-    /// Where buckets start that this tenure has forgotten, by tolerance class. No slack is added to these floors.
+    /// The start of the buckets that this tenure has forgotten, by tolerance class. No slack is added to these floors.
     private(set) var floors = Array(repeating: AxisTime.never, count: BucketID.classes)
     /// How many buckets it has forgotten.
     private(set) var forgotten: UInt64 = 0

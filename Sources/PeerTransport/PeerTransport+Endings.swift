@@ -36,7 +36,7 @@ extension PeerTransport {
         }
     }
 
-    /// Takes note that there was nobody at a peer's address.
+    /// Records that there was nobody at a peer's address.
     func dialFailed(_ peer: Peer, _ error: any Error) {
         // A node that has never been there may be about to start.
         guard error.saysNobodyListens, peer.connection == nil, peer.statistics.connects > 0 else { return }

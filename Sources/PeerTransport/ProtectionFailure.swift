@@ -38,7 +38,7 @@ package struct ProtectionFailure: Error, Equatable, CustomStringConvertible {
         "an embedded client was refused, because this port is for nodes",
         telling: Refusal(.wrongPort, "this port is for the nodes of the cluster: use the address of --clients"))
     package static let changedOnItsWay = ProtectionFailure(
-        "something was changed, repeated or left out on its way: if this happens again, somebody interferes with the network",
+        "something was changed, repeated or left out on its way: if this happens again, somebody is tampering with the network",
         telling: Refusal(.violation, "something was changed, repeated or left out on its way"))
 
     package static func otherVersion(_ theirs: UInt16, ours: UInt16) -> ProtectionFailure {

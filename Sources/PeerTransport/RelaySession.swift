@@ -24,7 +24,7 @@ public enum RelayOpening {
     case refused(String)
 }
 
-/// Who talks to whom through third nodes.
+/// The two ends of a relayed conversation.
 public struct RelayEnds: Sendable {
     /// This node.
     public var node: NodeID

@@ -125,7 +125,7 @@ public struct QuotaDivision: Sendable {
         nextRound = now + pause
         defer { portions = [] }
         return portions.compactMap { portion in
-            // What is bought for a data plane that has left is lost.
+            // Tokens that were bought for a data plane are lost if it has left.
             guard let i = planes.firstIndex(where: { $0.id == portion.plane }) else { return nil }
             planes[i].rest = portion.rest
             let tokens = planes[i].pay(portion.tokens)
@@ -139,7 +139,7 @@ public struct QuotaDivision: Sendable {
         let cost = portions.map(\.tokens).reduce(0, +)
         portions = []
         if let resetAfter {
-            // Less than it was asked for, whatever it says. So the next purchase is smaller.
+            // Assume that the bucket has less than was requested, whatever it reports. So the next purchase is smaller.
             let tokens = tokens(resetAfter: resetAfter)
             known = (tokens < Double(cost) ? tokens : Double(cost - 1), now)
         } else {
@@ -149,7 +149,7 @@ public struct QuotaDivision: Sendable {
 
     // MARK: Dividing
 
-    /// The number of tokens, with a part of the next one, in a bucket that will be full after so many nanoseconds.
+    /// The fractional number of tokens in a bucket that will be full after `resetAfter` nanoseconds.
     private func tokens(resetAfter: Int64) -> Double {
         max(0, Double(burst) - rate * Double(max(0, resetAfter)) / 1e9)
     }
@@ -164,7 +164,7 @@ public struct QuotaDivision: Sendable {
     private var weights: [Double] {
         let equal = rate / Double(planes.count)
         let demands = planes.compactMap(\.demand)
-        // Somebody new counts as much as the others.
+        // A new data plane is assumed to have the average demand.
         let average = demands.isEmpty ? equal : demands.reduce(0, +) / Double(demands.count)
         // Every data plane gets something, since the next requests may come anywhere.
         return planes.map { max($0.demand ?? average, equal / 32) }

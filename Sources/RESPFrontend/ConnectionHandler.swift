@@ -73,7 +73,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
         self.context = context
         closeFuture = context.channel.closeFuture
         mailbox.join(self, number: number)
-        // Not before the socket is closed, because `RESPServer.stop` waits for all connections in the mailbox.
+        // Leave only after the socket is closed, because `RESPServer.stop` waits for all connections in the mailbox.
         context.channel.closeFuture.assumeIsolated().whenComplete { [self] _ in
             mailbox.leave(number: number)
             totals.take(&session.counts)

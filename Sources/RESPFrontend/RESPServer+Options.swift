@@ -14,11 +14,11 @@ extension RESPServer {
         /// The connections, and the memory for half-read commands and unread replies, that all front ends of the node
         /// share. A connection that exceeds it gets an error and is closed.
         public var budget: FrontendBudget
-        /// The maximum number of replies that wait on one connection. With so many, no more commands are read. Replies
+        /// The maximum number of replies that wait on one connection. At this limit, no more commands are read. Replies
         /// that are ready also count if they are behind one that is not.
         public var maximumWaiting: Int
-        /// The maximum number of bytes of replies that wait on one connection. With so many, no more commands are read.
-        /// The last reply may exceed the limit.
+        /// The maximum number of bytes of replies that wait on one connection. At this limit, no more commands are
+        /// read. The last reply may exceed the limit.
         public var maximumOutput: Int
         /// How long a connection may be idle. It is closed after this time at the earliest, and twice this time at the
         /// latest. Nil means forever.

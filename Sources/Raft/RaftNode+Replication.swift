@@ -139,7 +139,7 @@ extension RaftNode {
             guard previousIndex > progress[position].match, previousIndex < progress[position].next else { return }
             progress[position].probe(from: progress[position].match + 1)
         case .probe:
-            // Not about the current probe: a rejection that was overtaken or repeated.
+            // Ignore a late or repeated rejection, which is not about the current probe.
             guard previousIndex == progress[position].next - 1 else { return }
             if previousIndex <= progress[position].match {
                 // The follower lacks an entry that it had acknowledged, so it has restarted from an older disk.

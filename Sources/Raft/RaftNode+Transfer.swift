@@ -25,7 +25,7 @@ extension RaftNode {
         return true
     }
 
-    /// Whom this leader has asked to lead instead, until that succeeds or fails.
+    /// The node that this leader has asked to take over, until that succeeds or fails.
     public var transferTarget: NodeID? { transfer?.target }
 
     /// Stops leading at once, and does not stand for election again before the writes that are under way now are

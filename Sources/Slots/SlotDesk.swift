@@ -45,7 +45,7 @@ public struct SlotDesk: Sendable {
     static let maximumPerSlot = 16
     /// How long this desk remembers a caller that has its answer, in nanoseconds.
     private static let deadlinePatience: Int64 = 10_000_000_000
-    /// The maximum number of batches in flight. What comes meanwhile travels together in the next one.
+    /// The maximum number of batches in flight. Operations that arrive meanwhile share the next batch.
     static let maximumBatches = 2
     /// How long a request waits for the log, in nanoseconds.
     static let logPatience: Int64 = 2_000_000_000
@@ -126,7 +126,7 @@ public struct SlotDesk: Sendable {
         deadlines.insert(caller.number, at: min(caller.deadline, now + SlotDesk.deadlinePatience))
     }
 
-    /// Takes note that a caller no longer waits for the slot that it has asked for. It gets none.
+    /// Records that a caller no longer waits for the slot that it has asked for. It gets none.
     public mutating func withdraw(_ id: SlotID) {
         guard let caller = caller(of: id, claims: true) else { return }  // it has its answer
         _ = forget(caller.number)
@@ -272,7 +272,7 @@ public struct SlotDesk: Sendable {
         for i in inFlight.indices { inFlight[i].proposedAt = ClockTime(ns: .min / 2) }
     }
 
-    /// The clock may have stopped or jumped. Leases are counted anew, so that none ends too early.
+    /// The clock may have stopped or jumped. All leases start again, so that none ends too early.
     public mutating func distrustClock(now: ClockTime) {
         for id in leases.keys { leases[id]!.seenAt = now }
         mark = nil
@@ -280,7 +280,7 @@ public struct SlotDesk: Sendable {
 
     // MARK: Time
 
-    /// Gives up callers whose time is over.
+    /// Times out callers whose deadline has passed.
     public mutating func tick(table: borrowing SlotTable, now: ClockTime) {
         ticks += 1
         while let number = deadlines.takeDue(at: now) {

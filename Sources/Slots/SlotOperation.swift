@@ -4,7 +4,7 @@ public import LimiterCore
 /// A caller's request for a slot, as it is in the log.
 public struct SlotClaim: Hashable, Sendable {
     public var id: SlotID
-    /// The rule by name. What it says when the entry is applied decides how many slots there are.
+    /// The rule by name. The version in force when the entry is applied sets the number of slots.
     public var rule: String
     /// The key's slots. All versions of a rule share them, also one that was deleted and added again.
     public var pool: BucketID

@@ -27,8 +27,8 @@ public enum SlotRefusal: UInt8, Hashable, Sendable {
     case forgotten = 4
 }
 
-/// Who has a slot, and who waits for one. The log decides this: every node applies the same operations and so has the
-/// same table.
+/// The callers that have a slot or wait for one. The log decides this: every node applies the same operations and so
+/// has the same table.
 ///
 /// A slot is taken until its caller gives it back, or until the leader has seen its lease end. Nothing else frees it.
 /// So a key never has more callers than slots, whatever dies (proof, "Slots").
@@ -51,7 +51,7 @@ public struct SlotTable: Sendable {
         var grant: Grant?
     }
 
-    /// A claim that waits, with what decides when its turn comes.
+    /// A waiting claim, with the values that determine its turn.
     private struct Waiting: Sendable {
         let id: SlotID
         let arrival: UInt64
@@ -91,7 +91,7 @@ public struct SlotTable: Sendable {
             held += isTaken ? 1 : -1
         }
 
-        /// The newest caller of the client with the most that wait, unless that is hardly more than `count`.
+        /// The newest caller of the client with the longest queue; nil unless that queue is longer than `count + 1`.
         func greediest(than count: Int) -> SlotID? {
             let busiest = clients.max { ($0.waiting.count, $1.id) < ($1.waiting.count, $0.id) }
             return busiest.flatMap { $0.waiting.count > count + 1 ? $0.waiting.last?.id : nil }
@@ -244,7 +244,7 @@ public struct SlotTable: Sendable {
         return events
     }
 
-    /// The next caller: of the client that is furthest below its share, and of equals the one that has waited longest.
+    /// The next caller of the client that is furthest below its share. The longest wait breaks ties.
     private func next(in pool: Pool) -> SlotID? {
         var best: (claim: Waiting, held: Int)?
         for client in pool.clients {

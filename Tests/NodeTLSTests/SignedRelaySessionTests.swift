@@ -116,7 +116,7 @@ final class SignedRelaySessionTests {
         let heldBack = try await two.sign("vote for me")
         let restarted = RelayedProcess((2, 3), incarnation: 21, try identity())
         #expect(try await three.open(restarted.sign("I am back")) == "I am back")
-        #expect(try await three.open(heldBack).contains("somebody repeats old messages"))
+        #expect(try await three.open(heldBack).contains("somebody is replaying old messages"))
     }
 
     @Test("If a node's clock is an hour behind, a restarted one understands it once it has spoken itself")

@@ -32,6 +32,21 @@ import Testing
         #expect(citations > 10, "the test has found too few citations to be looking in the right place")
     }
 
+    @Test func everyCitedSectionOfTheProofExists() throws {
+        let proof = try String(contentsOf: RingTests.root.appending(path: "docs/proof.md"), encoding: .utf8)
+        var citations = 0
+        for (path, text) in try Self.sources() where text.contains("proof") {
+            // A citation may continue on the next line of its comment.
+            for match in text.matches(of: #/proof(?:\.md)?,[\s/]+"([^"]+)"/#) {
+                let title = match.1.split { $0.isWhitespace || $0 == "/" }.joined(separator: " ")
+                let isThere = proof.contains("# \(title)") || proof.contains("**\(title)")
+                #expect(isThere, "\(path) cites '\(title)', which is not a section of docs/proof.md")
+                citations += 1
+            }
+        }
+        #expect(citations > 2, "the test has found too few citations to be looking in the right place")
+    }
+
     @Test func everyCitedPageExists() throws {
         let docs = RingTests.root.appending(path: "docs")
         for (path, text) in try Self.sources() {

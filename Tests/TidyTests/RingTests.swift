@@ -85,13 +85,31 @@ import Testing
     }
 
     /// An application that embeds the client should not have to compile the cluster.
-    @Test func clientNeedsNeitherRaftNorTheServer() throws {
+    /// The targets of this package that an application builds when it embeds the client.
+    private static func targetsOfClient() throws -> Set<String> {
         var needed: Set<String> = []
         var next = ["MillraceClient"]
         while let target = next.popLast() {
             guard Self.ring(of: target) != nil, needed.insert(target).inserted else { continue }
             next += try Self.imports(of: target).map(\.module) + Self.dependencies(of: target)
         }
+        return needed
+    }
+
+    /// The tests run on Linux, where the compiler would not notice.
+    @Test func clientImportsGlibcOnlyBesideDarwin() throws {
+        let targets = try Self.targetsOfClient().union(["MillraceThrottled", "MillraceOutgoing", "MillraceHummingbird"])
+        let files = try DesignPageTests.sources().filter { file in
+            targets.contains { file.path.hasPrefix("Sources/\($0)/") } && file.text.contains("import Glibc")
+        }
+        #expect(!files.isEmpty)
+        for (path, text) in files where !text.contains("import Darwin") {
+            Issue.record("\(path) imports Glibc, and has no alternative for macOS")
+        }
+    }
+
+    @Test func clientNeedsNeitherRaftNorTheServer() throws {
+        let needed = try Self.targetsOfClient()
         let others: Set<String> = ["ClusterState", "MillraceServer", "NodeRuntime", "Owners", "Raft", "WriteAheadLog"]
         #expect(needed.contains("LimiterCore"))
         #expect(needed.isDisjoint(with: others), "MillraceClient needs \(needed.intersection(others).sorted())")

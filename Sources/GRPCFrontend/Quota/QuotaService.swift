@@ -85,7 +85,7 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
         }
     }
 
-    /// Whether so many further reports may wait for the event loop.
+    /// Whether `count` more reports may wait for the event loop.
     private func enter(_ count: Int) -> Bool {
         guard waitingReports.add(count, ordering: .relaxed).newValue > QuotaService.maximumWaitingReports else {
             return true

@@ -93,7 +93,7 @@ public enum ClientCodec {
         return writer.bytes
     }
 
-    /// The message that the bytes stand for. Throws where they stand for none, and where anything follows it.
+    /// Decodes a message. Throws if the bytes are not a valid message, or if there are bytes after it.
     ///
     /// Cost: one pass; memory in proportion to the input, whatever its counts say.
     public static func decode(_ bytes: ArraySlice<UInt8>) throws(DecodingFailure) -> ClientMessage {

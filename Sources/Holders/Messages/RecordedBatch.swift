@@ -39,7 +39,7 @@ public struct RecordedBatch: Hashable, Sendable {
         public var cost: Int64
         public var outcome: Outcome
         public var priority: Priority
-        /// Whether it only told what had been used.
+        /// Whether the request was a charge for tokens that were already used.
         public var isCharge: Bool
         /// How long the caller had to wait for its turn, in nanoseconds.
         public var waited: Int64

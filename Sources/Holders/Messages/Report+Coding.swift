@@ -1,7 +1,7 @@
 package import Basics
 import LimiterCore
 
-// Reports are most of what nodes send. An item says with a byte of flags which of its fields differ from the usual:
+// Reports are most of what nodes send. An item's flags say which of its fields differ from their defaults:
 //
 //     range     UInt8
 //     flags     UInt16   ``ReportItem/Flags``
@@ -110,15 +110,15 @@ extension ReportItem {
     fileprivate static let predecessorBytes = 32
     /// A group of requests to which nothing is closed.
     fileprivate static let groupBytes = 28
-    /// In a group's count: its requests gather,
+    /// A flag in a group's count: its requests gather.
     private static let gathers: UInt32 = 1 << 31
-    /// are critical,
+    /// Its requests are critical.
     private static let critical: UInt32 = 1 << 30
-    /// or have a part of the bucket closed to them, which follows the group's other fields.
+    /// A part of the bucket is closed to its requests. The size of that part follows the group's other fields.
     private static let closed: UInt32 = 1 << 29
-    /// Its requests charge,
+    /// Its requests are charges.
     private static let charges: UInt32 = 1 << 28
-    /// or give back.
+    /// Its requests give tokens back.
     private static let givesBack: UInt32 = 1 << 27
     fileprivate static let settledBytes = 24
 

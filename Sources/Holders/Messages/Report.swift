@@ -34,7 +34,7 @@ public struct WaitingGroup: Hashable, Sendable, BitwiseCopyable {
 }
 
 extension [WaitingGroup] {
-    /// The virtual time of a usual request, leaning towards the larger ones, after these have arrived. `known` is the
+    /// The virtual time of a typical request, leaning towards the larger ones, after these have arrived. `known` is the
     /// value before.
     package func typicalRequest(after known: Int64) -> Int64 {
         isEmpty ? known : reduce(known - known / 8) { Swift.max($0, $1.time) }

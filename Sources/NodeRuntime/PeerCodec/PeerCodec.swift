@@ -17,7 +17,7 @@ import Owners
 public enum PeerCodec {
     /// A version of the messages. A node answers in the newest one that its peer knows.
     enum Version: UInt8 {
-        /// Of nodes that do not tell disks apart, and whose members never change.
+        /// The version without disk numbers and without member changes.
         case old = 2
         case current = 3
     }

@@ -7,7 +7,7 @@ import NIOPosix
 /// The callers ask at a steady rate, far below what the node can do. So the result shows delays and not throughput.
 struct LatenciesBeside {
     let load: Bench.Load
-    /// Who the others are, for people.
+    /// A description of the other connections, for the report.
     let others: String
     /// The rows: a name, the share of the answers that were faster, and the bound of the ratio.
     let bounds: [(name: String, share: Double, bound: String)]

@@ -22,7 +22,7 @@ struct LoadGenerator {
     var connections: Int
     var pipeline: Int
     var framing: Framing
-    /// Whom to trust; nil to talk in the clear.
+    /// The TLS settings; nil for plain text.
     var tls: NIOSSLContext?
     /// The bytes of the n-th request.
     var request: @Sendable (Int) -> [UInt8]

@@ -25,7 +25,7 @@ struct RingMember: Sendable {
         var suspects: [Int] = []
     }
 
-    /// The maximum number of events that wait at a member. The largest ring never has so many.
+    /// The maximum number of events that wait at a member. The largest ring never has that many.
     static let maximumEvents = 65_536
     /// The time between two ticks of a ring that repairs itself.
     static let tick = Duration.milliseconds(10)
