@@ -26,7 +26,7 @@ extension Holder {
             return moved & range.bit != 0 && waiting.askedOf != owners[range.index]
         }
         for ticket in stranded.keys.sorted() {
-            unrouted.append(takeTicket(ticket)!)
+            unrouted.append(takeTicket(ticket)!.repeated)
         }
         for i in conversations.indices {
             let staying = conversations[i].queue.filter {

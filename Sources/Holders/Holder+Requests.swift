@@ -120,6 +120,16 @@ extension Holder {
     }
 }
 
+extension Holder.Waiting {
+    /// The request to send if nobody knows whether the first one was served. Taking tokens twice is safe. Giving them
+    /// back twice is not, so such a request only looks at the bucket now.
+    var repeated: Self {
+        var waiting = self
+        if request.purpose == .giveBack { waiting.request.cost = 0 }
+        return waiting
+    }
+}
+
 extension WatchedRequest {
     fileprivate init(_ request: PendingRequest, _ decision: Decision, arrived: ClockTime) {
         self.init(

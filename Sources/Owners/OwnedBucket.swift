@@ -18,6 +18,8 @@ struct BucketRecord: BitwiseCopyable, Sendable {
     var contention: Int32 = 0
     /// Whether tokens may come back, so that the ``tat`` falls.
     var mayFall = false
+    /// How many more wishes for an allowance are turned down, because a caller has given tokens back.
+    var lendingPause: UInt8 = 0
 }
 
 /// A bucket while its owner serves it: the record, with the identity and the terms that the request names.

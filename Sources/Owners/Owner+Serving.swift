@@ -72,7 +72,9 @@ extension Owner {
             isHungry = decide(waiter, in: range, &bucket, closed: share.closed, state: state, now: now) || isHungry
         }
         var allowance: Allowance?
-        if item.want > 0 {
+        if item.want > 0, bucket.record.lendingPause > 0 {
+            bucket.record.lendingPause -= 1
+        } else if item.want > 0 {
             allowance = lend(item, &bucket, share: share, state: state, now: now)
             // A holder does not count as hungry if the bucket is too small or too slow for an allowance.
             let possible = min(item.want, item.terms.room(for: .normal) / 8, Tenure.maximumAllowance(of: item.terms))

@@ -5,6 +5,10 @@ import LimiterCore
 // Tokens that come back.
 
 extension Tenure {
+    /// How many wishes for an allowance a bucket turns down after a caller has given tokens back. Tokens of an
+    /// allowance cannot be given back, so the owner decides all requests itself for as long as callers do this.
+    static let lendingPause: UInt8 = 64
+
     /// Takes back what a reservation has not used.
     mutating func takeBack(_ span: SettledSpan, to bucket: inout OwnedBucket, axis: AxisTime) {
         returned.add(
@@ -18,6 +22,7 @@ extension Tenure {
         let end = bucket.record.spentEnd
         let start = max(end - time, bucket.record.spentStart, axis)
         bucket.record.mayFall = true
+        bucket.record.lendingPause = Tenure.lendingPause
         guard start < end else { return 0 }
         bucket.record.spentEnd = start
         returned.add(ReturnedSpans.Part(start: start, free: start, end: end), to: &bucket, at: axis)

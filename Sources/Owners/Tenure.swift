@@ -126,6 +126,7 @@ struct Tenure: ~Copyable {
     mutating func sweep(_ steps: Int, log: borrowing RangeState, axis: AxisTime) -> (BucketID, Int64)? {
         let isFull = buckets.isFull
         let passed = axis - parameters.margin
+        let quiet: AxisTime = axis - 1_000_000_000
         // Only a full table has to forget.
         return buckets.sweep(steps, rank: { id, record in isFull ? id.part(of: record.tat - axis) : nil }) {
             id, record in
@@ -133,6 +134,8 @@ struct Tenure: ~Copyable {
             // keep the record, which is more exact.
             record.tat <= axis && log.bounds.bound(id) <= passed
                 && (max(record.proposed, record.takenOver) <= axis || isFull)
+                // Callers that give back keep their bucket full, so its pause must outlast that.
+                && (record.lendingPause == 0 || record.tat <= quiet || isFull)
         }
     }
 

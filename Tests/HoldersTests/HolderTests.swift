@@ -31,6 +31,20 @@ struct HolderTests {
         #expect(decisions.map(\.dueIn) == [0, 4 * Self.second])
     }
 
+    @Test("Tokens are given back once, even if the report is given up and its requests are asked again")
+    func givingBackIsNotRepeated() throws {
+        let test = TestHolder()
+        test.holder.canSettle = true
+        let bucket = test.bucket(try Limit(tokens: 1, per: Self.second, burst: 5))
+        let request = PendingRequest(bucket: bucket, key: [], cost: 2, purpose: .giveBack, number: 9)
+        test.holder.submit(request, sink: 0, now: test.now)
+        test.submit(bucket)
+        func times() -> [Int64] { test.reports().flatMap(\.items).flatMap(\.waiting).map(\.time) }
+        #expect(times() == [2 * Self.second, Self.second])
+        test.holder.distrustClock(store: test.store)
+        #expect(times() == [0, Self.second])
+    }
+
     @Test("Requests for one identity under two limits travel as two items, each of which the owner can serve")
     func twoLimits() throws {
         let test = TestHolder()

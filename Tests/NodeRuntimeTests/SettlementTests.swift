@@ -119,6 +119,18 @@ import Testing
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
 
+    @Test("A busy key gets back what its callers give back")
+    func givingBackOften() throws {
+        let cluster = try cluster(seed: 13, 1_000, per: 1_000_000 * second)
+        for _ in 0..<200 {
+            #expect(cluster.decide(1, rule: "llm", key: "k")?.isAllowed == true)
+            cluster.charge(node: 1, rule: "llm", key: "k", cost: -1)
+            cluster.run(for: 5 * millisecond)
+        }
+        #expect(cluster.decide(1, rule: "llm", key: "k", cost: 0)?.remaining == 1_000)
+        #expect(cluster.problems().isEmpty, "\(cluster.problems())")
+    }
+
     @Test("Tokens that are given back can be used at any node, and no more than were taken")
     func givingBack() throws {
         let cluster = try cluster(seed: 10)

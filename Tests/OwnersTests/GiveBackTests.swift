@@ -24,6 +24,14 @@ import Testing
         #expect(owner.ask(holder: 2, count: 200) == 100 - lent)
     }
 
+    @Test("A bucket lends again when nobody gives back any more")
+    func lendingPauses() throws {
+        let owner = try TestOwner(tokens: 1, burst: 100)
+        giveBack(1, to: owner)
+        for _ in 0..<Tenure.lendingPause { #expect(owner.report(holder: 1, want: 6 * owner.token).allowance == nil) }
+        #expect(owner.report(holder: 1, want: 6 * owner.token).allowance != nil)
+    }
+
     @Test("What the axis has passed does not come back, since the bucket has refilled")
     func notWhatHasRefilled() throws {
         let owner = try TestOwner(tokens: 1, burst: 10)
