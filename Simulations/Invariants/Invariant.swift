@@ -69,6 +69,10 @@ package class Invariant {
     func holderSettled(_ span: HeldSpan, used: Int64, of bucket: RequestedBucket, _ cluster: SimulatedCluster) {}
     /// From now on, an owner may hand out again what it had handed out of this bucket.
     func tokensComeBack(to id: BucketID) {}
+    /// A caller has heard that the bucket was charged `span` virtual nanoseconds. It had asked at the time `asked`.
+    func callerCharged(_ span: Int64, to bucket: RequestedBucket, asked: Int64, _ cluster: SimulatedCluster) {}
+    /// A caller asks to give back `span` virtual nanoseconds.
+    func callerGivesBack(_ span: Int64, to id: BucketID) {}
     /// An owner has taken back tokens that it had admitted.
     func ownerTookBack(_ admission: Owner.Admission, _ cluster: SimulatedCluster) {}
     /// A caller has got a slot.
@@ -94,7 +98,7 @@ package class Invariant {
             ? [Promise(rho: rho + 4 * beyond, stretch: 4 * beyond)]
             : [
                 Promise(rho: rho), AxisContinuity(rho: rho), SpanDisjointness(), Expiry(rho: rho), ZombieMargin(),
-                SlotCount(),
+                SlotCount(), Debts(rho: rho),
             ]
         return clocks + [
             LendingDisjointness(), ReturnedTokens(), Answers(), CarriedTokens(), ElectionSafety(), StateMachineSafety(),

@@ -17,5 +17,5 @@ package struct Mutant: Sendable {
     }
 
     /// All of them, in the order in which they are hunted.
-    package static let all: [Mutant] = raft + coordination + limiter + node + slots
+    package static let all: [Mutant] = raft + coordination + limiter + node + slots + charges
 }

@@ -104,11 +104,12 @@ extension SimulatedCluster {
     /// Takes the answer to a gathered permit; false if the decision is for another request.
     func answerGathering(_ decided: Holder.Decided) -> Bool {
         guard decided.number >= SimulatedCluster.firstGathered else { return false }
-        if let (key, cost) = charges.removeValue(forKey: decided.number) {
+        if let (known, cost, asked) = charges.removeValue(forKey: decided.number) {
             marks.reach(.charged)
             trace.note(
                 "charged", at: time, [("debt", .int(decided.decision.dueIn))],
-                told: [("key", .text(key)), ("cost", .int(decided.decision.isAllowed ? cost : 0))])
+                told: [("key", .text(known.key)), ("cost", .int(decided.decision.isAllowed ? cost : 0))])
+            if decided.decision.isAllowed, !decided.decision.isShadowed { charged(cost, to: known, asked: asked) }
             return true
         }
         guard let (gatherer, i) = gatherers.removeValue(forKey: decided.number) else {
@@ -201,9 +202,12 @@ extension SimulatedCluster {
         let now = nodes[i].clock(at: time)
         var request: PendingRequest
         if cost < 0 {
-            for invariant in ofAdmissions { invariant.tokensComeBack(to: known.bucket.id) }
             let question = Question(of: cost, from: known.bucket)
             request = question.request(for: cost, from: known.bucket, key: known.bytes, maximumWait: 0, number: 0)
+            for invariant in ofAdmissions {
+                invariant.tokensComeBack(to: known.bucket.id)
+                invariant.callerGivesBack(request.time!, to: known.bucket.id)
+            }
         } else {
             let charge = process.store.charge(
                 cost, to: known.bucket, key: known.bytes, drift: parameters.drift, now: now)
@@ -220,7 +224,7 @@ extension SimulatedCluster {
         }
         request.number = SimulatedCluster.firstGathered + nextNumber
         nextNumber += 1
-        charges[request.number] = (key, cost)
+        charges[request.number] = (known, cost, time)
         act(i) { runtime, now in runtime.submit([request], sink: i, now: now) }
     }
 
@@ -234,6 +238,11 @@ extension SimulatedCluster {
         for invariant in ofAdmissions {
             invariant.holderAdmitted(permit.bucket, span, by: holder(gatherer.caller), self)
         }
+    }
+
+    private func charged(_ cost: Int64, to known: KnownKey, asked: Int64) {
+        guard let span = known.terms.time(ofCharge: cost) else { return }
+        for invariant in ofAdmissions { invariant.callerCharged(span, to: known.bucket, asked: asked, self) }
     }
 
     private func hold(_ span: HeldSpan, of id: BucketID) {

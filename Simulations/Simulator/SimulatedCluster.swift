@@ -97,7 +97,7 @@ package final class SimulatedCluster {
     /// Permits that wait for their decision, by number.
     @exclusivity(unchecked) var gatherers: [UInt64: (Gatherer, Int)] = [:]
     /// Charges whose answers are on their way, and requests that give back.
-    @exclusivity(unchecked) var charges: [UInt64: (key: String, cost: Int64)] = [:]
+    @exclusivity(unchecked) var charges: [UInt64: (known: KnownKey, cost: Int64, asked: Int64)] = [:]
     /// Whether the run was stopped because its events would never end.
     @exclusivity(unchecked) private var isRunaway = false
     /// How many events have happened at this very moment.

@@ -37,9 +37,17 @@ final class GatheringDriver {
         if i < cluster.nodes.count, below(4) == 0 {
             let load = workload.loads[below(workload.loads.count)]
             let key = "\(SimulatedCluster.owedPrefix)\(below(2))"
-            switch below(4) {
+            switch below(5) {
             case 0: cluster.charge(node: i, rule: load.rule, key: key, cost: Int64(1 + below(60)))
             case 1: cluster.charge(node: i, rule: load.rule, key: key, cost: -Int64(1 + below(10)))
+            case 2:
+                // So many requests get an allowance, and that pays for the charges among them.
+                for step in 0..<Int64(12) {
+                    cluster.after(step * 5_000_000) { cluster in
+                        cluster.request(i, rule: load.rule, key: key)
+                        cluster.charge(node: i, rule: load.rule, key: key, cost: 1)
+                    }
+                }
             default: cluster.request(i, rule: load.rule, key: key, cost: Int64(1 + below(5)))
             }
             return

@@ -15,7 +15,9 @@ import Testing
     @Test func theSimulationPageNamesEveryPlantedBug() throws {
         let page = try String(contentsOf: RingTests.root.appending(path: "docs/simulation.md"), encoding: .utf8)
         let named = Set(
-            page.matches(of: #/(?m)^\| `((raft|coordination|limiter|node|slots)\.[a-z-]+)` \|/#).map { String($0.1) })
+            page.matches(of: #/(?m)^\| `((raft|coordination|limiter|node|slots|charges)\.[a-z-]+)` \|/#).map {
+                String($0.1)
+            })
         #expect(named == Set(Mutant.all.map(\.name)))
         #expect(Mutant.all.count == Set(Mutant.all.map(\.name)).count, "two planted bugs have the same name")
     }
