@@ -1,17 +1,14 @@
 import Yams
 
-/// A parser for YAML 1.1, based on libYAML. It refuses tags, and files with many aliases.
+/// A parser for YAML 1.1, based on libYAML. It refuses tags, and aliases that stand for too much.
 package enum YAMLDocument {
-    /// The maximum number of words that begin with `*` and may be aliases. What an alias refers to may have aliases,
-    /// too, so a small file could expand to a huge document. With eight aliases it is at most twenty times as large;
-    /// with eighty, parsing never ends.
-    static let maximumAliasLikes = 8
     /// The maximum number of values, keys, lists and mappings.
     static let maximumNodes = 1_000_000
 
     /// Parses `text`. Nil if it is empty.
     package static func read(_ text: String) throws(DocumentError) -> Document? {
         try refuseBombs(text)
+        try YAMLAliases.check(text)
         do {
             // No resolver: `RuleReader` decides what a word means, and the resolver's regular expressions are slow.
             let parser = try Parser(yaml: text, resolver: .basic, encoding: .utf8)
@@ -31,12 +28,8 @@ package enum YAMLDocument {
     private static func refuseBombs(_ text: String) throws(DocumentError) {
         var position = Position.start
         var separators = 0
-        var aliasLikes = 0
         var before: UInt8 = 0x0A
-        var isStar = false
         for byte in text.utf8 {
-            if isStar, isWordByte(byte) { aliasLikes += 1 }
-            isStar = byte == UInt8(ascii: "*") && (before <= 0x20 || ",[{:?-".utf8.contains(before) || before >= 0x80)
             switch byte {
             case UInt8(ascii: ","), UInt8(ascii: "["), UInt8(ascii: "{"): separators += 1
             case 0x0A, 0x0D, 0x20, 0x09:
@@ -44,13 +37,6 @@ package enum YAMLDocument {
                     separators += 1
                 }
             default: break
-            }
-            if aliasLikes > maximumAliasLikes {
-                throw DocumentError(
-                    position: position,
-                    message:
-                        "more than \(maximumAliasLikes) words begin with '*', and may be aliases: write the values "
-                        + "out (and in comments put '*' elsewhere)")
             }
             if separators > maximumNodes / 2 {
                 throw DocumentError(
@@ -62,15 +48,6 @@ package enum YAMLDocument {
                 position.column += 1
             }
             before = byte
-        }
-    }
-
-    private static func isWordByte(_ byte: UInt8) -> Bool {
-        switch byte {
-        case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
-            UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "_"), UInt8(ascii: "-"):
-            true
-        default: false
         }
     }
 
@@ -165,9 +142,10 @@ extension Document {
         case .map(let entries): return entries
         case .list(let items):
             var merged: [Entry] = []
+            var keys: Set<String> = []
             for item in items {
                 guard case .map(let entries) = item.content else { break }
-                merged += entries.filter { entry in !merged.contains { $0.key == entry.key } }
+                merged += entries.filter { keys.insert($0.key).inserted }
             }
             return merged
         case .text, .bare:

@@ -15,14 +15,13 @@ import TestSupport
         }
     }
 
-    @Test func aFileMayHaveEightAliases() throws {
+    @Test func aFileMayHaveManyAliases() throws {
         func file(_ aliases: Int) -> String {
             "rules:\n- {name: r, rate: &r {tokens: 1, per: 1s}}\n"
                 + (0..<aliases).map { "- {name: r\($0), rate: *r}\n" }.joined()
         }
-        let rules = try RuleFile.parse(file(8), file: "f")
-        #expect(rules.count == 9 && rules.allSatisfy { $0.limit == rules[0].limit })
-        #expect(refusal(file(9))?.contains("more than 8 words begin with '*'") == true)
+        let rules = try RuleFile.parse(file(100), file: "f")
+        #expect(rules.count == 101 && rules.allSatisfy { $0.limit == rules[0].limit })
         #expect(refusal("rules: &x [*x]")?.contains("not valid YAML") == true)
         #expect(refusal("&k rules: []")?.contains("must be plain text") == true)
     }
@@ -41,6 +40,17 @@ import TestSupport
         #expect(refusal("rules: [{name: a, rate: {tokens: _1, per: 1s}}]")?.contains("a whole number") == true)
     }
 
+    @Test func aliasesUpToTheirLimits() {
+        func isTooMuch(_ value: String, times: Int) -> Bool {
+            let text = "a: &a \(value)\nb: [\(String(repeating: "*a, ", count: times))]"
+            return refusal(text)?.contains("the aliases stand for more") == true
+        }
+        let long = String(repeating: "x", count: 4_092)
+        #expect(!isTooMuch(long, times: 1_024) && isTooMuch(long, times: 1_025))
+        let deep = String(repeating: "[", count: 64) + String(repeating: "]", count: 64)
+        #expect(!isTooMuch(deep, times: 1) && isTooMuch("[\(deep)]", times: 1))
+    }
+
     @Test func exponentialAliasesAreRefused() {
         var text = "l0: &l0 [x,x,x,x,x,x,x,x,x]\n"
         for i in 1..<12 {
@@ -49,7 +59,7 @@ import TestSupport
         }
         // As a key, it would be hashed with everything it refers to.
         text += "? *l11\n: y\n"
-        #expect(refusal(text)?.contains("may be aliases") == true)
+        #expect(refusal(text)?.contains("the aliases stand for more") == true)
     }
 
     @Test func starsMayAppearInCommentsAndQuotes() throws {
