@@ -339,7 +339,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
     }
 
     private func report(_ message: [UInt8], of call: inout Call) throws(CallFailure) {
-        let report = try RateLimitQuotaUsageReports(message: message)
+        let report = try RateLimitQuotaUsageReports(readablePartOf: message)
         if !report.domain.isEmpty { call.quotas?.domain = report.domain }
         guard let quotas = call.quotas, !quotas.domain.isEmpty else {
             throw CallFailure(.invalidArgument, "the domain is empty: set it in Envoy's quota filter")

@@ -46,6 +46,11 @@ final class WaitingCalls: LoopMailbox, @unchecked Sendable {
     ) -> Ticket {
         eventLoop.preconditionInEventLoop()
         let call = Call(check, missing: requests.count, caller: (connection, stream))
+        submit(requests, for: call)
+        return Ticket(call: call)
+    }
+
+    private func submit(_ requests: [PendingRequest], for call: Call) {
         submit(
             requests.map { request in
                 var request = request
@@ -54,7 +59,6 @@ final class WaitingCalls: LoopMailbox, @unchecked Sendable {
                 request.number = lastNumber
                 return request
             })
-        return Ticket(call: call)
     }
 
     override func deliver(spans: [(number: UInt64, span: HeldSpan)]) {
@@ -66,6 +70,10 @@ final class WaitingCalls: LoopMailbox, @unchecked Sendable {
         var touched: [ObjectIdentifier: ConnectionHandler] = [:]
         for ((number, decision), span) in zip(decisions, spans) {
             guard let (call, index) = waiting.removeValue(forKey: number) else { continue }
+            if let request = call.check.smallerCharge(index, after: decision) {
+                submit([request], for: call)
+                continue
+            }
             call.check.answer(index, decision, span)
             call.missing -= 1
             guard call.missing == 0 else { continue }

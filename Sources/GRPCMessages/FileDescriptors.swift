@@ -248,6 +248,13 @@ public enum FileDescriptors {
               type_name: ".google.protobuf.UInt64Value"
               json_name: "hitsAddend"
             }
+            field {
+              name: "is_negative_hits"
+              number: 4
+              label: LABEL_OPTIONAL
+              type: TYPE_BOOL
+              json_name: "isNegativeHits"
+            }
             nested_type {
               name: "Entry"
               field {

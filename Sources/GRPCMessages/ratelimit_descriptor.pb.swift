@@ -48,6 +48,9 @@ public nonisolated struct RateLimitDescriptor: Sendable {
   /// Clears the value of `hitsAddend`. Subsequent reads from it will return its default value.
   public mutating func clearHitsAddend() {self._hitsAddend = nil}
 
+  /// Whether the hits are given back.
+  public var isNegativeHits: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public nonisolated struct Entry: Sendable {
@@ -91,7 +94,7 @@ fileprivate nonisolated let _protobuf_package = "envoy.extensions.common.ratelim
 
 nonisolated extension RateLimitDescriptor: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".RateLimitDescriptor"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}entries\0\u{1}limit\0\u{3}hits_addend\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}entries\0\u{1}limit\0\u{3}hits_addend\0\u{3}is_negative_hits\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -102,6 +105,7 @@ nonisolated extension RateLimitDescriptor: SwiftProtobuf.Message, SwiftProtobuf.
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.entries) }()
       case 2: try { try decoder.decodeSingularMessageField(value: &self._limit) }()
       case 3: try { try decoder.decodeSingularMessageField(value: &self._hitsAddend) }()
+      case 4: try { try decoder.decodeSingularBoolField(value: &self.isNegativeHits) }()
       default: break
       }
     }
@@ -121,6 +125,9 @@ nonisolated extension RateLimitDescriptor: SwiftProtobuf.Message, SwiftProtobuf.
     try { if let v = self._hitsAddend {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
     } }()
+    if self.isNegativeHits != false {
+      try visitor.visitSingularBoolField(value: self.isNegativeHits, fieldNumber: 4)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -128,6 +135,7 @@ nonisolated extension RateLimitDescriptor: SwiftProtobuf.Message, SwiftProtobuf.
     if lhs.entries != rhs.entries {return false}
     if lhs._limit != rhs._limit {return false}
     if lhs._hitsAddend != rhs._hitsAddend {return false}
+    if lhs.isNegativeHits != rhs.isNegativeHits {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -36,6 +36,43 @@ import Testing
         }
     }
 
+    @Test func aChargeBeyondTheLargestDebtCountsAsFarAsItFits() async throws {
+        try await TestServer.run { (_, client) async throws in
+            #expect(try await client.ask(1, RateLimitRequest(["user=1"])).overallCode == .ok)
+            let charge = try RateLimitRequest(["user=1"], hits: 1_000).bytes
+            #expect(try await client.call(3, charge, with: [("millrace-purpose", "charge")]).code == 0)
+            let refused = try await client.ask(5, RateLimitRequest(["user=1"]))
+            #expect(refused.overallCode == .overLimit && refused.statuses[0].durationUntilReset.seconds == 3_620)
+        }
+    }
+
+    @Test func negativeHitsAreGivenBack() async throws {
+        try await TestServer.run { (_, client) async throws in
+            _ = try await client.ask(1, RateLimitRequest(["user=1"], hits: 3))
+            var request = RateLimitRequest(["user=1", "blocked=1", "path=/a"], hits: 2)
+            for i in 0...1 { request.descriptors[i].isNegativeHits = true }
+            let response = try await client.ask(3, request)
+            #expect(response.overallCode == .ok && response.statuses.map(\.limitRemaining) == [2, 0, 8])
+            // The same beside a charge, with the largest number there is.
+            request.descriptors[0].hitsAddend = Google_Protobuf_UInt64Value(.max)
+            let answer = try await client.call(5, try request.bytes, with: [("millrace-purpose", "charge")])
+            let charged = try RateLimitResponse(serializedBytes: answer.messages.first ?? [])
+            #expect(charged.statuses.map(\.limitRemaining) == [3, 0, 6])
+        }
+    }
+
+    @Test func longValuesHaveBucketsOfTheirOwn() async throws {
+        try await TestServer.run { (server, client) async throws in
+            let longest = String(repeating: "x", count: Rule.maximumKeyBytes)
+            for (i, end) in ["", "a", "b"].enumerated() {
+                let request = RateLimitRequest(["user=\(longest)\(end)"], hits: 3)
+                #expect(try await client.ask(4 * i + 1, request).overallCode == .ok)
+                #expect(try await client.ask(4 * i + 3, request).overallCode == .overLimit)
+            }
+            #expect(server.handler.submitted.allSatisfy { $0.key.count == Rule.maximumKeyBytes })
+        }
+    }
+
     @Test func theFourthRequestIsOverTheLimit() async throws {
         try await TestServer.run { (server, client) async throws in
             for (stream, left) in [(1, 2), (3, 1), (5, 0)] {

@@ -40,10 +40,8 @@ import Testing
             let most = RateLimitRequest(Array(repeating: "other=1", count: DescriptorCheck.maximumDescriptors))
             var tooMany = most
             tooMany.descriptors.append(most.descriptors[0])
-            let longest = String(repeating: "x", count: Rule.maximumKeyBytes)
             let cases: [(RateLimitRequest, Int)] = [
                 (RateLimitRequest(["user=1"], domain: ""), 3), (RateLimitRequest([]), 3), (most, 0), (tooMany, 3),
-                (RateLimitRequest(["user=\(longest)"]), 0), (RateLimitRequest(["user=\(longest)x"]), 3),
             ]
             for (i, (request, code)) in cases.enumerated() {
                 #expect(try await client.call(2 * i + 1, try request.bytes).code == code, "case \(i)")

@@ -87,6 +87,15 @@ import Testing
         }
     }
 
+    @Test func aNameThatIsNoTextHarmsNoOtherBucket() async throws {
+        try await TestServer.run { (_, client) async throws in
+            Self.open(1, of: client)
+            let report = try Self.report([["user": "~"], ["path": "/a"]]).map { $0 == UInt8(ascii: "~") ? 0xFF : $0 }
+            let actions = try await Self.actions(report, count: 1, on: 1, of: client)
+            #expect(actions.map(\.bucketID.bucket) == [["path": "/a"]])
+        }
+    }
+
     @Test func wrongMessagesEndTheStream() async throws {
         try await TestServer.run { (_, client) async throws in
             func code(_ stream: Int, _ data: ByteBuffer) async throws -> Int? {

@@ -92,6 +92,33 @@ extension IntegrationTests {
             }
         }
 
+        @Test("Envoy takes the most that an answer can cost, and gives back the rest")
+        func returns() throws {
+            let blocks = try Self.page("guides/ai-gateway.md").components(separatedBy: "```yaml\n").dropFirst()
+                .map { $0.components(separatedBy: "\n```")[0] }
+            let filter = try #require(blocks.first { $0.contains("is_negative_hits") })
+                .replacingOccurrences(of: "x-customer", with: "x-user")
+            let counter = """
+                - name: count
+                  typed_config:
+                    "@type": type.googleapis.com/envoy.extensions.filters.http.set_metadata.v3.Config
+                    metadata: [{metadata_namespace: io.envoy.ai_gateway, value: {unused: 280}}]
+                """
+            try ClusterHarness.run(nodes: 1) { cluster in
+                let node = cluster.nodes[0]
+                let limit = "{key: customer, rate_limit: {unit: year, requests_per_unit: 1000}}"
+                try Self.apply("{domain: ai, descriptors: [\(limit)]}", at: node, in: cluster.folder)
+                let envoy = try Self.envoy(
+                    filters: filter + "\n" + counter, cluster: try Self.manifest(asking: node.grpcPort).cluster,
+                    before: node.httpPort, in: cluster.folder)
+                defer { envoy.destroy() }
+                try envoy.waitFor(200, user: "first")
+                // Each answer needs 400 tokens and keeps 120. After six, 280 are left.
+                for _ in 0..<6 { try envoy.waitFor(200, user: "ann") }
+                #expect(try (0..<10).allSatisfy { _ in try envoy.get(user: "ann").status == 429 })
+            }
+        }
+
         @Test("Behind Envoy AI Gateway, each answer is charged to the customer's budget")
         func budgets() throws {
             let blocks = try Self.page("guides/ai-gateway.md").components(separatedBy: "```yaml\n").dropFirst()

@@ -41,6 +41,7 @@ extension IntegrationTests {
                 program: "/usr/bin/env", ["-C", folder.path, "bash", script], within: 300,
                 environment: ["PATH": "\(programs):\(python):\(path)"])
             #expect(guide.problems(with: result.output) == [], "\(result.output)\(result.errors)")
+            #expect(!result.errors.split(separator: "\n").contains { $0.hasPrefix("failed: ") }, "\(result.errors)")
         }
 
         @Test("The guide for Kubernetes makes a secret, tokens and limits that a node accepts")
@@ -95,7 +96,7 @@ private struct Guide {
 
     /// A script that runs all of them except the cluster, with a line before the output of each.
     func script(portsMovedBy offset: Int) -> String {
-        var script = ""
+        var script = "trap 'echo \"failed: $BASH_COMMAND\" >&2' ERR\n"
         for (i, step) in steps.enumerated() where !step.command.hasPrefix("millrace dev") {
             script += "printf '\\n== \(i)\\n'\n\(step.command)\n"
         }

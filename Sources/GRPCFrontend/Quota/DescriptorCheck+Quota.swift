@@ -15,8 +15,6 @@ extension DescriptorCheck {
         guard name.count <= maximumEntries, bytes <= Rule.maximumKeyBytes else { return .banned }
         let entries = name.map { DescriptorTree.Entry(key: $0.key, value: $0.value) }
         guard let match = directory.domains[domain]?.match(unordered: entries) else { return .free }
-        do throws(CallFailure) { return try DescriptorCheck.domain(match, hits: 1, in: directory).target } catch {
-            return .banned
-        }
+        return DescriptorCheck.domain(match, hits: 1, in: directory).target
     }
 }

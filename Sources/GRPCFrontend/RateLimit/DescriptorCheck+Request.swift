@@ -31,11 +31,12 @@ extension DescriptorCheck {
         var checks: [DescriptorCheck] = []
         checks.reserveCapacity(matches.count)
         for (descriptor, match) in zip(request.descriptors, matches) {
-            let hits = descriptor.hasHitsAddend ? Int64(clamping: descriptor.hitsAddend.value) : hits
+            let count = descriptor.hasHitsAddend ? Int64(clamping: descriptor.hitsAddend.value) : hits
+            let hits = descriptor.isNegativeHits ? -count : count
             if descriptor.hasLimit {
                 checks.append(try own(descriptor, domain: request.domain, hits: hits, in: directory))
             } else if let match {
-                checks.append(try domain(match, hits: hits, in: directory))
+                checks.append(domain(match, hits: hits, in: directory))
             } else {
                 checks.append(DescriptorCheck(target: .free, hits: hits))
             }
@@ -44,9 +45,7 @@ extension DescriptorCheck {
     }
 
     /// The check against a limit of the domain.
-    static func domain(
-        _ match: DescriptorTree.Match, hits: Int64, in directory: RuleDirectory
-    ) throws(CallFailure) -> Self {
+    static func domain(_ match: DescriptorTree.Match, hits: Int64, in directory: RuleDirectory) -> Self {
         var check = DescriptorCheck(target: .free, hits: hits, name: match.limit.name, isQuota: match.limit.isQuota)
         switch match.limit.amount {
         case .unlimited: check.target = .unlimited
@@ -54,7 +53,7 @@ extension DescriptorCheck {
             check.target = .banned
             check.limit = CurrentLimit(requests: 0, unit: unit)
         case .rule(let name):
-            let key = try checked(match.key)
+            let key = shortened(match.key, in: directory)
             // Somebody may have deleted the rule by its name.
             guard let bucket = directory.bucket(rule: name.utf8.span.bytes, key: key.span.bytes) else { break }
             check.target = .bucket(bucket.withoutWaiting, key: key)
@@ -78,7 +77,7 @@ extension DescriptorCheck {
             key.append(entry.key)
             key.append(entry.value)
         }
-        let (bytes, tokens) = (try checked(key), Int64(limit.requests))
+        let (bytes, tokens) = (shortened(key, in: directory), Int64(limit.requests))
         do {
             let bucket = directory.bucket(
                 limit: try Limit(tokens: tokens, per: unit.nanoseconds, burst: tokens), key: bytes.span.bytes)
@@ -88,14 +87,15 @@ extension DescriptorCheck {
         }
     }
 
-    private static func checked(_ key: BucketKey) throws(CallFailure) -> [UInt8] {
+    /// The bytes of a key. If there are too many, a hash with the cluster's secret stands for the last ones.
+    ///
+    /// The values come from the requests of anybody, and by default Envoy lets a request pass if the call fails. So an
+    /// error would let a long path or header field get around all limits.
+    private static func shortened(_ key: BucketKey, in directory: RuleDirectory) -> [UInt8] {
         let bytes = key.bytes
-        guard bytes.count <= Rule.maximumKeyBytes else {
-            throw CallFailure(
-                .invalidArgument,
-                "the values of a descriptor have \(bytes.count) bytes, but the maximum is \(Rule.maximumKeyBytes)")
-        }
-        return bytes
+        guard bytes.count > Rule.maximumKeyBytes else { return bytes }
+        let hash = Array(String(directory.hash.hash(rule: 0, key: bytes.span.bytes), radix: 16).utf8)
+        return Array(bytes.prefix(Rule.maximumKeyBytes - hash.count)) + hash
     }
 }
 

@@ -15,7 +15,8 @@ struct DescriptorCheck {
     }
 
     var target: Target
-    /// The number of tokens that the descriptor wants. With 0, it only wants to know whether there are any.
+    /// The number of tokens that the descriptor wants. With 0, it only wants to know whether there are any. A
+    /// negative number gives tokens back.
     var hits: Int64
     /// The number of tokens that the bucket is asked for. With 0, it is only looked at.
     var asked: Int64 = 0
@@ -29,6 +30,7 @@ struct DescriptorCheck {
 
     /// Whether it is over its limit. Before its bucket has decided: whether it can never pass.
     var isOver: Bool {
+        guard hits >= 0 else { return false }
         switch target {
         case .free, .unlimited: return false
         case .banned: return true

@@ -12,24 +12,39 @@ import LimiterCore
 ///     let response = try check.finish(on: path, now: now)
 struct RateLimitCheck {
     private var descriptors: [DescriptorCheck]
-    /// The indices of those with a bucket.
+    /// The indices of those with a bucket, except those that give tokens back.
     private let counted: [Int]
     private let drift: DriftBound
     /// What the only bucket was asked.
     private var question: Question?
     /// Only if there are several buckets.
     private var gathering: Gathering?
+    /// The charges that were sent to owners, by their numbers, and whether each was refused before.
+    private var charges: [Int: (request: PendingRequest, wasRefused: Bool)] = [:]
 
     init(_ request: RateLimitRequest, in directory: RuleDirectory) throws(CallFailure) {
         descriptors = try DescriptorCheck.checks(for: request, in: directory)
         counted = descriptors.indices.filter { [descriptors] i in
-            if case .bucket = descriptors[i].target { true } else { false }
+            if case .bucket = descriptors[i].target { descriptors[i].hits >= 0 } else { false }
         }
         drift = directory.drift
     }
 
     /// Decides what it can at once. Returns the requests for the rest: the number of each is its index.
     mutating func start(on path: DecisionPath, now: ClockTime) -> [PendingRequest] {
+        take(on: path, now: now) + returns
+    }
+
+    /// The requests that give tokens back, whatever becomes of the others. Their numbers come after those.
+    private var returns: [PendingRequest] {
+        descriptors.indices.compactMap { i in
+            guard descriptors[i].hits < 0, case .bucket(let bucket, let key) = descriptors[i].target else { return nil }
+            return Question.giveBack.request(
+                for: descriptors[i].hits, from: bucket, key: key, maximumWait: 0, number: UInt64(counted.count + i))
+        }
+    }
+
+    private mutating func take(on path: DecisionPath, now: ClockTime) -> [PendingRequest] {
         if counted.count > 1 {
             for index in counted {
                 guard case .bucket(let bucket, _) = descriptors[index].target else { continue }
@@ -69,9 +84,23 @@ struct RateLimitCheck {
             case .owed(var request):
                 request.number = UInt64(number)
                 requests.append(request)
+                charges[number] = (request, false)
             }
         }
-        return requests
+        return requests + returns
+    }
+
+    /// What to ask instead of a charge that was refused because the debt would be too large: as much as still fits.
+    /// Envoy ignores the answer to a charge, so the largest responses would be free otherwise.
+    mutating func smallerCharge(_ index: Int, after decision: Decision) -> PendingRequest? {
+        guard decision.outcome == .limited, var (request, wasRefused) = charges[index] else { return nil }
+        let terms = request.bucket.terms
+        let fitting = terms.tokens(in: terms.tolerance + terms.maximumDebt - decision.resetAfter)
+        // Other calls may use the room first. Halving ends that race.
+        request.cost = min(fitting, wasRefused ? request.cost / 2 : request.cost)
+        wasRefused = true
+        charges[index] = (request, wasRefused)
+        return request.cost > 0 ? request : nil
     }
 
     /// Decides about the only bucket. If it is known to be empty, the owner need not be asked.
@@ -89,6 +118,10 @@ struct RateLimitCheck {
 
     /// Takes the decision about a request that ``start(on:now:)`` returned.
     mutating func answer(_ index: Int, _ decision: Decision, _ span: HeldSpan?) {
+        guard index < counted.count else {
+            descriptors[index - counted.count].decision = decision
+            return
+        }
         descriptors[counted[index]].decision = question?.answer(decision) ?? decision
         gathering?.answer(index, decision, span)
     }
@@ -113,7 +146,7 @@ struct RateLimitCheck {
 
     /// Whether the request as a whole is over the limit. Quotas only count together: one that is left is enough.
     private var isRefused: Bool {
-        let quotas = descriptors.filter(\.isQuota)
+        let quotas = descriptors.filter { $0.isQuota && $0.hits >= 0 }
         return descriptors.contains { !$0.isQuota && $0.isOver } || !quotas.isEmpty && quotas.allSatisfy(\.isOver)
     }
 }
