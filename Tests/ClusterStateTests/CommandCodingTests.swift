@@ -37,18 +37,20 @@ struct CommandCodingTests {
     @Test("Mutated and random entries cause an error at worst; what is read can be written and read again")
     func hostile() throws {
         var taken = 0
-        for seed in 0..<Mutator.inputs(6_000) {
+        var valid: [UInt8] = []
+        for seed in FuzzRun("log entries", usually: 6_000) {
             var generator = SplitMix64(seed: UInt64(seed))
             var bytes: [UInt8]
-            if generator.chance(oneIn: 3) {
-                bytes = [1, UInt8(1 + generator.below(5))] + generator.bytes(upTo: 200)
+            if generator.chance(oneIn: 8) {
+                bytes = [Format.newest.rawValue, UInt8(1 + generator.below(8))] + generator.bytes(upTo: 200)
             } else {
-                bytes = generator.command().encoded()
-                for _ in 0...generator.below(3) { bytes[generator.below(bytes.count)] = generator.number() }
+                if valid.isEmpty || seed % 8 == 0 { valid = generator.command().encoded() }
+                bytes = valid
+                generator.change(&bytes)
             }
             guard let command = try? Command(decoding: bytes) else { continue }
             taken += 1
-            #expect(try Command(decoding: command.encoded()) == command, "seed \(seed)")
+            if try Command(decoding: command.encoded()) != command { Issue.record("\(bytes)") }
         }
         #expect(taken > 500)
     }

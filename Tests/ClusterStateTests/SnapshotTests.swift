@@ -81,13 +81,15 @@ struct SnapshotTests {
 
     @Test("Mutated snapshots cause an error at worst")
     func mutated() {
-        let bytes = snapshot(seed: 5, entries: 200)
-        for seed in 0..<300 {
-            var generator = SplitMix64(seed: UInt64(seed))
-            var wrong = bytes
-            for _ in 0...generator.below(4) { wrong[generator.below(wrong.count)] = generator.number() }
-            _ = try? unreadable(wrong)
+        let (short, long) = ((1...8).map { snapshot(seed: $0, entries: 25) }, snapshot(seed: 5, entries: 200))
+        var generator = SplitMix64(seed: 1)
+        var taken = 0
+        for _ in FuzzRun("snapshots", usually: 600) {
+            var bytes = generator.chance(oneIn: 10) ? long : generator.pick(short)
+            generator.change(&bytes)
+            if (try? unreadable(bytes)) != nil { taken += 1 }
         }
+        #expect(taken > 10)
     }
 
     @Test("A state that is newer than its snapshot claims is refused")

@@ -38,8 +38,9 @@ import Testing
     @Test func changedBytesNeverTrap() {
         var generator = SplitMix64(seed: 1)
         var valid = 0
-        for _ in 0..<Mutator.inputs(5_000) {
-            var bytes = bytes(Self.domain)
+        let original = bytes(Self.domain)
+        for _ in FuzzRun("encoded domains", usually: 5_000) {
+            var bytes = original
             generator.change(&bytes)
             var reader = ByteReader(bytes)
             guard let domain = try? reader.readDomain() else { continue }

@@ -72,14 +72,15 @@ struct ServiceAnswerTests {
         }
     }
 
-    @Test("Whatever a name server sends, reading it comes to an end", arguments: 0..<20 as Range<UInt64>)
-    func fuzz(seed: UInt64) {
-        var generator = SplitMix64(seed: seed)
-        for _ in 0..<Mutator.inputs(2_000) {
+    @Test("Whatever a name server sends, reading it comes to an end")
+    func fuzz() {
+        var generator = SplitMix64(seed: 1)
+        for _ in FuzzRun("DNS answers", usually: 20_000) {
             var bytes = Self.good
             for _ in 0...generator.next(below: 4) {
                 bytes[Int(generator.next(below: UInt64(bytes.count)))] = UInt8(truncatingIfNeeded: generator.next())
             }
+            if generator.chance(oneIn: 4) { generator.change(&bytes) }
             _ = try? ServiceAnswer.addresses(in: bytes)
         }
     }

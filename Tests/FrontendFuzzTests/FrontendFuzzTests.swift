@@ -24,7 +24,8 @@ import Testing
     @Test("Nodes survive what clients write through a failover, and then serve everybody")
     func changedRequests() throws {
         var decisions = 0
-        for seed in 1...UInt64(Mutator.inputs(4)) {
+        for number in FuzzRun("clusters with changed commands and bodies", usually: 4) {
+            let seed = UInt64(number)
             let nodes = try AttackedNodes(
                 seed: seed,
                 commands: Mutator(corpus: Self.commands, words: ["\r\n", " ", "k1", "r", "yearly"], seed: seed),
@@ -98,8 +99,10 @@ private final class AttackedNodes {
         let frontends = frontends(of: node)
         frontends.reconnect()
         frontends.send(Array("\(command)\r\n".utf8))
-        cluster.run(for: second)
-        _ = frontends.settle()
+        _ = cluster.run(atMost: second) { _ in
+            _ = frontends.settle()
+            return !frontends.replies.isEmpty
+        }
         return frontends.replies
     }
 }

@@ -58,17 +58,51 @@ import Testing
         request.descriptors[1].hitsAddend = Google_Protobuf_UInt64Value(7)
         var generator = SplitMix64(seed: 1)
         var valid = 0
-        for _ in 0..<Mutator.inputs(20_000) {
-            var bytes = try request.bytes
+        let original = try request.bytes
+        for _ in FuzzRun("rate limit requests of gRPC", usually: 20_000) {
+            var bytes = original
             generator.change(&bytes)
             guard case .undecided(var check, let requests)? = try? service.start(bytes) else { continue }
             valid += 1
             for request in requests {
                 check.answer(Int(request.number), .unavailable(.timeout, limit: request.bucket.burst), nil)
             }
-            #expect(throws: CallFailure.self) { try check.finish(on: path, now: path.clock()) }
+            if (try? check.finish(on: path, now: path.clock())) != nil { Issue.record("answered: \(bytes)") }
         }
         #expect(valid > 300)
+    }
+
+    @Test func changedTimeoutsAndPrefixesNeverTrap() {
+        var timeouts = Mutator(corpus: ["20m", "99999999H", "1n"], words: ["S", "M", "u", "\u{301}"], seed: 1)
+        var generator = SplitMix64(seed: 1)
+        let original: [UInt8] = [0, 0, 0, 0, 3, 1, 2, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 4]
+        var (valid, messages) = (0, 0)
+        for _ in FuzzRun("timeouts and message prefixes of gRPC", usually: 2_000) {
+            if (try? CallTimeout.parse(String(decoding: timeouts.next(), as: UTF8.self))) != nil { valid += 1 }
+            var (bytes, reader) = (original, MessageReader())
+            generator.change(&bytes)
+            let cut = generator.below(bytes.count + 1)
+            for piece in [bytes[..<cut], bytes[cut...]] {
+                reader.append(ByteBuffer(bytes: piece))
+                while (try? reader.next()) != nil { messages += 1 }
+            }
+        }
+        #expect(valid > 100 && messages > 100)
+    }
+
+    @Test func changedReflectionRequestsNeverTrap() {
+        var request = ServerReflectionRequest()
+        request.messageRequest = .fileContainingSymbol("grpc.health.v1.HealthCheckRequest.service")
+        let original = request.encoded
+        var (generator, valid) = (SplitMix64(seed: 1), 0)
+        for _ in FuzzRun("reflection requests", usually: 2_000) {
+            var bytes = original
+            generator.change(&bytes)
+            guard let changed = try? ServerReflectionRequest(serializedBytes: bytes) else { continue }
+            _ = Reflection.answer(changed)
+            valid += 1
+        }
+        #expect(valid > 100)
     }
 }
 
@@ -90,7 +124,7 @@ import Testing
                 + frame(6, 0, 0, Array(repeating: 0, count: 8))
                 + frame(8, 0, 0, [0, 0, 1, 0]) + frame(1, 4, 3, head) + frame(3, 0, 3, [0, 0, 0, 8])
             var generator = SplitMix64(seed: 1)
-            for _ in 0..<Mutator.inputs(200) {
+            for _ in FuzzRun("HTTP/2 connections", usually: 200) {
                 var bytes = valid
                 generator.change(&bytes)
                 let socket = try await RawConnection.open(server.address)

@@ -151,7 +151,7 @@ import Testing
         }
         let valid = try message.serializedBytes() as [UInt8]
         var (random, book, time, assignments) = (SplitMix64(seed: 1), QuotaBook(), now, 0)
-        for _ in 0..<Mutator.inputs(2000) {
+        for _ in FuzzRun("quota reports", usually: 2_000) {
             var bytes = valid
             random.change(&bytes)
             time = time + random.within(0...10_000_000_000)

@@ -63,10 +63,15 @@ import Testing
                 + #""limit":{"requestsPerUnit":3,"unit":"DAY"},"hitsAddend":"2"}],"hitsAddend":1}"#
             var mutator = Mutator(
                 corpus: [text], words: ["null", "\"hitsAddend\":", "unit", "[", "{"], seed: 14, nests: true)
-            var accepted = 0
-            let inputs = Mutator.inputs(2_000)
-            for _ in 0..<inputs where (try? RateLimitJSON(mutator.next(), on: bench.path)) != nil { accepted += 1 }
-            #expect(accepted > 0 && accepted < inputs)
+            var (accepted, refused) = (0, 0)
+            for _ in FuzzRun("bodies of POST /json", usually: 2_000) {
+                if (try? RateLimitJSON(mutator.nextChanged(), on: bench.path)) != nil {
+                    accepted += 1
+                } else {
+                    refused += 1
+                }
+            }
+            #expect(accepted > 0 && refused > 0)
         }
     }
 

@@ -130,10 +130,12 @@ import Testing
         let text = "{\"requests\":[\(request("é😀\\u00e9", hits: 3, more: #","x":{"a":[1.5e-3,null]}"#))]}"
         var mutator = Mutator(
             corpus: [text], words: ["null", "\"hits\":", "behavior", "[", "{"], seed: 14, nests: true)
-        var parsed = 0
-        let inputs = Mutator.inputs(2_000)
-        for _ in 0..<inputs where (try? GubernatorScanner.scan(mutator.next().span)) != nil { parsed += 1 }
-        #expect(parsed > 0 && parsed < inputs)
+        var (parsed, refused) = (0, 0)
+        for _ in FuzzRun("Gubernator's bodies", usually: 2_000) {
+            let bytes = mutator.nextChanged()
+            if (try? GubernatorScanner.scan(bytes.span)) != nil { parsed += 1 } else { refused += 1 }
+        }
+        #expect(parsed > 0 && refused > 0)
     }
 
     @Test("The health checks")

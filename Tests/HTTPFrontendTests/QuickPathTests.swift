@@ -112,7 +112,7 @@ import Testing
         let seed = UInt64.random(in: 0 ... .max)
         var mutator = Mutator(corpus: Self.corpus.filter { $0.utf8.count < 2_000 }, words: words, seed: seed)
         try await Self.compare { quick, slow in
-            for n in 0..<Mutator.inputs(100) {
+            for n in FuzzRun("HTTP/1 connections", usually: 100) {
                 let bytes = mutator.next()
                 let answers = try await Client.exchange([bytes], port: quick.port)
                 let others = try await Client.exchange([bytes], port: slow.port)

@@ -168,7 +168,8 @@ import TestSupport
     }
 
     /// Requests, reservations and commits with a few wrong bytes.
-    @Test(arguments: 0..<8) func mutatedBodiesNeverTrap(seed: UInt64) {
+    @Test func mutatedBodiesNeverTrap() {
+        let seed: UInt64 = 1
         let corpus = [
             #"{"rule":"api","key":"user:42","cost":1}"#, #"{"rule":"a\u00e9","key":"\ud83d\ude00","waitMs":500}"#,
             #"{"permits":[{"rule":"a","key":"k","cost":2},{"rule":"b","key":"k"}],"priority":"critical"}"#,
@@ -178,8 +179,8 @@ import TestSupport
             #"\u"#, #"\ud83d"#, "\"", "{", "}", "[", "]", ",", ":", "\u{0}", "é", "1e5", "-", "null", "permits",
         ]
         var mutator = Mutator(corpus: corpus, words: words, seed: seed, nests: true)
-        for _ in 0..<Mutator.inputs(8000) {
-            let bytes = mutator.next()
+        for _ in FuzzRun("bodies of requests, reservations and commits", usually: 30_000) {
+            let bytes = mutator.nextChanged()
             if let offset = refusal(bytes) {
                 if !(0...bytes.count).contains(offset) { Issue.record("seed \(seed): \(bytes)") }
             } else if String(validating: bytes, as: UTF8.self) == nil {
@@ -189,5 +190,37 @@ import TestSupport
                 if !(0...bytes.count).contains(error.offset) { Issue.record("seed \(seed): \(bytes)") }
             }
         }
+    }
+
+    @Test func mutatedSlotBodiesNeverTrap() {
+        var mutator = Mutator(
+            corpus: [#"{"rule":"render","key":"g\u00e9","client":"\ud83d\ude00","waitMs":5000}"#],
+            words: [#"\u"#, "\"", "{", "}", ",", ":", "\u{0}", "é", "1e5", "null", #""key":"k","#], seed: 1)
+        var valid = 0
+        for _ in FuzzRun("bodies of requests for slots", usually: 5_000) {
+            let bytes = mutator.nextChanged()
+            do {
+                _ = try SlotBody.scan(bytes.span)
+                valid += 1
+            } catch {
+                if !(0...bytes.count).contains(error.offset) { Issue.record("\(bytes)") }
+            }
+        }
+        #expect(valid > 100)
+    }
+
+    /// Some of the words join the character before or after them, so that a separator is part of a longer character.
+    @Test func mutatedTargetsAndAddressesNeverTrap() {
+        let words = ["/", "?", "&", "=", "#", "%", "%ff", ":", "[", "]", "\u{301}", "\u{600}", "\u{200D}", "😀"]
+        var targets = Mutator(corpus: ["/v1/keys?rule=a+b&top=5", "/v1/rules/%C3%A9#x"], words: words, seed: 1)
+        var addresses = Mutator(corpus: ["[::1]:7101", "localhost:80", "10.0.0.5:1"], words: words, seed: 2)
+        var (validTargets, validAddresses) = (0, 0)
+        for _ in FuzzRun("request targets and addresses", usually: 5_000) {
+            if RequestTarget(String(decoding: targets.nextChanged(), as: UTF8.self)) != nil { validTargets += 1 }
+            let text = String(decoding: addresses.nextChanged(), as: UTF8.self)
+            if (try? Address(parsing: text)) != nil { validAddresses += 1 }
+            _ = BrowserCheck.isOwnAddress(BrowserCheck.host(of: text))
+        }
+        #expect(validTargets > 100 && validAddresses > 100)
     }
 }

@@ -136,8 +136,8 @@ struct HolderTests {
 
     @Test("No answer of an owner makes the arithmetic overflow")
     func extremeAnswers() throws {
-        for seed in 0..<UInt64(Mutator.inputs(15)) {
-            var random = SplitMix64(seed: seed)
+        for seed in FuzzRun("holders with extreme answers", usually: 15) {
+            var random = SplitMix64(seed: UInt64(seed))
             let test = TestHolder()
             let limits = try [
                 Limit(tokens: 1, per: Limit.maximumTolerance, burst: 1), Limit(tokens: 1, per: 1_000, burst: 1 << 50),

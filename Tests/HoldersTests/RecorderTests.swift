@@ -1,5 +1,6 @@
 import Basics
 import LimiterCore
+import TestSupport
 import Testing
 
 @testable import Holders
@@ -88,16 +89,14 @@ import Testing
         let bytes = recorder.takeBatch(now: ClockTime(ns: 1_000)).bytes
         var random = SplitMix64(seed: 3)
         var refused = 0
-        for _ in 0..<20_000 {
+        for _ in FuzzRun("recorded batches", usually: 10_000) {
             var changed = bytes
-            for _ in 0..<1 + random.next() % 3 {
-                changed[Int(random.next() % UInt64(changed.count))] = UInt8(truncatingIfNeeded: random.next())
-            }
+            random.change(&changed)
             guard let batch = try? RecordedBatch(decoding: changed) else {
                 refused += 1
                 continue
             }
-            #expect(batch.bytes == changed)
+            if batch.bytes != changed { Issue.record("\(changed)") }
         }
         #expect(refused > 1_000)
         #expect(throws: (any Error).self) { try RecordedBatch(decoding: bytes + [0]) }

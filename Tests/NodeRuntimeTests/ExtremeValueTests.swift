@@ -99,8 +99,11 @@ import Testing
         }
     }
 
-    @Test(arguments: 1...UInt64(Mutator.inputs(1)))
-    func noNumberEndsOrSilencesANode(seed: UInt64) throws {
+    @Test func noNumberEndsOrSilencesANode() throws {
+        for seed in FuzzRun("clusters with extreme numbers", usually: 1) { try attack(seed: UInt64(seed)) }
+    }
+
+    private func attack(seed: UInt64) throws {
         let cluster = cluster(seed: seed, [])
         cluster.keepsDecisions = true
         let storm = try Storm(cluster)
@@ -114,7 +117,7 @@ import Testing
         storm.run(for: second)
         cluster.run(for: 3 * second)
 
-        #expect(cluster.failures.isEmpty, "\(cluster.failures.prefix(3))")
+        #expect(cluster.failures.isEmpty, "seed \(seed): \(cluster.failures.prefix(3))")
         #expect(storm.reads.allSatisfy { cluster.decisions[$0].map { $0.dueIn == 0 } ?? true }, "a read was delayed")
         #expect(storm.reads.contains { cluster.decisions[$0]?.isAllowed == true })
         for node in 0..<3 {
@@ -123,7 +126,7 @@ import Testing
                 let bucket = try #require(cluster.bucket(node, limit: limit(10, burst: 10), key: key))
                 let number = try #require(cluster.request(node, bucket, key: key, cost: 1))
                 cluster.run(for: 100 * millisecond)
-                #expect(cluster.decisions[number]?.isAllowed == true, "node \(node + 1) does not serve \(key)")
+                #expect(cluster.decisions[number]?.isAllowed == true, "seed \(seed): \(key) is not served")
             }
         }
     }

@@ -5,6 +5,7 @@ import NodeRuntime
 import Owners
 import Raft
 import Simulator
+import Slots
 import Testing
 import TestSupport
 
@@ -28,8 +29,11 @@ import TestSupport
         init(seed: UInt64, _ liar: Liar) throws {
             self.liar = liar
             random = SplitMix64(seed: seed)
-            cluster = NodeRuntimeTests.cluster(
-                seed: seed, [try Rule(name: "r", limit: limit(100, burst: 20), onLimit: .delay(second))])
+            let rules = try [
+                Rule(name: "r", limit: limit(100, burst: 20), onLimit: .delay(second)),
+                Rule(name: "slots", limit: .unlimited, concurrency: Concurrency(slots: 2, lease: second)),
+            ]
+            cluster = NodeRuntimeTests.cluster(seed: seed, rules)
             cluster.toleratesRefusals = true
             cluster.eavesdropper = { [unowned self] _, message, sender, target in
                 if case .coordination(.report(let report)) = message {
@@ -54,8 +58,19 @@ import TestSupport
                         cluster.request(node, bucket, key: key, cost: random.pick([0, 1, 5, .max]))
                     }
                 }
+                lieAboutSlots(to: random.pick(cluster.living))
                 cluster.run(for: 25 * millisecond)
             }
+        }
+
+        /// An embedded client asks about a slot that may be somebody else's, or leaves without waiting for answers.
+        private func lieAboutSlots(to target: Int) {
+            let client = ClientID(1_000_000 + random.next(below: 4))
+            if random.chance(oneIn: 10) { return tell(target) { runtime, _ in runtime.clientDisconnected(client) } }
+            var bytes = ClientCodec.encode(.slotRequest(number: random.number(), random.slotRequest()))
+            if random.chance(oneIn: 2) { random.change(&bytes) }
+            guard let message = try? ClientCodec.decode(bytes[...]) else { return }
+            tell(target) { runtime, now in try runtime.receive(message, from: client, now: now) }
         }
 
         /// Sends a changed report in the name of an embedded client.
@@ -100,11 +115,12 @@ import TestSupport
     @Test("Nodes survive changed messages through a failover", arguments: Liar.allCases)
     func changedMessages(liar: Liar) throws {
         var taken = 0
-        for seed in 1...UInt64(Mutator.inputs(6)) {
-            let fuzzer = try Fuzzer(seed: seed, liar)
+        for seed in FuzzRun("clusters with lying \(liar)", usually: 6) {
+            let fuzzer = try Fuzzer(seed: UInt64(seed), liar)
+            defer { withExtendedLifetime(fuzzer) {} }
             let cluster = fuzzer.cluster
             try fuzzer.run(for: 200 * millisecond)
-            cluster.crash(Int(seed % 3), restartingAfter: 900 * millisecond)
+            cluster.crash(seed % 3, restartingAfter: 900 * millisecond)
             try fuzzer.run(for: 1_200 * millisecond)
             taken += fuzzer.taken
             guard liar == .clients else { continue }
@@ -115,6 +131,6 @@ import TestSupport
                 #expect(decision?.isAllowed == true, "seed \(seed): node \(node + 1) does not serve a new key")
             }
         }
-        #expect(taken > 100, "too few of the changed messages pass the checks")
+        #expect(taken > 450, "too few of the changed messages pass the checks")
     }
 }

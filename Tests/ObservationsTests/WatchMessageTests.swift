@@ -41,21 +41,14 @@ import Testing
         let messages = try Self.example().map(\.bytes)
         var random = SplitMix64(seed: 7)
         var refused = 0
-        for _ in 0..<Mutator.inputs(20_000) {
+        for _ in FuzzRun("watch messages", usually: 20_000) {
             var bytes = random.pick(messages)
-            for _ in 0..<1 + random.below(4) {
-                let at = random.below(bytes.count)
-                switch random.below(3) {
-                case 0: bytes[at] = random.number()
-                case 1 where bytes.count > 2: bytes.remove(at: at)
-                default: bytes.insert(random.number(), at: at)
-                }
-            }
+            random.change(&bytes)
             guard let message = try? WatchMessage(decoding: bytes[...]) else {
                 refused += 1
                 continue
             }
-            #expect(message.bytes == bytes)
+            if message.bytes != bytes { Issue.record("\(bytes)") }
             var watch = Watch(node: NodeID(1))
             watch.receive(message, from: NodeID(2), now: ClockTime(ns: 0))
             _ = ClusterTraffic(watch.look(following: nil, now: ClockTime(ns: 0)))

@@ -48,7 +48,7 @@ struct ContentionFuzzTests {
     func randomHolders() {
         var random = SplitMix64(seed: 1)
         let tolerances = [1, 1_000_000, 3_600_000_000_000, Limit.maximumTolerance]
-        for _ in 0..<Mutator.inputs(20) {
+        for _ in FuzzRun("contention tables", usually: 20) {
             var table = ContentionTable()
             // Some buckets get many holders, and others come and go.
             let ids = random.pick([1, 3, ContentionTable.maximumBuckets + 1])

@@ -41,4 +41,17 @@ import TestSupport
         #expect(Array(report.encoded().prefix(25)) == old)
         #expect(NodeReport(decoding: old.dropLast() + [2]) == nil)
     }
+
+    @Test func changedReportsNeverTrap() {
+        var (generator, taken) = (SplitMix64(seed: 1), 0)
+        let corpus = (0..<50).map { _ in report(&generator).encoded() }
+        for _ in FuzzRun("reports to the leader", usually: 2_000) {
+            var bytes = generator.pick(corpus)
+            generator.change(&bytes)
+            guard let report = NodeReport(decoding: bytes) else { continue }
+            taken += 1
+            if NodeReport(decoding: report.encoded()) != report { Issue.record("\(bytes)") }
+        }
+        #expect(taken > 100)
+    }
 }

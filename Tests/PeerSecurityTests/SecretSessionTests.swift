@@ -163,23 +163,24 @@ struct SecretSessionTests {
         #expect(listener.seal(hello) == nil)
     }
 
-    /// Mutated from genuine conversations, so that the inputs come far. `MILLRACE_FUZZ=500` tries ten million.
+    /// Mutated from genuine conversations, so that the inputs come far.
     @Test("Whatever a stranger sends, nothing is read and nothing traps")
-    func fuzz() throws {
+    func fuzz() {
         var generator = SplitMix64(seed: 1)
         let secret = ClusterSecret.random()
         var first = Conversation(secret, [secret])
         let answer = first.deliver(first.greeting)[0]
         _ = first.deliver(answer)
         let material = [first.greeting.bytes, answer.bytes, first.say("message", from: .dialler).bytes]
-        for round in 0..<Mutator.inputs(20_000) {
-            var conversation = Conversation(secret, [secret])
+        let (greeting, secure) = (Conversation(secret, [secret]), Conversation.secure(secret))
+        for round in FuzzRun("greetings and sealed frames", usually: 10_000) {
+            var conversation = round % 4 < 2 ? greeting : secure
             let end: Conversation.End = round % 2 == 0 ? .listener : .dialler
             var bytes = (0...generator.below(3)).flatMap { _ in material[generator.below(material.count)] }
-            for _ in 0..<generator.below(4) { bytes[generator.below(bytes.count)] = UInt8(generator.below(256)) }
+            if !generator.chance(oneIn: 50) { generator.change(&bytes) }
             if generator.below(3) == 0 { bytes.removeLast(generator.below(bytes.count)) }
             _ = conversation.deliver(bytes, to: end)
-            try #require(conversation.heard[end] == [], "round \(round)")
+            if conversation.heard[end] != [] { Issue.record("round \(round)") }
         }
     }
 }

@@ -38,7 +38,7 @@ import Testing
         let valid = Self.notice(3).bytes
         let division = TestDivision(try ModelTests.limit(10, per: 1))
         var (random, accepted) = (SplitMix64(seed: 3), 0)
-        for i in 0..<Mutator.inputs(5_000) {
+        for i in FuzzRun("demand notices", usually: 5_000) {
             var bytes = valid
             random.change(&bytes)
             guard let notice = try? DemandNotice(decoding: bytes[...]) else { continue }
@@ -47,7 +47,7 @@ import Testing
             _ = division.report(QuotaUsage(denied: 100), from: DataPlaneID(1), at: now)
             for item in notice.items { division.hear(item.demand, from: NodeID(UInt32(1 + i % 50)), at: now) }
             if let cost = division.next(at: now).cost {
-                #expect((1...10).contains(cost))
+                if !(1...10).contains(cost) { Issue.record("notice \(i) leads to a cost of \(cost)") }
                 _ = division.bought(remaining: 5, at: now)
             }
         }

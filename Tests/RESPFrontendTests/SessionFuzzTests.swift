@@ -28,14 +28,13 @@ import TestSupport
         "*0\r\n*-1\r\n\r\n*1\r\n$4\r\nping\r\n",
     ]
 
-    @Test(arguments: 0..<8)
-    func mutatedCommandsNeverTrap(seed: UInt64) throws {
+    @Test func mutatedCommandsNeverTrap() throws {
         let words = [
             "\r\n", "*", "$", "$0\r\n\r\n", "*64\r\n", "*65\r\n", "$16384\r\n", "$16385\r\n", "\"", "'", "\\x", "\u{0}",
         ]
-        var mutator = Mutator(corpus: Self.corpus, words: words, seed: seed)
-        var random = SplitMix64(seed: seed)
-        let node = try TestNode()
+        var mutator = Mutator(corpus: Self.corpus, words: words, seed: 1)
+        var random = SplitMix64(seed: 2)
+        var node = try TestNode()
         var options = RESPServer.Options()
         options.maximumWaiting = 8
         var conversation = Conversation(node, options)
@@ -43,8 +42,10 @@ import TestSupport
             .granted(slot: 0, generation: .max, lease: .max), .givenBack, .unknown, .refused(.noSlots), .refused(.full),
             .unavailable(.overloaded),
         ]
-        for _ in 0..<Mutator.inputs(4000) {
-            if conversation.session.isEnding { conversation = Conversation(node, options) }
+        for n in FuzzRun("Redis commands", usually: 32_000) {
+            // A new node has full buckets again.
+            if n % 4_000 == 0 { node = try TestNode() }
+            if conversation.session.isEnding || n % 4_000 == 0 { conversation = Conversation(node, options) }
             var bytes = mutator.next()[...]
             while !bytes.isEmpty {
                 let piece = bytes.prefix(1 + mutator.below(bytes.count))
@@ -61,8 +62,9 @@ import TestSupport
                     _ = conversation.session.answered(reply, answers[mutator.below(answers.count)])
                 }
                 conversation.session.slotRequests = []
-                _ = conversation.take()
-                #expect(conversation.unreadCount <= ParserLimits.standard.command)
+                conversation.session.writeReplies()
+                conversation.session.output.removeAll()
+                if conversation.unreadCount > ParserLimits.standard.command { Issue.record("input \(n) is kept") }
             }
         }
     }

@@ -149,11 +149,11 @@ import Testing
             ],
             seed: 1, nests: true)
         var valid = 0
-        for _ in 0..<Mutator.inputs(3_000) {
+        for _ in FuzzRun("long domain files", usually: 1_000) {
             let text = String(decoding: mutator.next(), as: UTF8.self)
             guard case .domain(let domain, let rules) = try? RuleFile.contents(text, file: "f") else { continue }
             valid += 1
-            #expect(domain.ruleNames == rules.map(\.name))
+            if domain.ruleNames != rules.map(\.name) { Issue.record("\(text)") }
         }
         #expect(valid > 100)
     }

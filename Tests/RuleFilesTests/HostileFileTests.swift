@@ -98,15 +98,15 @@ import TestSupport
                 .contains("more than about 1000000 values") == true)
     }
 
-    @Test(arguments: 0..<64) func mutatedFilesNeverTrap(seed: UInt64) {
-        var generator = SplitMix64(seed: seed)
+    @Test func mutatedFilesNeverTrap() {
         let pieces: [[UInt8]] = [
             "&a ", "*a ", "!!str ", "? ", "- ", ": ", "\"", "'", "|\n", ">\n", "#", "\n", "\t", "---\n", "...\n",
             "%YAML 1.1\n",
             "{", "}", "[", "]", ",", "\\ud800", "\\x00", "\u{0}", "\u{85}", "\u{FEFF}", "-1", "1e999", "null", "<<: ",
             "é", "😀",
         ].map { Array($0.utf8) }
-        for _ in 0..<Mutator.inputs(100) {
+        for seed in FuzzRun("long rules files", usually: 3_000) {
+            var generator = SplitMix64(seed: UInt64(seed))
             let rules = generator.rules()
             let isJSON = generator.bool()
             var bytes = Array((isJSON ? RuleFile.json(rules) : RuleFile.yaml(rules)).utf8)

@@ -1,5 +1,4 @@
 internal import Basics
-internal import Foundation
 
 /// Changes valid inputs a little, so that they are wrong but pass the first checks.
 public struct Mutator {
@@ -26,19 +25,19 @@ public struct Mutator {
         generator = SplitMix64(seed: seed)
     }
 
-    /// The number of inputs to try: `count` times the environment variable `MILLRACE_FUZZ`, if that is set.
-    public static func inputs(_ count: Int) -> Int {
-        count * (ProcessInfo.processInfo.environment["MILLRACE_FUZZ"].flatMap { Int($0) } ?? 1)
-    }
-
     /// A number from 0 to `bound - 1`.
     public mutating func below(_ bound: Int) -> Int { generator.below(bound) }
 
-    /// The next input.
-    public mutating func next() -> [UInt8] {
+    /// The next input. One in five is valid, for receivers that need valid input to get into all their states.
+    public mutating func next() -> [UInt8] { next(minimumChanges: 0) }
+
+    /// The next input for a parser without state, which learns nothing from the same valid input again.
+    public mutating func nextChanged() -> [UInt8] { next(minimumChanges: 1) }
+
+    private mutating func next(minimumChanges: Int) -> [UInt8] {
         var bytes = corpus[below(corpus.count)]
         if nests, generator.chance(oneIn: 200) { generator.nest(&bytes, adding: Self.maximumNesting) }
-        for _ in 0..<below(5) {
+        for _ in 0..<max(minimumChanges, below(5)) {
             let at = below(bytes.count + 1)
             let end = min(bytes.count, at + 1 + below(12))
             switch below(7) {

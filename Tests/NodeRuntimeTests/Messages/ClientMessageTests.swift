@@ -4,12 +4,13 @@ import Holders
 import LimiterCore
 import Owners
 import Raft
+import Slots
 import Testing
 import TestSupport
 
 /// The messages between embedded clients and nodes.
 struct ClientMessageTests {
-    private static let kinds = 5
+    private static let kinds = 10
 
     private func message(_ kind: Int, _ generator: inout SplitMix64) throws -> ClientMessage {
         switch kind {
@@ -32,6 +33,16 @@ struct ClientMessageTests {
         case 1: return .report(generator.report())
         case 2: return .answer(generator.answer())
         case 3: return .verdicts(conversation: generator.number(), generator.verdicts())
+        case 4: return .slotRequest(number: generator.number(), generator.slotRequest())
+        case 5:
+            let answers: [SlotAnswer] = [
+                .granted(slot: generator.below(100), generation: generator.number(), lease: generator.number()),
+                .refused(.full), .givenBack, .unknown, .unavailable(.overloaded),
+            ]
+            return .slotAnswer(number: generator.number(), generator.pick(answers))
+        case 6: return .slotWanted(SlotID(from: &generator))
+        case 7: return .record(sampled: generator.chance(oneIn: 2) ? nil : generator.number(UInt32.self))
+        case 8: return .recorded(generator.bytes(upTo: 20))
         default: return .goodbye
         }
     }
@@ -60,20 +71,20 @@ struct ClientMessageTests {
 
     @Test("Changed and random bytes cause an error at worst")
     func mutations() throws {
-        for seed in 0..<Mutator.inputs(10_000) {
-            var generator = SplitMix64(seed: UInt64(seed))
-            var bytes = ClientCodec.encode(try message(seed % Self.kinds, &generator))
-            for _ in 0...generator.below(3) {
-                bytes[generator.below(bytes.count)] = UInt8(truncatingIfNeeded: generator.next())
-            }
-            if let message = try? ClientCodec.decode(bytes[...]) {
-                #expect(ClientCodec.encode(message) == bytes, "seed \(seed)")
-                // If it decodes, the check of its numbers must not trap.
-                try? message.validateFromClient()
-                try? message.validateFromNode()
-            }
-            _ = try? ClientCodec.decode(([1, UInt8(64 + generator.below(5))] + generator.bytes(upTo: 80))[...])
+        var (generator, valid, taken) = (SplitMix64(seed: 1), ClientCodec.encode(.goodbye), 0)
+        for n in FuzzRun("messages of embedded clients", usually: 10_000) {
+            if n % 8 == 0 { valid = ClientCodec.encode(try message(n / 8 % Self.kinds, &generator)) }
+            // The first two bytes are the version and the kind.
+            var bytes = n % 8 == 0 ? Array(valid.prefix(2)) + generator.bytes(upTo: 80) : valid
+            generator.change(&bytes)
+            guard let message = try? ClientCodec.decode(bytes[...]) else { continue }
+            taken += 1
+            if ClientCodec.encode(message) != bytes { Issue.record("\(bytes)") }
+            // If it decodes, the check of its numbers must not trap.
+            try? message.validateFromClient()
+            try? message.validateFromNode()
         }
+        #expect(taken > 500)
     }
 
     @Test("The error for an unknown version or kind says what to upgrade")

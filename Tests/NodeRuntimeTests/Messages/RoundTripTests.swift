@@ -104,40 +104,36 @@ struct RoundTripTests {
     @Test("A changed message causes an error at worst; if it still decodes, it encodes to the same bytes")
     func mutations() throws {
         var (refused, taken) = (0, 0)
-        for seed in 0..<Mutator.inputs(20_000) {
+        var valid: [UInt8] = []
+        for seed in FuzzRun("messages between nodes", usually: 20_000) {
             var generator = SplitMix64(seed: UInt64(seed))
-            var bytes = PeerCodec.encode(generator.message(ofKind: seed % SplitMix64.kinds))
-            for _ in 0...generator.below(3) {
-                let at = generator.below(bytes.count)
-                switch generator.below(4) {
-                case 0: bytes[at] = UInt8(truncatingIfNeeded: generator.next())
-                case 1: bytes[at] ^= 1 << UInt8(generator.below(8))
-                case 2: bytes.insert(generator.number(), at: at)
-                default: if bytes.count > 1 { bytes.remove(at: at) }
-                }
+            if valid.isEmpty || seed % 8 == 0 {
+                valid = PeerCodec.encode(generator.message(ofKind: seed / 8 % SplitMix64.kinds))
             }
+            var bytes = valid
+            generator.change(&bytes)
             guard let message = try? PeerCodec.decode(bytes[...]) else {
                 refused += 1
                 continue
             }
             taken += 1
-            #expect(encodedLike(bytes, message) == bytes, "seed \(seed)")
+            if encodedLike(bytes, message) != bytes { Issue.record("\(bytes)") }
         }
         #expect(refused > 1_000 && taken > 1_000, "\(refused) refused, \(taken) taken")
     }
 
     @Test("Random bytes never trap")
     func randomBytes() {
-        for seed in 0..<Mutator.inputs(20_000) {
+        for seed in FuzzRun("random bytes between nodes", usually: 20_000) {
             var generator = SplitMix64(seed: UInt64(seed))
             var bytes = generator.bytes(upTo: 200)
             // With a valid beginning, the decoder gets further.
             if bytes.count > 2, generator.chance(oneIn: 2) {
                 bytes[0] = generator.chance(oneIn: 2) ? 2 : 3
-                bytes[1] = UInt8(generator.chance(oneIn: 2) ? 1 + generator.below(13) : 32 + generator.below(4))
+                bytes[1] = UInt8(generator.chance(oneIn: 2) ? 1 + generator.below(20) : 32 + generator.below(4))
             }
             guard let message = try? PeerCodec.decode(bytes[...]) else { continue }
-            #expect(encodedLike(bytes, message) == bytes, "seed \(seed)")
+            if encodedLike(bytes, message) != bytes { Issue.record("\(bytes)") }
         }
     }
 }
