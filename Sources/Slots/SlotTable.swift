@@ -61,7 +61,7 @@ public struct SlotTable: Sendable {
     /// The callers of a key with the same client's name.
     private struct Client: Sendable {
         let id: UInt64
-        var weight = 1
+        var weight: Int
         var held = 0
         /// In the order of their arrival.
         var waiting: [Waiting] = []
@@ -69,7 +69,12 @@ public struct SlotTable: Sendable {
 
     /// The slots of one key.
     private struct Pool: Sendable {
-        var clients: [Client] = []
+        /// The clients with callers that wait.
+        private(set) var clients: [Client] = []
+        /// The other clients. There may be one for each slot, so no operation may visit or copy them all.
+        private var served: [UInt64: Client] = [:]
+        /// The sum of the weights of all clients.
+        private(set) var weight = 0
         /// One bit for each slot in use.
         var taken: [UInt64] = []
         var held = 0
@@ -97,13 +102,18 @@ public struct SlotTable: Sendable {
             return busiest.flatMap { $0.waiting.count > count + 1 ? $0.waiting.last?.id : nil }
         }
 
-        mutating func change(_ client: UInt64, _ body: (inout Client) -> Void) {
-            let at = clients.firstIndex { $0.id == client } ?? clients.count
-            if at == clients.count { clients.append(Client(id: client)) }
-            let before = clients[at].waiting.count
-            body(&clients[at])
-            waiting += clients[at].waiting.count - before
-            if clients[at].held == 0, clients[at].waiting.isEmpty { clients.remove(at: at) }
+        func client(_ id: UInt64) -> Client? { served[id] ?? clients.first { $0.id == id } }
+
+        mutating func change(_ id: UInt64, _ body: (inout Client) -> Void) {
+            var client = served.removeValue(forKey: id) ?? Client(id: id, weight: 0)
+            if let at = clients.firstIndex(where: { $0.id == id }) { client = clients.remove(at: at) }
+            waiting -= client.waiting.count
+            weight -= client.weight
+            body(&client)
+            guard client.held > 0 || !client.waiting.isEmpty else { return }
+            waiting += client.waiting.count
+            weight += client.weight
+            if client.waiting.isEmpty { served[id] = client } else { clients.append(client) }
         }
     }
 
@@ -149,9 +159,9 @@ public struct SlotTable: Sendable {
     /// Whether the client of a claim would still have no more than its share if it got one more slot. The key has
     /// `slots` of them.
     func isWithinShare(_ claim: SlotClaim, of slots: Int) -> Bool {
-        guard let clients = pools[claim.pool]?.clients else { return true }
-        let held = clients.first { $0.id == claim.client }?.held ?? 0
-        let others = clients.reduce(0) { $1.id == claim.client ? $0 : $0 + $1.weight }
+        guard let pool = pools[claim.pool] else { return true }
+        let own = pool.client(claim.client)
+        let (held, others) = (own?.held ?? 0, pool.weight - (own?.weight ?? 0))
         return (held + 1) * (others + Int(claim.weight)) <= slots * Int(claim.weight)
     }
 
@@ -194,6 +204,7 @@ public struct SlotTable: Sendable {
         if let pool = pools[claim.pool], pool.waiting >= SlotTable.maximumWaiting {
             let mine = pool.clients.first { $0.id == claim.client }?.waiting.count ?? 0
             guard let other = pool.greediest(than: mine) else { return [.refused(claim.id, .full)] }
+            _ = consume pool  // or the change would copy it
             _ = remove(other)
             events = [.refused(other, .full)]
         }
@@ -233,6 +244,7 @@ public struct SlotTable: Sendable {
             let grant = Grant(slot: pool.lowestFree, generation: index &* SlotTable.callersPerGrant, since: index)
             let claim = entries[next]!.claim
             entries[next]!.grant = grant
+            _ = consume pool  // or the changes would copy it
             pools[id]!.set(grant.slot, true)
             pools[id]!.change(claim.client) { client in
                 client.waiting.removeFirst()
@@ -307,7 +319,7 @@ public struct SlotTable: Sendable {
             pools[claim.pool]!.change(claim.client) { client in client.waiting.removeAll { $0.id == id } }
             countWaiting(claim.origin, -1)
         }
-        if pools[claim.pool]!.clients.isEmpty { pools[claim.pool] = nil }
+        if usage(of: claim.pool) == (0, 0) { pools[claim.pool] = nil }
         return entry
     }
 
