@@ -87,11 +87,21 @@ struct Router: Sendable {
         case .members: await admin.members()
         case .cluster: await admin.cluster()
         case .keys: try await admin.hotKeys(target.query)
-        case .events: try events.events(target.query)
-        case .record: try recording.record(target.query)
+        case .events: whileAllowed(.read, head, try events.events(target.query))
+        case .record: whileAllowed(.admin, head, try recording.record(target.query))
         case .metrics: await admin.metrics()
         default: throw unknownPath(head)
         }
+    }
+
+    /// Makes an endless answer stop when its token is withdrawn or loses the scope.
+    private func whileAllowed(_ scope: Scope, _ head: HTTPRequest, _ response: Response) -> Response {
+        var response = response
+        response.body = response.body.map { part in
+            try caller(of: head).need(scope)
+            return part
+        }
+        return response
     }
 
     /// Answers a request that needs no token.

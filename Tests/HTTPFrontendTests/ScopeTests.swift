@@ -93,4 +93,24 @@ import Testing
             #expect(refused.body.contains("millrace token new NAME --scope rules:api"))
         }
     }
+
+    @Test(
+        "An endless answer stops when its token is withdrawn", .timeLimit(.minutes(10)),
+        arguments: ["/v1/events", "/v1/record"])
+    func withdrawn(path: String) async throws {
+        func list(_ secret: String) throws -> TokenList {
+            try TokenList(TokenList.line(of: AccessToken(name: "t", secret: secret, scopes: [.admin])))
+        }
+        let (tokens, replacement) = (ValidTokens(try list("old")), try list("new"))
+        try await Bench.run(.init(port: 0, access: PortAccess(tokens: tokens))) { bench in
+            try await Client.connect(port: bench.port) { session in
+                try await session.send(Client.Session.request("GET", path, [], headers: ["Authorization: Bearer old"]))
+                _ = try await session.read(until: "200 OK") { _ in true }
+                tokens.replace(with: replacement)
+                do { _ = try await session.read(until: "200 OK") { _ in false } } catch {
+                    #expect(error is Client.Session.Closed)
+                }
+            }
+        }
+    }
 }
