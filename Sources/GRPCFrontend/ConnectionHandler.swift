@@ -44,6 +44,13 @@ final class ConnectionHandler: ChannelDuplexHandler {
             self.timeout = timeout
             messages = MessageReader(maximumBytes: method.maximumMessageBytes)
         }
+
+        /// The memory that the client makes the node hold for it now.
+        var currentBytes: Int {
+            func length(_ text: String?) -> Int { text?.utf8.count ?? 0 }
+            let texts = length(watched?.service) + length(quotas?.domain) + length(quotas?.authorization)
+            return messages.storageBytes + sentBytes + texts
+        }
     }
 
     private struct Quotas {
@@ -65,6 +72,8 @@ final class ConnectionHandler: ChannelDuplexHandler {
     private var lastStream = HTTP2StreamID.rootStream
     /// The bytes that the node holds for all calls.
     private var heldBytes = 0
+    /// The number of open streams, including those whose answer the client has not read.
+    private var openStreams = 0
     private var needsFlush = false
     private var isFlushing = false
     private var isWritable = true
@@ -83,6 +92,8 @@ final class ConnectionHandler: ChannelDuplexHandler {
     /// The maximum number of bytes that wait until a data plane reads its assignments. These repeat the names in its
     /// report.
     static let maximumUnreadBytes = 4 * MessageReader.maximumReportBytes
+    /// The memory that an open stream needs here and in the HTTP/2 handler, in bytes.
+    static let streamBytes = 1 << 10
     /// How often watchers of the node's health are served.
     private static let healthPause = TimeAmount.seconds(1)
     /// What the ping of a graceful shutdown says. Clients send it back.
@@ -135,7 +146,9 @@ final class ConnectionHandler: ChannelDuplexHandler {
         switch event {
         case let event as NIOHTTP2WindowUpdatedEvent: openWindow(event)
         case is ChannelShouldQuiesceEvent: beginClosing()
+        case is NIOHTTP2StreamCreatedEvent: openStreams += 1
         case let event as StreamClosedEvent:
+            openStreams -= 1
             // The client has given up, unless the call is answered.
             if let call = calls.removeValue(forKey: event.streamID) { close(call) }
             closeIfDone()
@@ -215,7 +228,6 @@ final class ConnectionHandler: ChannelDuplexHandler {
     }
 
     func channelReadComplete(context: ChannelHandlerContext) {
-        claimMemory()
         flush()
         context.fireChannelReadComplete()
     }
@@ -223,10 +235,23 @@ final class ConnectionHandler: ChannelDuplexHandler {
     /// Tells the budget what the connection holds, and closes it if that is too much.
     private func claimMemory() {
         guard let context else { return }
-        let isGranted = share.hold(heldBytes) { [waiting, channel = context.channel] in
-            { waiting.eventLoop.execute { channel.close(promise: nil) } }
+        let isGranted = share.hold(heldBytes + openStreams * ConnectionHandler.streamBytes) {
+            { [channel = context.channel] in ConnectionHandler.evict(channel) }
         }
-        if !isGranted { context.close(promise: nil) }
+        if !isGranted { ConnectionHandler.evict(context.channel) }
+    }
+
+    /// Closes a connection that has lost its share of the memory, and says why. Safe to call from any thread.
+    private static func evict(_ channel: any Channel) {
+        let reason = ByteBuffer(string: "this node is short of memory, and this connection uses the most")
+        channel.eventLoop.execute {
+            let goAway = HTTP2Frame.FramePayload.goAway(
+                lastStreamID: .maxID, errorCode: .enhanceYourCalm, opaqueData: reason)
+            // A closed channel has no handler for frames any more.
+            guard channel.isActive else { return }
+            channel.writeAndFlush(HTTP2Frame(streamID: .rootStream, payload: goAway), promise: nil)
+            channel.close(promise: nil)
+        }
     }
 
     private func begin(_ stream: HTTP2StreamID, _ headers: HPACKHeaders) {
@@ -241,7 +266,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
                 var call = Call(method, timeout: timeout)
                 call.isCharge = head.isCharge
                 if method == .streamQuotas { openQuotas(&call, on: stream, head.authorization) }
-                calls[stream] = call
+                keep(call, on: stream)
             } catch {
                 write(stream, .end(error, hasHead: false))
             }
@@ -274,8 +299,9 @@ final class ConnectionHandler: ChannelDuplexHandler {
     /// Puts a call back into ``calls``, and counts what it holds now.
     private func keep(_ call: Call, on stream: HTTP2StreamID) {
         var call = call
-        heldBytes += call.messages.heldBytes + call.sentBytes - call.heldBytes
-        call.heldBytes = call.messages.heldBytes + call.sentBytes
+        call.messages.shrink()
+        heldBytes += call.currentBytes - call.heldBytes
+        call.heldBytes = call.currentBytes
         calls[stream] = call
     }
 
@@ -369,7 +395,6 @@ final class ConnectionHandler: ChannelDuplexHandler {
         let frame = HTTP2Frame(streamID: stream, payload: .message(message))
         context.write(wrapOutboundOut(frame), promise: isSent)
         needsFlush = true
-        claimMemory()
         flush()
     }
 
@@ -442,6 +467,8 @@ final class ConnectionHandler: ChannelDuplexHandler {
     }
 
     func flush() {
+        // Calls that are answered at once need no share.
+        defer { claimMemory() }
         guard needsFlush, let context else { return }
         needsFlush = false
         isFlushing = true

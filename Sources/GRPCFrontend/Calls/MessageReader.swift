@@ -5,6 +5,8 @@ import NIOCore
 struct MessageReader {
     private var input = ByteBuffer()
     private let maximumBytes: Int
+    /// Whether the input's storage has other bytes, too: earlier messages, or the rest of a read from the socket.
+    private var hasSurplus = false
 
     static let prefixBytes = 5
     /// The maximum length of most messages, in bytes.
@@ -16,10 +18,13 @@ struct MessageReader {
 
     /// The number of bytes that wait for the rest of their message.
     var heldBytes: Int { input.readableBytes }
+    /// The size of the memory that contains them.
+    var storageBytes: Int { input.storageCapacity }
 
     mutating func append(_ data: ByteBuffer) {
         if input.readableBytes == 0 {
             input = data
+            hasSurplus = true
         } else {
             input.writeImmutableBuffer(data)
         }
@@ -39,7 +44,15 @@ struct MessageReader {
         }
         guard input.readableBytes >= MessageReader.prefixBytes + Int(length) else { return nil }
         input.moveReaderIndex(forwardBy: MessageReader.prefixBytes)
+        hasSurplus = true
         return input.readSlice(length: Int(length))
+    }
+
+    /// Frees everything but the unfinished message. Call it before waiting for more data.
+    mutating func shrink() {
+        guard hasSurplus else { return }
+        hasSurplus = false
+        input = input.readableBytes == 0 ? ByteBuffer() : ByteBuffer(bytes: input.readableBytesView)
     }
 }
 
