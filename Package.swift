@@ -16,6 +16,7 @@ let settings: [SwiftSetting] =
 let argumentParser = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
 let httpTypes = Target.Dependency.product(name: "HTTPTypes", package: "swift-http-types")
 let crypto = Target.Dependency.product(name: "Crypto", package: "swift-crypto")
+let histogram = Target.Dependency.product(name: "Histogram", package: "hdrhistogram-swift")
 let hummingbird = Target.Dependency.product(name: "Hummingbird", package: "hummingbird")
 let hummingbirdCore = Target.Dependency.product(name: "HummingbirdCore", package: "hummingbird")
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
@@ -29,6 +30,8 @@ let nioHTTP1 = Target.Dependency.product(name: "NIOHTTP1", package: "swift-nio")
 let nioSSL = Target.Dependency.product(name: "NIOSSL", package: "swift-nio-ssl")
 let nioPosix = Target.Dependency.product(name: "NIOPosix", package: "swift-nio")
 let protobuf = Target.Dependency.product(name: "SwiftProtobuf", package: "swift-protobuf")
+let tracing = Target.Dependency.product(name: "Tracing", package: "swift-distributed-tracing")
+let inMemoryTracing = Target.Dependency.product(name: "InMemoryTracing", package: "swift-distributed-tracing")
 let unixSignals = Target.Dependency.product(name: "UnixSignals", package: "swift-service-lifecycle")
 let serviceLifecycle = Target.Dependency.product(name: "ServiceLifecycle", package: "swift-service-lifecycle")
 let cryptoExtras = Target.Dependency.product(name: "_CryptoExtras", package: "swift-crypto")
@@ -103,7 +106,7 @@ let ring2: [Target] = [
         "MillraceClient",
         [
             "Basics", "Discovery", "Holders", "LimiterCore", "PeerTransport", "Slots", "SystemTime", logging,
-            metrics, nioCore, nioPosix, serviceLifecycle,
+            metrics, nioCore, nioPosix, serviceLifecycle, tracing,
         ]),
     library("MillraceThrottled", ["MillraceClient"]),
     library("MillraceOutgoing", ["MillraceClient", httpTypes]),
@@ -121,7 +124,7 @@ let ring3: [Target] = [
             "NodeRuntime", "Owners",
             "NodeTLS", "Observations", "PeerSecurity", "PeerTransport", "Quotas", "RESPFrontend", "Raft",
             "RuleFiles", "Slots", "SystemTime", "WriteAheadLog",
-            logging, nioCore, nioPosix, serviceLifecycle,
+            histogram, logging, nioCore, nioPosix, serviceLifecycle,
         ]),
     library("CommandLineSupport", ["MillraceServer", "NodeTLS", "ThrowawayCertificates", argumentParser]),
     library("TerminalOutput"),
@@ -243,14 +246,14 @@ let testTargets: [Target] = [
             "Basics", "CAllocationCount", "HTTPFrontend", "Holders", "LimiterCore", "MillraceClient", "NodeTLS",
             "Observations", "ThrowawayCertificates", nioSSL,
             "MillraceServer", "PeerTransport", "TestSupport", serviceLifecycle, unixSignals,
-            logging, nioCore, nioPosix,
+            inMemoryTracing, logging, nioCore, nioPosix, tracing,
         ]),
     tests("TerminalOutputTests", ["TerminalOutput"]),
     tests("RecordingsTests", ["Basics", "Holders", "LimiterCore", "Recordings", "TestSupport"]),
     tests("ClusterTerminalTests", ["ClusterTerminal", "HTTPFrontend", "LimiterCore", "TerminalOutput"]),
     tests("SystemTimeTests", ["LimiterCore", "SystemTime"]),
     tests("SeparatePackageTests", ["TestSupport"]),
-    tests("MillraceServerTests", ["Basics", "Holders", "LimiterCore", "MillraceServer", nioCore]),
+    tests("MillraceServerTests", ["Basics", "Holders", "LimiterCore", "MillraceServer", "Observations", nioCore]),
     tests("MillraceThrottledTests", ["Basics", "MillraceClient", "MillraceThrottled"]),
     tests("MillraceOutgoingTests", ["MillraceClient", "MillraceOutgoing", httpTypes]),
     tests(
@@ -357,6 +360,9 @@ let packages: [String: Package.Dependency] = [
     "swift-crypto": .package(url: "https://github.com/apple/swift-crypto", from: "4.5.2"),
     "swift-asn1": .package(url: "https://github.com/apple/swift-asn1", from: "1.7.4"),
     "swift-certificates": .package(url: "https://github.com/apple/swift-certificates", from: "1.21.1"),
+    "swift-distributed-tracing": .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
+    "hdrhistogram-swift": .package(
+        url: "https://github.com/HdrHistogram/hdrhistogram-swift", .upToNextMinor(from: "0.2.0")),
     "swift-http-types": .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
     "swift-log": .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
     "swift-metrics": .package(url: "https://github.com/apple/swift-metrics", from: "2.5.0"),

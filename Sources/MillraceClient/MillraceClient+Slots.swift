@@ -67,8 +67,11 @@ extension MillraceClient {
         let connection = shelf.connection
         let sent = ContinuousClock.now
         let patience = wait + 2 * configuration.patience.nanoseconds
-        let answer = try await ask(
-            .take(id, rule: rule, key: Array(key.utf8), client: client, wait: wait), patience: patience)
+        let span = ClientSpan(slotOf: rule)
+        let answer = try await span.endingIfThrown {
+            try await ask(.take(id, rule: rule, key: Array(key.utf8), client: client, wait: wait), patience: patience)
+        }
+        span.end(answer)
         switch answer {
         case .granted(let number, let generation, let lease):
             return SlotShelf.Lease(

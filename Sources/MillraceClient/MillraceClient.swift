@@ -269,8 +269,16 @@ public final class MillraceClient: Service {
         return Decision(rule: rule, core: decision)
     }
 
-    /// Submits a request, with a number of its own, through the event loop, and waits for the answer.
+    /// Asks the cluster, within a span.
     func ask(_ request: PendingRequest) async throws -> DecidedRequest {
+        let span = ClientSpan(request, rule: lookup.directory?.ruleName(of: request.bucket))
+        let answer = try await span.endingIfThrown { try await submit(request) }
+        span.end(answer.decision)
+        return answer
+    }
+
+    /// Submits a request, with a number of its own, through the event loop, and waits for the answer.
+    private func submit(_ request: PendingRequest) async throws -> DecidedRequest {
         try Task.checkCancellation()
         var request = request
         request.number = waiters.makeNumber()

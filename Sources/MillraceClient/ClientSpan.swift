@@ -1,0 +1,65 @@
+import LimiterCore
+import Slots
+import Tracing
+
+/// The span around one question to the cluster, for the tracer that the application has chosen.
+///
+/// Decisions from allowances have none, because a span would take longer than the decision. Keys are left out, because
+/// they often name people.
+struct ClientSpan {
+    private let span: any Tracing.Span
+
+    /// Begins the span of a request for tokens.
+    init(_ request: PendingRequest, rule: @autoclosure () -> String?) {
+        let name =
+            request.purpose == .charge ? "millrace.charge" : request.cost == 0 ? "millrace.peek" : "millrace.acquire"
+        span = startSpan(name, ofKind: .client)
+        guard span.isRecording else { return }
+        span.attributes["millrace.rule"] = rule()
+        span.attributes["millrace.cost"] = request.cost
+    }
+
+    /// Begins the span of a request for a slot.
+    init(slotOf rule: String) {
+        span = startSpan("millrace.slot", ofKind: .client)
+        if span.isRecording { span.attributes["millrace.rule"] = rule }
+    }
+
+    /// Runs `body`, and ends the span if it throws.
+    func endingIfThrown<Result>(_ body: () async throws -> Result) async rethrows -> Result {
+        do { return try await body() } catch {
+            span.recordError(error)
+            span.setStatus(SpanStatus(code: .error))
+            span.end()
+            throw error
+        }
+    }
+
+    func end(_ decision: Decision) {
+        if decision.isIsolated { span.attributes["millrace.isolated"] = true }
+        switch decision.outcome {
+        case .allowed: end(outcome: decision.isShadowed ? "shadowed" : "allowed")
+        case .limited: end(outcome: "limited")
+        case .unavailable: end(undecided: decision.cause)
+        }
+    }
+
+    func end(_ answer: SlotAnswer) {
+        switch answer {
+        case .granted: end(outcome: "allowed")
+        case .refused, .givenBack, .unknown: end(outcome: "limited")
+        case .unavailable(let cause): end(undecided: cause)
+        }
+    }
+
+    /// A refusal is an answer. Only the lack of one is an error.
+    private func end(undecided cause: Decision.Cause) {
+        if span.isRecording { span.setStatus(SpanStatus(code: .error, message: "\(cause)")) }
+        end(outcome: "unavailable")
+    }
+
+    private func end(outcome: String) {
+        if span.isRecording { span.attributes["millrace.outcome"] = outcome }
+        span.end()
+    }
+}
