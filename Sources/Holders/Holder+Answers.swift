@@ -73,6 +73,7 @@ extension Holder {
             brackets[index] = Bracket(epoch: reading.epoch, base: base, tag: brackets[index].tag &+ 1)
         }
         brackets[index].width = AxisTime(ns: brackets[index].base &+ drift.longest(now.ns)) - reading.axis
+        brackets[index].readAt = now
     }
 
     /// Takes verdicts that came between two answers.

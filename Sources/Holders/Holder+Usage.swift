@@ -19,16 +19,17 @@ extension Holder {
     /// Counts what a client spent and refused as this node's own usage. So it adds to the node's demand, and the owner
     /// hears of it.
     package mutating func noteUsage(
-        of bucket: RequestedBucket, key: [UInt8], used: Int64, refused: Int64, now: ClockTime
+        of bucket: RequestedBucket, key: [UInt8], used: Int64, refused: Int64, store: some AllowanceStore,
+        now: ClockTime
     ) {
         let interval = bucket.terms.emissionInterval
         let used = min(used, Holder.maximumNotedUse)
         let isShadow = directory?.isShadow(bucket) ?? false
         let over = UInt64(max(0, refused))
-        decisions.add(
-            RuleDecisions(
-                limited: isShadow ? 0 : over, shadowed: isShadow ? over : 0, clientTokens: UInt64(max(0, used))),
-            for: bucket)
+        let counted = RuleDecisions(
+            limited: isShadow ? 0 : over, shadowed: isShadow ? over : 0, clientTokens: UInt64(max(0, used)))
+        // No owner was asked, so it counts as decided in place.
+        store.withTable(for: bucket.id) { $0.decisions.add(counted, for: bucket) }
         // The numbers come from a message. Each is capped at one whole bucket.
         let maximumTokens = bucket.room / interval
         let asked = (Amount(min(maximumTokens, used / bucket.terms.unit)) + min(maximumTokens, refused)) * interval

@@ -56,6 +56,8 @@ public struct Holder: ~Copyable {
         package var tag: UInt16 = 0
         /// How far it was above the last reading of the axis: about a round trip, or less.
         package var width: Int64 = 0
+        /// When that reading came.
+        package var readAt = ClockTime(ns: 0)
         /// Whether an embedded client has it from a node to which it is no longer connected.
         var isFromEarlierNode = false
     }

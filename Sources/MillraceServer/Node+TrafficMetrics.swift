@@ -1,5 +1,4 @@
 import LimiterCore
-import Observations
 import Owners
 import WriteAheadLog
 
@@ -8,7 +7,7 @@ struct TrafficFigures: Sendable {
     /// Decisions that were not made in place.
     var asked: [(rule: String, decisions: RuleDecisions)]
     var smallestShares: [(rule: String, share: Double)]
-    var delays: DurationHistogram
+    var delays: Latencies
     var widestBracket: Int64
 }
 
@@ -24,23 +23,25 @@ extension MetricsText {
     /// Adds the decisions by rule. Only rules become labels, never keys: there are at most
     /// ``RuleDirectory/maximumRules``.
     mutating func add(_ traffic: TrafficFigures, inPlace: [(rule: String, decisions: RuleDecisions)]) {
-        for (by, rules) in [("node", inPlace), ("owner", traffic.asked)] {
-            for (rule, decisions) in rules {
+        let here = Dictionary(inPlace.map { ($0.rule, $0.decisions) }) { $0 &+ $1 }
+        let asked = Dictionary(traffic.asked.map { ($0.rule, $0.decisions) }) { $0 &+ $1 }
+        // A rule in use has all its series. Prometheus' `rate` would miss the refusals with which a series begins.
+        for rule in Set(here.keys).union(asked.keys).sorted() {
+            for (by, counted) in [("node", here[rule]), ("owner", asked[rule])] {
+                let decisions = counted ?? RuleDecisions()
                 for (outcome, count) in [
                     ("allowed", decisions.allowed), ("limited", decisions.limited), ("shadowed", decisions.shadowed),
                     ("unavailable", decisions.unavailable),
-                ] where count > 0 {
+                ] {
                     counter(
                         "millrace_decisions_total",
                         "Requests by rule and outcome, and whether this node decided at once or had to ask the owner.",
                         count, "rule=\"\(rule)\",outcome=\"\(outcome)\",by=\"\(by)\"")
                 }
             }
-        }
-        for (rule, decisions) in traffic.asked where decisions.clientTokens > 0 {
             counter(
                 "millrace_client_tokens_total", "Tokens that embedded clients spent without asking.",
-                decisions.clientTokens, "rule=\"\(rule)\"")
+                here[rule]?.clientTokens ?? 0, "rule=\"\(rule)\"")
         }
         for (rule, share) in traffic.smallestShares {
             gauge(
@@ -52,7 +53,8 @@ extension MetricsText {
             "millrace_miss_duration_seconds", "How long requests took that the local table could not decide.",
             traffic.delays)
         gauge(
-            "millrace_clock_bracket_seconds", "The widest bracket of an owner's clock.",
+            "millrace_clock_bracket_seconds",
+            "The widest bracket of an owner's clock that was read in the last minute.",
             Double(traffic.widestBracket) / 1e9)
     }
 

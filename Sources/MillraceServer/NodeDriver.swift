@@ -453,7 +453,7 @@ final class NodeDriver: @unchecked Sendable {
         try await loop.submit { [self] in
             TrafficFigures(
                 asked: runtime.decisionsByRule, smallestShares: runtime.smallestShares(now: SystemClock.now()),
-                delays: observer.delays, widestBracket: runtime.widestBracket)
+                delays: observer.delays, widestBracket: runtime.widestBracket(now: SystemClock.now()))
         }.get()
     }
 

@@ -17,7 +17,7 @@ struct NodeObserver {
     private var diskCheckedAt = ClockTime(ns: 0)
     private var isDiskSlow = false
     /// How long the decisions took that were not made in place.
-    private(set) var delays = DurationHistogram()
+    private(set) var delays = Latencies()
 
     /// A sync that takes longer is an event, in nanoseconds.
     private static let slowSync: UInt64 = 500_000_000
@@ -44,7 +44,8 @@ struct NodeObserver {
         case .leaderChanged(nil, _): note(.leader, "node \(node) knows no leader")
         case .tookOver(let ranges): note(.takeover, "node \(node) took over \(ranges.count) of the key ranges")
         case .lost(let ranges): note(.takeover, "node \(node) gave up \(ranges.count) of the key ranges")
-        case .rulesChanged(let count, let index): note(.rules, "\(count) rules are in force since entry \(index)")
+        case .rulesChanged(let count, let index):
+            note(.rules, "\(count) \(count == 1 ? "rule is" : "rules are") in force since entry \(index)")
         case .membersChanged(let members):
             note(.members, "the members are \(members.map { "\($0.node)" }.joined(separator: ", "))")
         case .removed: note(.members, "node \(node) was removed")
@@ -93,7 +94,8 @@ struct NodeObserver {
         var observation = NodeObservation(node: node)
         (observation.rules, observation.delays) = meter.read(
             TrafficMeter.Reading(
-                inPlace: runtime.store.decisionsByRule, asked: runtime.decisionsByRule, delays: delays), now: now)
+                inPlace: runtime.store.decisionsByRule, asked: runtime.decisionsByRule, delays: delays.summary),
+            now: now)
         observation.keys = runtime.hotKeys(NodeObservation.maximumKeys, rule: nil, now: now).filter {
             $0.admittedPerSecond + $0.refusedPerSecond > 0
         }.map(\.withShortKey)

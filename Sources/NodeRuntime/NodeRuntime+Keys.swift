@@ -80,9 +80,14 @@ extension NodeRuntime {
     }
 
     /// How far this node's brackets were above the last readings of the axes, at most, in nanoseconds.
-    public var widestBracket: Int64 { RangeID.all.map { holder.bracket(of: $0)?.width ?? 0 }.max() ?? 0 }
+    ///
+    /// Only readings of the last minute count. Otherwise one slow answer about a quiet range would show for ever.
+    public func widestBracket(now: ClockTime) -> Int64 {
+        let brackets = RangeID.all.compactMap { holder.bracket(of: $0) }
+        return brackets.filter { now - $0.readAt < 60_000_000_000 }.map(\.width).max() ?? 0
+    }
 
-    /// What owners have decided for this node's callers, by rule. It adds what this node has decided for its clients.
+    /// What owners have decided for this node's callers and clients, by rule.
     public var decisionsByRule: [(rule: String, decisions: RuleDecisions)] {
         directory.map { holder.decisions.byRule(of: $0) } ?? []
     }

@@ -1,4 +1,4 @@
-/// Durations, counted in buckets whose width grows with the duration, as in an HdrHistogram: each doubling has eight.
+/// A summary of durations that fits into a message: eight buckets for each doubling.
 ///
 /// So a quantile is at most an eighth too high. Durations from 1 us to 17 s are told apart.
 public struct DurationHistogram: Equatable, Sendable {
@@ -7,12 +7,10 @@ public struct DurationHistogram: Equatable, Sendable {
 
     /// How many durations fell into each bucket.
     public private(set) var counts = [UInt64](repeating: 0, count: bucketCount)
-    /// The sum of all durations, in nanoseconds.
-    public private(set) var sum: UInt64 = 0
 
     public init() {}
 
-    /// A histogram of these counts, with an unknown sum. There must be ``bucketCount``.
+    /// A histogram of these counts. There must be ``bucketCount``.
     public init(counts: [UInt64]) {
         precondition(counts.count == DurationHistogram.bucketCount, "\(counts.count) buckets")
         self.counts = counts
@@ -24,20 +22,16 @@ public struct DurationHistogram: Equatable, Sendable {
     /// Counts `count` durations of this length. Negative ones count as 0.
     public mutating func add(_ nanoseconds: Int64, count: Int = 1) {
         counts[DurationHistogram.bucket(of: nanoseconds)] &+= UInt64(max(0, count))
-        sum &+= UInt64(max(0, nanoseconds)) &* UInt64(max(0, count))
     }
 
     /// Adds all durations of another histogram.
     public mutating func add(_ other: DurationHistogram) {
         for i in counts.indices { counts[i] &+= other.counts[i] }
-        sum &+= other.sum
     }
 
     /// What was counted since `earlier`, an older copy of this histogram.
     public func since(_ earlier: DurationHistogram) -> DurationHistogram {
-        var difference = DurationHistogram(counts: zip(counts, earlier.counts).map { $0 &- $1 })
-        difference.sum = sum &- earlier.sum
-        return difference
+        DurationHistogram(counts: zip(counts, earlier.counts).map { $0 &- $1 })
     }
 
     static func bucket(of nanoseconds: Int64) -> Int {

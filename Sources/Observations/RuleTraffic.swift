@@ -10,7 +10,7 @@ public struct RuleTraffic: Equatable, Sendable {
     public var unavailable: Double = 0
     /// The requests that a node decided without asking an owner.
     public var decidedInPlace: Double = 0
-    /// Tokens that embedded clients spent from their allowances.
+    /// Tokens that embedded clients spent from their allowances. Each also counts as a request allowed in place.
     public var clientTokens: Double = 0
 
     public init(rule: String) { self.rule = rule }

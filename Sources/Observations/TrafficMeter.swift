@@ -45,11 +45,12 @@ public struct TrafficMeter: Sendable {
             let all = here &+ TrafficMeter.growth(asked[name], since: last.asked[name])
             guard all != RuleDecisions() else { continue }
             var traffic = RuleTraffic(rule: name)
-            traffic.allowed = Double(all.allowed) / seconds
+            // Clients report tokens and not requests. Without those, it would seem that they only refuse.
+            traffic.allowed = Double(all.allowed &+ all.clientTokens) / seconds
             traffic.limited = Double(all.limited) / seconds
             traffic.shadowed = Double(all.shadowed) / seconds
             traffic.unavailable = Double(all.unavailable) / seconds
-            traffic.decidedInPlace = Double(here.requests) / seconds
+            traffic.decidedInPlace = Double(here.requests &+ all.clientTokens) / seconds
             traffic.clientTokens = Double(all.clientTokens) / seconds
             rules.append(traffic)
         }

@@ -108,7 +108,8 @@ public struct Lender: ~Copyable {
             item.terms = bucket.terms
             if item.used > 0 || item.refused > 0 {
                 holder.noteUsage(
-                    of: bucket, key: item.name?.key ?? [], used: item.used, refused: Int64(item.refused), now: now)
+                    of: bucket, key: item.name?.key ?? [], used: item.used, refused: Int64(item.refused), store: store,
+                    now: now)
             }
             if let settlement = item.settlement, conversations.isCurrent(settlement.asOf, in: report.conversation) {
                 for span in settlement.spans
@@ -175,11 +176,12 @@ public struct Lender: ~Copyable {
             tell(ruling, of: group, item, to: conversation, holder: holder, now: now)
             if ruling.admitted > 0 {
                 note(ruling.admitted, group, item, now: now)
-                holder.decisions.add(RuleDecisions(allowed: UInt64(ruling.admitted)), for: bucket)
+                let counted = RuleDecisions(allowed: UInt64(ruling.admitted))
+                store.withTable(for: bucket.id) { $0.decisions.add(counted, for: bucket) }
             }
             let key = item.name?.key ?? []
             if ruling.refused > 0 {
-                holder.noteUsage(of: bucket, key: key, used: 0, refused: Int64(ruling.refused), now: now)
+                holder.noteUsage(of: bucket, key: key, used: 0, refused: Int64(ruling.refused), store: store, now: now)
             }
             var rest = group
             rest.firstTicket += UInt64(ruling.admitted + ruling.refused)

@@ -100,8 +100,7 @@ extension IntegrationTests {
                 if node.id == 2, FreezableDisk.isPossible { disk = try FreezableDisk(at: node.dataFolder, in: folder) }
             }) { cluster, prometheus, client in
                 defer { disk = nil }
-                // Only a slow network would provoke this one.
-                var expected = try Self.alerts().subtracting(["MillraceWideClocks"])
+                var expected = try Self.alerts()
                 if disk == nil { expected.remove("MillraceSlowDisk") }
                 var fired: Set<String> = []
                 func wait(for alerts: Set<String>, _ provoke: () throws -> Void) throws {
@@ -113,6 +112,17 @@ extension IntegrationTests {
                     #expect(isFired, "\(alerts.subtracting(fired)) did not fire")
                 }
                 var asked = 0
+                let impatient = try Socket(port: cluster.nodes[0].respPort)
+                try impatient.write(RESPClient.command(["AUTH", "prometheus", cluster.nodes[0].token ?? ""]))
+                // The other owners answer late, as they would over a slow network.
+                try wait(for: ["MillraceWideClocks"]) {
+                    asked += 1
+                    for node in cluster.nodes[1...] { cluster.freeze(node) }
+                    try impatient.write(RESPClient.command(["MR.ACQUIRE", "api", "new-\(asked)"]))
+                    Thread.sleep(forTimeInterval: 0.15)
+                    for node in cluster.nodes[1...] { cluster.thaw(node) }
+                    Thread.sleep(forTimeInterval: 0.3)
+                }
                 if let frozen = disk {
                     try frozen.freeze()
                     try wait(for: ["MillraceSlowDisk"]) {
@@ -141,7 +151,7 @@ extension IntegrationTests {
                     asked += 1
                     _ = try client.ask("MR.ACQUIRE", "api", "new-\(asked)")
                 }
-                // The remaining alerts have only tests for `promtool`. So their series must be those of a real node.
+                // The tests for `promtool` have the real durations. Their series must be those of a real node.
                 let series = try cluster.nodes[0].get("/metrics").body.split(separator: "\n").compactMap {
                     $0.split(separator: " ").first.map(String.init)
                 }

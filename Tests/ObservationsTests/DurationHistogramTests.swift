@@ -33,7 +33,6 @@ import Testing
                 #expect(found > exact && Double(found) <= Double(exact) * 1.126)
             }
             #expect(histogram.count == UInt64(durations.count))
-            #expect(histogram.sum == UInt64(durations.reduce(0, +)))
         }
     }
 
@@ -47,6 +46,6 @@ import Testing
         #expect(histogram.quantile(0.99, shorter: 98).map { $0 > 2_000_000 } == true)
         let earlier = histogram
         histogram.add(5_000)
-        #expect(histogram.since(earlier).count == 1 && histogram.since(earlier).sum == 5_000)
+        #expect(histogram.since(earlier).count == 1)
     }
 }

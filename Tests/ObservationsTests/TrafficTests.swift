@@ -26,6 +26,16 @@ private let second: Int64 = 1_000_000_000
         #expect(meter.read(reading(9, limited: 1, asked: 25), now: ClockTime(ns: 9 * second)).rules.isEmpty)
     }
 
+    @Test("What embedded clients admit counts as allowed in place")
+    func clients() {
+        var meter = TrafficMeter()
+        var reading = self.reading(0, limited: 0, asked: 0)
+        _ = meter.read(reading, now: ClockTime(ns: second))
+        reading.inPlace = [("api", RuleDecisions(limited: 10, clientTokens: 990))]
+        let rule = meter.read(reading, now: ClockTime(ns: 2 * second)).rules.first
+        #expect(rule?.allowed == 990 && rule?.decidedInPlace == 1_000)
+    }
+
     private func key(_ key: String, tokens: Int64, holders: Int, rate: Double) -> HotKey {
         HotKey(
             key: key, rule: "api", tokens: tokens, limit: 100, holders: holders, admittedPerSecond: rate,

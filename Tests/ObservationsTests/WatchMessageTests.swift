@@ -27,7 +27,7 @@ import Testing
         ]
     }
 
-    @Test("Messages survive their encoding, except for the sum of the delays")
+    @Test("Messages survive their encoding")
     func roundTrip() throws {
         for message in try Self.example() {
             let decoded = try WatchMessage(decoding: message.bytes[...])

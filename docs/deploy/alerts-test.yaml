@@ -39,6 +39,7 @@ tests:
     input_series:
       - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="allowed", by="node"}', values: '0+90x40'}
       - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="unavailable", by="owner"}', values: '0+10x40'}
+      - {series: 'millrace_client_tokens_total{instance="a", rule="api"}', values: '0x40'}
     alert_rule_test:
       - eval_time: 9m
         alertname: MillraceUndecided
@@ -60,8 +61,8 @@ tests:
               runbook: runbook.md#millraceisolated
   - interval: 15s
     input_series:
-      - {series: 'millrace_miss_duration_seconds_bucket{instance="a", le="0.524288"}', values: '0x60'}
-      - {series: 'millrace_miss_duration_seconds_bucket{instance="a", le="1.048576"}', values: '0+100x60'}
+      - {series: 'millrace_miss_duration_seconds_bucket{instance="a", le="0.25"}', values: '0x60'}
+      - {series: 'millrace_miss_duration_seconds_bucket{instance="a", le="0.5"}', values: '0+100x60'}
       - {series: 'millrace_miss_duration_seconds_bucket{instance="a", le="+Inf"}', values: '0+100x60'}
     alert_rule_test:
       - eval_time: 12m
@@ -69,7 +70,7 @@ tests:
         exp_alerts:
           - exp_labels: {instance: a, severity: warning}
             exp_annotations:
-              summary: "one of 100 questions of a to owners takes 1.043s"
+              summary: "one of 100 questions of a to owners takes 497.5ms"
               runbook: runbook.md#millraceslowdecisions
   - interval: 15s
     input_series:
@@ -119,6 +120,7 @@ tests:
     input_series:
       - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="allowed", by="node"}', values: '0+20x100'}
       - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="limited", by="node"}', values: '0+80x100'}
+      - {series: 'millrace_client_tokens_total{instance="a", rule="api"}', values: '0x100'}
     alert_rule_test:
       - eval_time: 22m
         alertname: MillraceRuleRefusesMost
@@ -132,10 +134,13 @@ tests:
       - {series: 'up{job="millrace", instance="a"}', values: '1x100'}
       - {series: 'millrace_ready{instance="a"}', values: '1x100'}
       - {series: 'millrace_raft_leader{instance="a"}', values: '2x100'}
-      - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="allowed", by="node"}', values: '0+90x100'}
+      - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="allowed", by="node"}', values: '0+1x100'}
+      # Embedded clients admit nearly everything by themselves.
+      - {series: 'millrace_client_tokens_total{instance="a", rule="api"}', values: '0+900x100'}
+      - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="unavailable", by="owner"}', values: '0+1x100'}
       - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="limited", by="node"}', values: '0+10x100'}
       - {series: 'millrace_isolated_total{instance="a"}', values: '3x100'}
-      - {series: 'millrace_miss_duration_seconds_bucket{instance="a", le="0.001024"}', values: '0+10x100'}
+      - {series: 'millrace_miss_duration_seconds_bucket{instance="a", le="0.001"}', values: '0+10x100'}
       - {series: 'millrace_miss_duration_seconds_bucket{instance="a", le="+Inf"}', values: '0+10x100'}
       - {series: 'millrace_log_last_sync_seconds{instance="a"}', values: '0.002x100'}
       - {series: 'millrace_budget_used_ratio{instance="a", budget="memory"}', values: '0.1x100'}
