@@ -12,8 +12,7 @@ extension IntegrationTests {
             var tried: Int
             var replayed: Int
 
-            /// Whether both ways refuse the same, within 1 % of the requests or one of them.
-            var agree: Bool { abs(tried - replayed) <= max(1, asked / 100) }
+            var difference: Int { abs(tried - replayed) }
 
             var description: String {
                 "\(key): of \(asked) requests, the trial refused \(tried) and the replay \(replayed)"
@@ -21,62 +20,75 @@ extension IntegrationTests {
         }
 
         /// The first key asks for much more than its new limit, the second for a little more, and the third for less.
-        private static let load = [("greedy", 60.0, 20), ("steady", 20.0, 40), ("modest", 1.0, 10)].map {
-            name, perSecond, tokens in
-            Stream(
-                name: name, tokens: Int64(tokens), period: 1_000_000_000, burst: Int64(tokens), perSecond: perSecond,
-                rule: "api")
+        private static func load(_ limits: [(tokens: Int64, seconds: Int64, burst: Int64)]) -> [Stream] {
+            zip([("greedy", 60.0), ("steady", 20.0), ("modest", 1.0)], limits).map { key, limit in
+                Stream(
+                    name: key.0, tokens: limit.tokens, period: limit.seconds * 1_000_000_000, burst: limit.burst,
+                    perSecond: key.1, rule: "api")
+            }
         }
 
         /// The new limits, as fields of a rule.
-        private static let limits: String = {
-            let limits = load.map { #""rate":{"tokens":\#($0.tokens),"per":"1s"},"burst":\#($0.burst)"# }
+        private static func limits(of load: [Stream]) -> String {
+            let limits = load.map {
+                #""rate":{"tokens":\#($0.tokens),"per":"\#($0.period / 1_000_000_000)s"},"burst":\#($0.burst)"#
+            }
             let overrides = zip(load, limits).map { #""\#($0.name)":{\#($1)}"# }.joined(separator: ",")
             return #"\#(limits[0]),"overrides":{\#(overrides)}"#
-        }()
+        }
 
-        /// A process that stands still for a moment loses tokens that it was lent, and that moment is not in the
-        /// recording. So a busy machine gets three attempts.
-        @Test("A replay refuses the same requests of each key as the rule did that was tried live")
+        /// A recording says when requests arrived, and a live bucket sees them when its owner runs. If the owner stands
+        /// still while the bucket is full, the refill of that time is lost, and the replay cannot know. With these
+        /// limits, a pause of up to two seconds stays within the bound.
+        @Test("A replay refuses what the rule tried live did, within 1 % of each key's refusals or one request")
         func sameRefusals() throws {
-            var (refusals, agree) = ([Refusals](), false)
-            for _ in 0..<3 where !agree {
-                refusals = try measure()
-                agree = refusals.allSatisfy(\.agree)
-                for key in refusals { print("  \(key)") }
-            }
-            #expect(agree, "\(refusals)")
+            let refusals = try measure(Self.load([(2, 1, 20), (1, 2, 100), (1, 3, 30)]))
+            for key in refusals { #expect(key.difference <= max(1, key.tried / 100), "\(key)") }
+            #expect(refusals[0].tried > refusals[0].asked / 2 && refusals[2].tried == 0, "\(refusals)")
+        }
+
+        /// It needs a quiet machine: a pause of 25 ms is worth a request.
+        @Test(
+            "With fast limits, both agree within 1 % of each key's requests",
+            .enabled(if: ProcessInfo.processInfo.environment["MILLRACE_LONG"] != nil))
+        func fastLimits() throws {
+            let refusals = try measure(Self.load([(20, 1, 20), (40, 1, 40), (10, 1, 10)]))
+            for key in refusals { #expect(key.difference <= max(1, key.asked / 100), "\(key)") }
             #expect(refusals[0].tried > refusals[0].asked / 2 && refusals[2].tried <= 1, "\(refusals)")
         }
 
         /// Sends the load to a cluster that tries the new limits and is recorded, and then replays the recording.
-        private func measure() throws -> [Refusals] {
-            try ClusterHarness.run(nodes: 3) { cluster in
+        private func measure(_ load: [Stream]) throws -> [Refusals] {
+            // A slow node must not count as dead: a takeover costs tokens, and is not in the recording either.
+            try ClusterHarness.run(nodes: 3, with: ["--timescale", "500"]) { cluster in
                 let rules = """
                     {"rules":[{"name":"api","rate":{"tokens":100000,"per":"1s"}},
-                              {"name":"next","tries":"api",\(Self.limits)}]}
+                              {"name":"next","tries":"api",\(Self.limits(of: load))}]}
                     """
                 let isKnown = try eventually(within: 60) {
                     _ = try HTTPCall.send("PUT /v1/rules", port: cluster.nodes[0].httpPort, body: rules)
                     return try cluster.nodes.allSatisfy { try $0.get("/v1/rules/next").status == 200 }
                 }
                 #expect(isKnown)
-                let (file, outcomes) = try record(cluster)
-                let replayed = try replay(file, in: cluster.folder)
+                let (file, outcomes) = try record(load, at: cluster)
+                let replayed = try replay(file, of: load, in: cluster.folder)
                 let admissions = try cluster.admissions()
-                return Self.load.enumerated().map { i, stream in
+                return load.enumerated().map { i, stream in
                     // Each limit has its own interval, so that shows the key.
                     let admitted = admissions.filter { $0.emissionInterval == stream.emissionInterval }
                         .reduce(0) { $0 + Int($1.time / $1.emissionInterval) }
                     let asked = outcomes.count { $0.stream == i && $0.kind == .admitted }
-                    return Refusals(
+                    let refusals = Refusals(
                         key: stream.name, asked: asked, tried: asked - admitted, replayed: replayed[stream.name] ?? 0)
+                    print("  \(refusals)")
+                    return refusals
                 }
             }
         }
 
         /// Sends the load for some seconds. Returns its recording, and what became of the requests.
-        private func record(_ cluster: ClusterHarness) throws -> (file: String, outcomes: [Outcome]) {
+        private func record(_ load: [Stream], at cluster: ClusterHarness) throws -> (file: String, outcomes: [Outcome])
+        {
             let (file, log) = (cluster.folder.file("traffic"), cluster.folder.file("record"))
             let recorder = try ChildProcess(
                 try Binary.path(),
@@ -85,7 +97,7 @@ extension IntegrationTests {
             #expect(eventually(within: 30) { Binary.text(of: log).contains("recording for 7 s") })
             // A node asks the others with its next tick.
             Thread.sleep(forTimeInterval: 0.5)
-            let generator = LoadGenerator(Self.load, at: cluster.nodes)
+            let generator = LoadGenerator(load, at: cluster.nodes)
             Thread.sleep(forTimeInterval: 5)
             let outcomes = generator.stop().outcomes
             #expect(recorder.wait(upTo: 60) == .exited(0), "\(Binary.text(of: log))")
@@ -93,8 +105,8 @@ extension IntegrationTests {
         }
 
         /// By key, how many requests of a recording the new limits refuse. A key is missing if it is none.
-        private func replay(_ file: String, in folder: TemporaryFolder) throws -> [String: Int] {
-            let rules = try folder.write("new.yaml", #"{"rules":[{"name":"api",\#(Self.limits)}]}"#)
+        private func replay(_ file: String, of load: [Stream], in folder: TemporaryFolder) throws -> [String: Int] {
+            let rules = try folder.write("new.yaml", #"{"rules":[{"name":"api",\#(Self.limits(of: load))}]}"#)
             let result = try Binary.run(
                 program: try Binary.path(of: "simulate"), ["replay-traffic", file, "--rules", rules], within: 120)
             #expect(result.code == 0, "\(result)")
