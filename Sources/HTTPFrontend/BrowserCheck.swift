@@ -12,21 +12,30 @@ enum BrowserCheck {
         let authority = head.authority ?? ""
         let origin = head.headerFields[.origin]
         // DNS rebinding: the owner of a domain can let its name resolve to this node. Then their page has the same
-        // origin as the node.
-        if origin != nil || isLoopback, !isOwnAddress(host(of: authority)) {
+        // origin as the node, and reads without naming it.
+        let isBrowser =
+            origin != nil || head.method == .get && head.headerFields[.userAgent]?.hasPrefix("Mozilla/") == true
+        if isBrowser || isLoopback, !isOwnAddress(host(of: authority)) {
             return refusal(
                 "the request is for the host '\(String(authority.prefix(80)))'",
                 remedy: "use the node's IP address or 'localhost', or configure a token")
         }
-        guard let origin, origin != "http://" + authority, origin != "https://" + authority else { return nil }
+        return foreignOrigin(head)
+    }
+
+    /// The reason to refuse a request that says that it comes from another site's web page.
+    static func foreignOrigin(_ head: HTTPRequest) -> Problem? {
+        let authority = head.authority ?? ""
+        guard let origin = head.headerFields[.origin], origin != "http://" + authority, origin != "https://" + authority
+        else { return nil }
         return refusal(
             "the request comes from a page of '\(String(origin.prefix(80)))'",
-            remedy: "call the node from a program instead of a web page, or configure a token")
+            remedy: "call the node from a program or from its own page")
     }
 
     private static func refusal(_ detail: String, remedy: String) -> Problem {
         Problem(
-            status: .forbidden, name: "foreign-page", title: "Web pages may not use a node without a token",
+            status: .forbidden, name: "foreign-page", title: "Web pages of other sites may not do this",
             detail: detail, remedy: remedy)
     }
 

@@ -15,8 +15,8 @@ final class EventRoutes: Sendable {
     static let maximumReaders = 64
     /// How often a reader looks for changes.
     private static let pause = Duration.milliseconds(250)
-    /// After this many pauses without an event, a comment shows whether the client is still there.
-    private static let maximumSilence = 40
+    /// How often `traffic` comes, changed or not. Readers draw one step for each, and a write shows who has gone.
+    private static let trafficPeriod = Duration.seconds(1)
 
     private let control: any NodeControl
     private let feed: EventFeed
@@ -50,22 +50,20 @@ final class EventRoutes: Sendable {
     private func write(to writer: inout any ResponseBodyWriter, following key: FollowedKey?) async throws {
         var last = EventFeed.Picture()
         var lastKey = ByteBuffer()
-        var silence = 0
+        var trafficDue = ContinuousClock.now
         while !Task.isShuttingDownGracefully, !Task.isCancelled {
             let picture = await feed.current()
             var news = ByteBuffer()
             if picture.cluster != last.cluster { news.writeImmutableBuffer(picture.cluster) }
-            if picture.traffic != last.traffic { news.writeImmutableBuffer(picture.traffic) }
+            if picture.traffic.readableBytes > 0, trafficDue <= .now {
+                news.writeImmutableBuffer(picture.traffic)
+                trafficDue = max(trafficDue + EventRoutes.trafficPeriod, .now)
+            }
             last = picture
             if let key {
                 let state = await self.state(of: key)
                 if state != lastKey { news.writeImmutableBuffer(state) }
                 lastKey = state
-            }
-            silence = news.readableBytes > 0 ? 0 : silence + 1
-            if silence == EventRoutes.maximumSilence {
-                silence = 0
-                news.writeStaticString(":\n\n")
             }
             if news.readableBytes > 0 { try await writer.write(news) }
             try await Task.sleep(for: EventRoutes.pause)

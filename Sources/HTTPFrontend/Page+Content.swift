@@ -31,6 +31,8 @@ extension Page {
               </svg>
               <p class="quiet legend"><span class="swatch all"></span>requests
                 <span class="swatch bad"></span>refused, last two minutes</p>
+              <p id="client-note" class="quiet" hidden>Each token that an embedded client spends by itself counts as
+                one request.</p>
             </section>
             <section aria-labelledby="h-cluster">
               <h2 id="h-cluster">Cluster</h2>
@@ -80,6 +82,21 @@ extension Page {
                   <tbody id="rules"></tbody>
                 </table>
               </div>
+            </section>
+            <section class="wide" aria-labelledby="h-trial">
+              <h2 id="h-trial">Try another limit</h2>
+              <form id="trial">
+                <div class="line">
+                  <label>Beside the rule <input id="trial-rule" list="rule-names" required size="14"></label>
+                  <label>Tokens <input id="trial-tokens" inputmode="numeric" pattern="[0-9]+" required size="7"></label>
+                  <label>per <input id="trial-per" value="1s" required size="4"></label>
+                  <label>Burst <input id="trial-burst" inputmode="numeric" pattern="[0-9]+" size="7"></label>
+                  <button>Try</button>
+                  <button type="button" id="end-trial">End the trial</button>
+                </div>
+              </form>
+              <p id="trial-result" class="quiet" role="status">The rule in force keeps deciding. The table above shows
+                whom the new limit would refuse.</p>
             </section>
           </div>
         </main>

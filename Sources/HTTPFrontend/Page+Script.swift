@@ -5,7 +5,8 @@ extension Page {
         const $ = id => document.getElementById(id);
         const steps = 120;
         const past = {all: [], refused: [], tokens: []};
-        let cluster, traffic, followed, reading, rules = [], rulesEvent, token = sessionStorage.getItem('token') || '';
+        let cluster, traffic, followed, followedState, reading, rules = [], rulesEvent;
+        let token = sessionStorage.getItem('token') || '';
 
         // Keys come from strangers. Characters that cannot be seen, or that reorder a line, are shown by their numbers.
         const hidden = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Co}\p{Cn}\p{Cs}]/gu;
@@ -29,6 +30,7 @@ extension Page {
         // Keeps the elements of things that are still there, so that the keyboard's focus stays where it is.
         function list(parent, items, name, create, update) {
           const old = new Map([...parent.children].map(child => [child.dataset.name, child]));
+          const focused = document.activeElement;
           items.forEach((item, i) => {
             const id = name(item);
             let child = old.get(id);
@@ -41,6 +43,8 @@ extension Page {
             if (parent.children[i] !== child) parent.insertBefore(child, parent.children[i] || null);
           });
           for (const child of old.values()) child.remove();
+          // An element loses the focus when it moves.
+          if (focused !== document.activeElement && parent.contains(focused)) focused.focus({preventScroll: true});
         }
 
         function showCluster() {
@@ -78,6 +82,11 @@ extension Page {
           put('inplace', part(sum(inForce, 'inPlacePerSecond'), requests));
           put('median', delay(traffic.medianMs));
           put('p99', delay(traffic.p99Ms));
+          $('client-note').hidden = sum(inForce, 'clientTokensPerSecond') === 0;
+          if (followedState) {
+            past.tokens.push(Math.max(0, followedState.tokens));
+            draw('line-tokens', past.tokens, Math.max(1, followedState.limit));
+          }
           past.all.push(requests);
           past.refused.push(refused);
           const top = Math.max(1, ...past.all.slice(-steps));
@@ -168,10 +177,9 @@ extension Page {
           $('followed').hidden = false;
           put('followed-name', `${key.rule} ${shown(key.key)}`);
           put('followed-tokens', `${count(Math.max(0, key.tokens))} of ${count(key.limit)} tokens left`);
-          put('followed-rates', `${count(key.admittedPerSecond)} admitted and ${count(key.refusedPerSecond)} refused `
-            + `a second, ${key.holders} holders`);
-          past.tokens.push(Math.max(0, key.tokens));
-          draw('line-tokens', past.tokens, Math.max(1, key.limit));
+          put('followed-rates', `· ${count(key.admittedPerSecond)} admitted and ${count(key.refusedPerSecond)} refused `
+            + `a second, ${key.holders} ${key.holders === 1 ? 'holder' : 'holders'}`);
+          followedState = key;
         }
 
         function follow(rule, key) {
@@ -180,7 +188,9 @@ extension Page {
           $('follow-key').value = key ?? '';
           $('stop').hidden = !followed;
           $('followed').hidden = true;
+          followedState = undefined;
           past.tokens = [];
+          draw('line-tokens', past.tokens, 1);
           if (reading) reading.abort();
         }
 
@@ -190,6 +200,44 @@ extension Page {
           const response = await fetch('/v1/rules', {headers: headers(), cache: 'no-store'}).catch(() => undefined);
           if (response && response.ok) rules = (await response.json()).rules;
           showRules();
+        }
+
+        async function changeRule(method, name, rule) {
+          const response = await fetch('/v1/rules/' + name,
+            {method, headers: {...headers(), 'Content-Type': 'application/json'}, body: JSON.stringify(rule)});
+          if (!response.ok) throw new Error((await response.json()).detail);
+        }
+
+        async function beginTrial(rule, trial) {
+          const name = trial ? trial.name : rule.name.slice(0, 58) + '-trial';
+          if (!trial && rules.some(other => other.name === name)) throw new Error(`a rule ${name} exists already`);
+          const tokens = Number($('trial-tokens').value);
+          const {overrides, onLimit, reserveForCritical} = trial || rule;
+          await changeRule('PUT', name, {tries: rule.name, rate: {tokens, per: $('trial-per').value.trim()},
+            burst: Number($('trial-burst').value || tokens), overrides, onLimit, reserveForCritical});
+          return `${name} is tried beside ${rule.name}.`;
+        }
+
+        async function endTrial(rule, trial) {
+          if (!trial) throw new Error(`no limit is tried beside ${rule.name}`);
+          await changeRule('DELETE', trial.name);
+          return `${trial.name} is deleted.`;
+        }
+
+        // Gives `change` the rule that the form names and its trial, and shows what came of it.
+        async function changeTrial(change) {
+          try {
+            await loadRules();
+            const name = $('trial-rule').value.trim();
+            const rule = rules.find(rule => rule.name === name && !rule.tries);
+            if (!rule) throw new Error(`no rule '${name}' is in force`);
+            put('trial-result', await change(rule, rules.find(trial => trial.tries === name)));
+            $('trial-result').className = 'quiet';
+            await loadRules();
+          } catch (error) {
+            put('trial-result', 'That did not work: ' + shown(error.message));
+            $('trial-result').className = 'wrong';
+          }
         }
 
         function take(event) {
@@ -242,6 +290,11 @@ extension Page {
           follow($('follow-rule').value, $('follow-key').value);
         });
         $('stop').addEventListener('click', () => follow());
+        $('trial').addEventListener('submit', event => {
+          event.preventDefault();
+          changeTrial(beginTrial);
+        });
+        $('end-trial').addEventListener('click', () => changeTrial(endTrial));
 
         (async () => {
           for (;;) {

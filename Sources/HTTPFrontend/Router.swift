@@ -50,6 +50,7 @@ struct Router: Sendable {
             _ = try caller(of: head)
             throw unknownPath(head)
         }
+        if route == .page || route == .events, let problem = BrowserCheck.foreignOrigin(head) { throw problem }
         if route.isPublic {
             _ = try method(head, of: route.methods)
             if route == .page, access.isOpen, let problem = BrowserCheck.problem(head, isLoopback: isLoopback) {

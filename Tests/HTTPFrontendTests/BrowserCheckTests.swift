@@ -73,6 +73,24 @@ import Testing
         }
     }
 
+    @Test func thePageAndItsEventsRefuseOtherSitesEvenWithAToken() async throws {
+        try await Bench.run(.init(port: 0, access: PortAccess(password: "t", setting: "--token"))) { bench in
+            let headers = ["Host: limits.example", "Origin: https://evil.example", "Authorization: Bearer t"]
+            for path in ["/", "/v1/events"] {
+                let answer = try await bench.call("GET", path, headers: headers)
+                #expect(answer.status == 403)
+            }
+        }
+    }
+
+    @Test func browsersReadOnlyUnderTheAddressOfANode() {
+        for (authority, isRefused) in [("evil.example:8080", true), ("10.0.0.7:8080", false)] {
+            var head = HTTPRequest(method: .get, scheme: "http", authority: authority, path: "/v1/keys")
+            head.headerFields[.userAgent] = "Mozilla/5.0"
+            #expect((BrowserCheck.problem(head, isLoopback: false) != nil) == isRefused)
+        }
+    }
+
     /// Programs on other machines may use any name for the node, but browsers only its address.
     @Test func programsMayUseTheNamesOfANode() {
         func status(_ authority: String, origin: String?) -> Int? {

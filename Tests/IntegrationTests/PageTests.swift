@@ -82,6 +82,58 @@ extension IntegrationTests {
             }
         }
 
+        @Test("By keyboard alone: a reader follows a key, and only a token that may change a rule can try a limit")
+        func keyboard() throws {
+            let folder = try TemporaryFolder()
+            let reader = try TokenTests.newToken("reader", "read")
+            let editor = try TokenTests.newToken("editor", "read", "decide", "rules:api")
+            let arguments = ["--tokens", try folder.write("tokens", reader.line + editor.line)]
+            try ClusterHarness.run(nodes: 1, with: arguments, prepare: { $0.token = editor.secret }) { cluster in
+                let node = cluster.nodes[0]
+                let applied = try HTTPCall.send(
+                    "PUT /v1/rules/api", port: node.httpPort, headers: ["Authorization": "Bearer \(editor.secret)"],
+                    body: #"{"rate":{"tokens":1,"per":"1h"},"burst":5}"#)
+                try #require(applied.status == 200, "\(applied)")
+                let client = try node.client()
+                _ = try client.ask("AUTH", "editor", editor.secret)
+                _ = try client.ask("MR.ACQUIRE", "api", "ann", "2")
+                try Browser.open("http://127.0.0.1:\(node.httpPort)/") { browser in
+                    func tryLimit(as token: String) throws {
+                        try browser.wait(for: "needs a token", in: "#login")
+                        try browser.type(token + "\n", into: "#token")
+                        try browser.wait(for: "1 per 1h, burst 5", in: "#rules")
+                        try browser.type("api\t1\t1h\t2\n", into: "#trial-rule")
+                    }
+                    try tryLimit(as: reader.secret)
+                    try browser.wait(for: "scope", in: "#trial-result.wrong")
+                    #expect(try node.get("/v1/rules/api-trial").status == 404)
+                    try browser.type("api\tann\n", into: "#follow-rule")
+                    try browser.wait(for: "3 of 5 tokens left", in: "#followed")
+
+                    _ = try browser.run("sessionStorage.clear(); location.reload()")
+                    try tryLimit(as: editor.secret)
+                    try browser.wait(for: "1 per 1h, burst 2; tried beside api, would refuse bob", in: "#rules") {
+                        _ = try client.ask("MR.ACQUIRE", "api", "bob")
+                    }
+                    try browser.type("\n", into: "#end-trial")
+                    try browser.wait(for: "api-trial is deleted", in: "#trial-result")
+                    #expect(try node.get("/v1/rules/api-trial").status == 404)
+                    let focused = try browser.run(
+                        """
+                        const parent = document.body.appendChild(make('div'));
+                        const show = names => list(parent, names, name => name, () => make('button'), () => {});
+                        show(['a', 'b']);
+                        parent.lastChild.focus();
+                        show(['b', 'a']);
+                        return document.activeElement.dataset.name;
+                        """)
+                    #expect(focused as? String == "b", "a row that moves up keeps the focus")
+                    let addresses = try browser.run("return performance.getEntries().map(entry => entry.name).join()")
+                    #expect("\(addresses)".contains("/v1/rules") && !"\(addresses)".contains(editor.secret))
+                }
+            }
+        }
+
         private static let pictureFolder = ProcessInfo.processInfo.environment["MILLRACE_PICTURES"]
 
         /// `MILLRACE_PICTURES=docs/images` makes the pictures of the documentation again. `pngquant` makes them small.
@@ -138,14 +190,21 @@ extension IntegrationTests {
                 contentsOfFile: folder + "/node_modules/axe-core/axe.min.js", encoding: .utf8)
             try ClusterHarness.run(nodes: 1) { cluster in
                 try Browser.open("http://127.0.0.1:\(cluster.nodes[0].httpPort)/") { browser in
-                    let isShown = try eventually(within: 60) {
-                        try browser.run("return document.getElementById('all').hidden") as? Bool == false
-                    }
-                    #expect(isShown)
+                    // Empty tables would hide most of the page.
+                    let stream = Stream(name: Self.key, tokens: 1, period: 1_000_000_000, burst: 1, perSecond: 10)
+                    let generator = LoadGenerator([stream], at: cluster.nodes)
+                    defer { _ = generator.stop() }
+                    try browser.wait(for: "<img", in: "#keys")
+                    try browser.type("\n", into: "#keys button")
+                    try browser.wait(for: "tokens left", in: "#followed")
                     _ = try browser.run(script)
-                    let found = try browser.runAndWait(
-                        "axe.run().then(r => arguments[0](r.violations.map(v => v.id + ': ' + v.nodes[0].html)))")
-                    #expect(found as? [String] == [])
+                    for (width, isDark) in [(1200, false), (390, true)] {
+                        _ = try browser.picture(width: width, height: nil, isDark: isDark)
+                        #expect(try browser.run("return document.documentElement.scrollWidth") as? Int == width)
+                        let found = try browser.runAndWait(
+                            "axe.run().then(r => arguments[0](r.violations.map(v => v.id + ': ' + v.nodes[0].html)))")
+                        #expect(found as? [String] == [])
+                    }
                 }
             }
         }

@@ -27,6 +27,14 @@ extension IntegrationTests {
             }
         }
 
+        @Test("It goes on printing while nothing happens")
+        func quiet() throws {
+            try ClusterHarness.run(nodes: 1) { cluster in
+                let result = try Binary.run("top", "--http", "127.0.0.1:\(cluster.nodes[0].httpPort)", "--lines", "4")
+                #expect(result.code == 0 && result.output.split(separator: "\n").count == 4, "\(result)")
+            }
+        }
+
         @Test("A wrong address gives one error, which says what to do")
         func nobody() throws {
             let result = try Binary.run("top", "--http", "127.0.0.1:1", "--lines", "1")

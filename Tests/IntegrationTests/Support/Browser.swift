@@ -52,6 +52,25 @@ final class Browser {
         try call("POST \(session)/execute/async", ["script": script, "args": [Any]()])
     }
 
+    /// Types into an element with the keyboard. A tab moves on to the next one, and a line break sends the form.
+    func type(_ text: String, into selector: String) throws {
+        let found = try call("POST \(session)/element", ["using": "css selector", "value": selector])
+        guard let element = (found as? [String: String])?.values.first else { throw HarnessError("no \(selector)") }
+        _ = try call("POST \(session)/element/\(element)/value", ["text": text])
+    }
+
+    /// Waits until an element is visible and contains this text, and calls `meanwhile` again and again.
+    func wait(for text: String, in selector: String, meanwhile: () throws -> Void = {}) throws {
+        let script = "const e = document.querySelector('\(selector)'); return e?.checkVisibility() ? e.innerText : ''"
+        var shown = ""
+        let isShown = try eventually(within: 60, every: 0.1) {
+            try meanwhile()
+            shown = try run(script) as? String ?? ""
+            return shown.contains(text)
+        }
+        if !isShown { throw HarnessError("\(selector) shows '\(shown)' instead of '\(text)'") }
+    }
+
     /// Shows the page on a screen of this size in CSS pixels, and returns a picture of it as PNG. Without a height,
     /// that is the whole page.
     func picture(width: Int, height: Int?, isDark: Bool) throws -> Data {
