@@ -125,7 +125,10 @@ extension Holder.Waiting {
     /// back twice is not, so such a request only looks at the bucket now.
     var repeated: Self {
         var waiting = self
-        if request.purpose == .giveBack { waiting.request.cost = 0 }
+        if request.purpose == .giveBack {
+            waiting.request.purpose = .take
+            waiting.request.cost = 0
+        }
         return waiting
     }
 }

@@ -39,10 +39,14 @@ struct HolderTests {
         let request = PendingRequest(bucket: bucket, key: [], cost: 2, purpose: .giveBack, number: 9)
         test.holder.submit(request, sink: 0, now: test.now)
         test.submit(bucket)
-        func times() -> [Int64] { test.reports().flatMap(\.items).flatMap(\.waiting).map(\.time) }
-        #expect(times() == [2 * Self.second, Self.second])
+        func times() throws -> [Int64] {
+            let report = try #require(test.reports().first)
+            try CoordinationMessage.report(report).validate()
+            return report.items.flatMap(\.waiting).map(\.time)
+        }
+        #expect(try times() == [2 * Self.second, Self.second])
         test.holder.distrustClock(store: test.store)
-        #expect(times() == [0, Self.second])
+        #expect(try times() == [0, Self.second])
     }
 
     @Test("Requests for one identity under two limits travel as two items, each of which the owner can serve")
