@@ -54,6 +54,8 @@ package struct DatagramOffer: Equatable {
 ///     lane      UInt64   ``DatagramOffer/lane``
 ///     number    UInt64   from 1
 ///     message   sealed; nothing if it only shows that datagrams arrive
+///
+/// An empty datagram has an odd number if its sender does not hear the receiver's datagrams, and otherwise an even one.
 package struct DatagramLane {
     /// The longest datagram. Every network carries that many bytes in one packet.
     package static let maximumBytes = 1_200
@@ -65,6 +67,8 @@ package struct DatagramLane {
     private var window = DatagramWindow()
     /// When a good datagram arrived last.
     private var heardAt: NIODeadline?
+    /// When the peer last showed that it hears this node's datagrams.
+    private var confirmedAt: NIODeadline?
     /// What the peer has offered; nil before that.
     private var outgoing: (lane: UInt64, seal: any DatagramSeal, address: SocketAddress)?
     private var last: UInt64 = 0
@@ -81,9 +85,16 @@ package struct DatagramLane {
         last = 0
     }
 
-    /// Whether datagrams have arrived lately. If one direction works, the other one usually does.
+    /// Whether datagrams have arrived lately in both directions. A firewall may drop only one of them.
     package func works(at now: NIODeadline, limit: TimeAmount) -> Bool {
-        outgoing != nil && heardAt.map { now - $0 < limit } ?? false
+        outgoing != nil && confirmedAt.map { now - $0 < limit } ?? false
+    }
+
+    /// The next empty datagram to the peer; nil if it has offered nothing.
+    package mutating func pulse(at now: NIODeadline, limit: TimeAmount) -> (to: SocketAddress, bytes: [UInt8])? {
+        let hears = heardAt.map { now - $0 < limit } ?? false
+        if (last + 1).isMultiple(of: 2) != hears { last += 1 }
+        return seal([])
     }
 
     /// The next datagram to the peer; nil if it has offered nothing.
@@ -102,6 +113,7 @@ package struct DatagramLane {
         // The window only hears of datagrams that are genuine.
         guard let message = incoming.open(sealed, number: number), window.accept(number) else { return nil }
         heardAt = now
+        if !message.isEmpty || number.isMultiple(of: 2) { confirmedAt = now }
         return message
     }
 }

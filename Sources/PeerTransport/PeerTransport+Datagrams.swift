@@ -56,7 +56,7 @@ extension PeerTransport {
         // Expected: this node has no datagrams, or has only just got the connection.
         guard let protection = configuration.datagrams, let host = peer.connection?.remoteHost else { return }
         peer.datagrams?.accept(offer, at: host, protection)
-        // The peer uses datagrams once it has heard one.
+        // Both use datagrams once each has heard the other.
         sendDatagram([], to: peer)
         datagramChannel?.flush()
     }
@@ -74,8 +74,10 @@ extension PeerTransport {
     }
 
     private func sendDatagram(_ message: [UInt8], to peer: Peer) {
-        guard let channel = datagramChannel, channel.isWritable, let (address, bytes) = peer.datagrams?.seal(message)
-        else { return }
+        guard let channel = datagramChannel, channel.isWritable else { return }
+        let limit = TimeAmount(configuration.silenceLimit)
+        let next = message.isEmpty ? peer.datagrams?.pulse(at: loop.now, limit: limit) : peer.datagrams?.seal(message)
+        guard let (address, bytes) = next else { return }
         hasDatagrams = true
         channel.write(AddressedEnvelope(remoteAddress: address, data: ByteBuffer(bytes: bytes)), promise: nil)
     }

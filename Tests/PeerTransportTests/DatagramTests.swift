@@ -103,4 +103,26 @@ import Testing
         try await nodes[1].until("the message has arrived") { $0.received.count == 1 }
         try await stopAll(nodes)
     }
+
+    @Test("Datagrams are used only while they arrive in both directions")
+    func oneWay() throws {
+        let protection = SealedDatagrams()
+        let offers = (0..<2).map { DatagramOffer(lane: UInt64($0), port: 1, key: protection.makeKey()) }
+        var lanes = offers.map { DatagramLane(offer: $0, protection) }
+        for i in 0..<2 { lanes[i].accept(offers[1 - i], at: "127.0.0.1", protection) }
+        var now = NIODeadline.uptimeNanoseconds(0)
+        let limit = TimeAmount.milliseconds(250)
+        for senders in [[0], [0, 1], [1]] {
+            for _ in 0..<12 {
+                now = now + .milliseconds(50)
+                for i in senders {
+                    let bytes = lanes[i].pulse(at: now, limit: limit)!.bytes
+                    var reader = ByteReader(Array(bytes[8..<16]))
+                    let number = try reader.read(UInt64.self)
+                    _ = lanes[1 - i].open(bytes[16...], number: number, at: now)
+                }
+            }
+            for lane in lanes { #expect(lane.works(at: now, limit: limit) == (senders.count == 2)) }
+        }
+    }
 }
