@@ -12,6 +12,8 @@ public enum Format: UInt8, CaseIterable, Comparable, Sendable {
     case slots = 6
     /// Rules can be tried beside others.
     case trials = 7
+    /// Clients take turns with the slots that remain when their shares are rounded down.
+    case turns = 8
 
     /// The newest format that this program knows.
     public static let newest = Format.allCases.last!

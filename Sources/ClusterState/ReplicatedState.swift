@@ -108,6 +108,7 @@ public struct ReplicatedState: ~Copyable {
         case .rules(let changes, let request, let origin):
             let effects = apply(changes, request, by: origin, at: index)
             guard effects.contains(.rulesChanged), slots.count > 0 else { return effects }
+            slots.rotatesRemainder = format >= .turns
             return effects + [.slots(slots.rulesChanged(at: index, slots: { [rules] in rules.slots($0) }), nil)]
         case .assign(let assignments):
             return assignments.filter { ranges[$0.range].assign($0, index: index) }.map { .assigned($0.range) }
@@ -126,6 +127,7 @@ public struct ReplicatedState: ~Copyable {
         case .slots(let operations, let request):
             // A snapshot in an earlier format would not have them.
             guard format >= .slots else { return [] }
+            slots.rotatesRemainder = format >= .turns
             var events: [SlotEvent] = []
             for operation in operations {
                 events += slots.apply(operation, at: index) { [rules] in rules.slots($0) }

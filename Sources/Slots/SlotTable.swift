@@ -131,6 +131,9 @@ public struct SlotTable: Sendable {
     private(set) var nextArrival: UInt64 = 1
     /// The processes with claims that wait, and how many each has.
     private var waitingOrigins: [UInt64: Int] = [:]
+    /// Whether clients take turns with the slots that remain when all shares are rounded down. In earlier formats of
+    /// the log, the heavier clients get them.
+    public var rotatesRemainder = true
 
     public init() {}
 
@@ -240,7 +243,7 @@ public struct SlotTable: Sendable {
     private mutating func fill(_ id: BucketID, rule: String, at index: UInt64, slots: (String) -> Int?) -> [SlotEvent] {
         var events: [SlotEvent] = []
         let slots = slots(rule) ?? 0
-        while let pool = pools[id], pool.held < slots, let next = next(in: pool) {
+        while let pool = pools[id], pool.held < slots, let next = next(in: pool, of: slots) {
             let grant = Grant(slot: pool.lowestFree, generation: index &* SlotTable.callersPerGrant, since: index)
             let claim = entries[next]!.claim
             entries[next]!.grant = grant
@@ -256,11 +259,13 @@ public struct SlotTable: Sendable {
         return events
     }
 
-    /// The next caller of the client that is furthest below its share. The longest wait breaks ties.
-    private func next(in pool: Pool) -> SlotID? {
+    /// The next caller: of the client that is furthest below its share, and of equals the one that has waited longest.
+    private func next(in pool: Pool, of slots: Int) -> SlotID? {
         var best: (claim: Waiting, held: Int)?
+        var weights = 0
         for client in pool.clients {
             guard let first = client.waiting.first else { continue }
+            weights += first.weight
             let held = client.held + 1
             if let best {
                 // Compares held / weight.
@@ -269,7 +274,12 @@ public struct SlotTable: Sendable {
             }
             best = (first, held)
         }
-        return best?.claim.id
+        guard rotatesRemainder, let best, best.held * weights > slots * best.claim.weight else { return best?.claim.id }
+        // Only fractions of shares are left. By weight, a client whose share is below one slot would starve.
+        return pool.clients.compactMap { client -> Waiting? in
+            guard let first = client.waiting.first, client.held * weights < slots * first.weight else { return nil }
+            return first
+        }.min { $0.arrival < $1.arrival }?.id
     }
 
     /// Takes note of changed rules: there may be more slots now, or none.

@@ -282,4 +282,16 @@ import Testing
             #expect(SlotID(text) == nil)
         }
     }
+
+    @Test("A client whose share is less than one slot gets its turn", arguments: [true, false])
+    func smallShare(rotates: Bool) {
+        var log = Log()
+        log.table.rotatesRemainder = rotates
+        for i in 1...6 as ClosedRange<UInt64> {
+            _ = i == 3 || i == 4 ? log.take(i, client: 2) : log.take(i, client: 1, weight: 3)
+        }
+        // The shares are 1.5 and 0.5.
+        #expect(log.apply(.giveBack(id(1))) == [.ended(id(1)), .granted(id(rotates ? 3 : 5))])
+        #expect(log.apply(.giveBack(id(2))) == [.ended(id(2)), .granted(id(rotates ? 5 : 6))])
+    }
 }
