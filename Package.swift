@@ -244,7 +244,7 @@ let testTargets: [Target] = [
         "MillraceClientTests",
         [
             "Basics", "CAllocationCount", "HTTPFrontend", "Holders", "LimiterCore", "MillraceClient", "NodeTLS",
-            "Observations", "ThrowawayCertificates", nioSSL,
+            "Observations", "Slots", "ThrowawayCertificates", nioSSL,
             "MillraceServer", "PeerTransport", "TestSupport", serviceLifecycle, unixSignals,
             inMemoryTracing, logging, nioCore, nioPosix, tracing,
         ]),

@@ -79,7 +79,9 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             holder.receive(verdicts: batch, conversation: conversation, store: store, now: now)
         case .goodbye: outputs.isToldToGo = true
         case .slotAnswer(let number, let answer):
-            if let request = slots.answered(number) { outputs.slotAnswers.append((number, request, answer)) }
+            if let request = slots.answered(number, answer, now: now) {
+                outputs.slotAnswers.append((number, request, answer))
+            }
         case .slotWanted(let id): outputs.wantedSlots.append(id)
         case .record(let sampled): outputs.recording = .some(sampled)
         case .slotRequest, .report, .recorded: throw ClientViolation("a node must not send reports to a client")
@@ -108,7 +110,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         if node != whole.node {
             node = whole.node
             holder.connected(to: whole.node, entropy: entropy, now: now)
-            slots.connected()
+            outputs.slotAnswers += slots.connected(now: now).map { ($0, nil, .refused(.forgotten)) }
         }
     }
 
@@ -146,6 +148,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         if isTickDue {
             isTickDue = false
             outputs.slotAnswers += slots.takeOverdue(now: now).map { ($0, nil, .unavailable(.isolated)) }
+            slots.probe(now: now)
             // Usage costs a message, so it is not reported with every tick.
             holder.tick(
                 store: store, collectsUsage: isLeaving || ticks % configuration.usageTicks == 0, now: now)
@@ -156,7 +159,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         outputs.decided = holder.takeDecided()
         holder.tellWatchers(on: store)
         if node != nil {
-            outputs.messages += slots.takeUnsent().map { .slotRequest(number: $0.number, $0.request) }
+            outputs.messages += slots.takeUnsent(now: now).map { .slotRequest(number: $0.number, $0.request) }
         }
         var result = ClientOutputs()
         swap(&result, &outputs)
@@ -172,6 +175,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     ///
     /// The silence of an earlier connection does not count: a client that has just come back would leave at once.
     public func isNodeSilent(now: ClockTime) -> Bool {
+        if node != nil, slots.isNodeSilent(now: now) { return true }
         guard isConnected, let reachableSince, let unansweredSince = holder.unansweredSince else { return false }
         return now - max(reachableSince, unansweredSince) > configuration.silence
     }

@@ -1,7 +1,7 @@
 import Synchronization
 
 extension MillraceClient {
-    /// A slot that its caller has until it calls ``end()``.
+    /// A slot that its caller has until it calls ``end()``, or drops the last reference to it.
     public final class HeldSlot: Sendable {
         /// The task that works with the slot. It is only cancelled while ``work(_:)`` runs in it, so it exists.
         private struct Worker: @unchecked Sendable {
@@ -31,12 +31,19 @@ extension MillraceClient {
             }
         }
 
+        deinit { end() }
+
         /// Works with the slot, and gives it back.
         ///
         /// If the lease cannot be renewed, this cancels the task that called it. When `body` has ended, it throws
         /// ``MillraceClientError/Code/slotLost``.
         public func work<Result>(_ body: () async throws -> Result) async throws -> Result {
             defer { end() }
+            return try await watch(body)
+        }
+
+        /// Does the same as ``work(_:)``, but keeps the slot.
+        package func watch<Result>(_ body: () async throws -> Result) async throws -> Result {
             withUnsafeCurrentTask { task in state.withLock { $0.worker = task.map(Worker.init) } }
             defer { state.withLock { $0.worker = nil } }
             try checkLoss()

@@ -62,10 +62,27 @@ extension MillraceClient {
         let wait = min(max(0, time.nanoseconds), Rule.maximumDelay)
         let place = SlotShelf.Place(rule: rule, key: key, client: client)
         if let lease = shelf.take(place, now: .now) { return lease }
+        let deadline = ContinuousClock.now + .nanoseconds(wait)
         var generator = SystemRandomNumberGenerator()
-        let id = SlotID(from: &generator)
-        let connection = shelf.connection
+        repeat {
+            let id = SlotID(from: &generator)
+            var lease: SlotShelf.Lease?
+            shelf.expect(id)
+            defer { if lease == nil { shelf.forget(id) } }
+            lease = try await claim(id, of: place, until: deadline)
+            if let lease { return lease }
+        } while ContinuousClock.now < deadline + configuration.patience * 2
+        throw MillraceClientError(
+            .notAvailable, "no node could hand out a slot in time: check that a majority of the nodes is up")
+    }
+
+    /// Asks one node for a slot; nil if the caller should ask again.
+    private func claim(_ id: SlotID, of place: SlotShelf.Place, until deadline: ContinuousClock.Instant) async throws
+        -> SlotShelf.Lease?
+    {
+        let (rule, key, client) = (place.rule, place.key, place.client)
         let sent = ContinuousClock.now
+        let wait = max(Duration.zero, deadline - sent).nanoseconds
         let patience = wait + 2 * configuration.patience.nanoseconds
         let span = ClientSpan(slotOf: rule)
         let answer = try await span.endingIfThrown {
@@ -74,10 +91,16 @@ extension MillraceClient {
         span.end(answer)
         switch answer {
         case .granted(let number, let generation, let lease):
+            let end = sent + .nanoseconds(lease)
+            let left = end - ContinuousClock.now
+            guard left > .zero else {
+                // The answer came after the end of the lease. Somebody else may have the slot by now.
+                driver.submit(.giveBack(id))
+                return nil
+            }
             return SlotShelf.Lease(
-                id: id, slot: Slot(number: number, generation: generation), place: place,
-                end: sent + .nanoseconds(lease),
-                duration: sent + .nanoseconds(lease) - .now, connection: connection)
+                id: id, slot: Slot(number: number, generation: generation), place: place, end: end, duration: left)
+        case .refused(.forgotten): return nil
         case .refused(.noSlots):
             throw MillraceClientError(
                 .unknownRule, "the rule '\(rule)' limits no slots: give it a field 'concurrency'")

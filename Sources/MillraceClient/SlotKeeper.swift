@@ -58,6 +58,7 @@ final class SlotKeeper: Sendable {
     /// Ends the caller's work. The next caller of this process may get the slot.
     func end() {
         if let lease = lease.withLock({ $0 }), client.shelf.keep(lease, now: .now) { return }
+        client.shelf.forget(id)
         client.driver.submit(.giveBack(id))
     }
 }

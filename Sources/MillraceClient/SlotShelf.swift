@@ -19,9 +19,6 @@ final class SlotShelf: Sendable {
         var place: Place
         var end: ContinuousClock.Instant
         var duration: Duration
-        /// The connection over which it came. Another node does not know that this process has it, and could not say
-        /// that somebody else waits.
-        var connection: UInt64
         /// The number of callers to whom it was passed on.
         var uses: UInt64 = 0
     }
@@ -29,9 +26,8 @@ final class SlotShelf: Sendable {
     private struct State {
         var idle: [Place: [(lease: Lease, until: ContinuousClock.Instant)]] = [:]
         var count = 0
-        var connection: UInt64 = 0
-        /// Slots in use that somebody else waits for.
-        var wanted: Set<SlotID> = []
+        /// The slots that callers have or wait for, unless somebody else wants them.
+        var keepable: Set<SlotID> = []
     }
 
     /// How long a slot lies here at most.
@@ -41,6 +37,12 @@ final class SlotShelf: Sendable {
 
     private let state = Mutex(State())
 
+    /// Takes note that a caller asks for a slot. Either ``keep(_:now:)`` or ``forget(_:)`` follows.
+    func expect(_ id: SlotID) { state.withLock { _ = $0.keepable.insert(id) } }
+
+    /// Takes note that a caller has not got its slot, or has lost it.
+    func forget(_ id: SlotID) { state.withLock { _ = $0.keepable.remove(id) } }
+
     /// Takes a slot for another caller; nil if there is none.
     func take(_ place: Place, now: ContinuousClock.Instant) -> Lease? {
         state.withLock { state in
@@ -48,11 +50,12 @@ final class SlotShelf: Sendable {
             state.count -= 1
             if state.idle[place]?.isEmpty == true { state.idle[place] = nil }
             // The loop gives back what is too old.
-            guard until > now else {
+            guard until > now, kept.end > now else {
                 state.idle[place, default: []].append((kept, until))
                 state.count += 1
                 return nil
             }
+            state.keepable.insert(kept.id)
             var lease = kept
             lease.uses += 1
             lease.slot = MillraceClient.Slot(number: lease.slot.number, generation: lease.slot.generation + 1)
@@ -63,8 +66,7 @@ final class SlotShelf: Sendable {
     /// Keeps a slot whose caller has finished. False if it must go back.
     func keep(_ lease: Lease, now: ContinuousClock.Instant) -> Bool {
         state.withLock { state in
-            let isWanted = state.wanted.remove(lease.id) != nil
-            guard !isWanted, lease.connection == state.connection, state.count < SlotShelf.maximumCount,
+            guard state.keepable.remove(lease.id) != nil, state.count < SlotShelf.maximumCount,
                 lease.uses + 1 < SlotTable.callersPerGrant,
                 lease.end - now > lease.duration / 2
             else { return false }
@@ -84,17 +86,15 @@ final class SlotShelf: Sendable {
                 state.count -= 1
                 return true
             }
-            if state.wanted.count < SlotShelf.maximumCount { state.wanted.insert(id) }
+            state.keepable.remove(id)
             return false
         }
     }
 
-    /// The number of the present connection.
-    var connection: UInt64 { state.withLock { $0.connection } }
-
-    /// The process is connected to another node. Returns the slots that go back.
+    /// The process is connected to another node. That node does not know which slots this process has, and could not
+    /// say that somebody else waits. Returns the slots that go back.
     func moved() -> [SlotID] {
-        state.withLock { $0.connection += 1 }
+        state.withLock { $0.keepable = [] }
         return takeOverdue(now: .now, all: true)
     }
 

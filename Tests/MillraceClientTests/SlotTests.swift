@@ -1,6 +1,7 @@
 import Basics
 import Holders
 import LimiterCore
+import Slots
 import Synchronization
 import TestSupport
 import Testing
@@ -173,5 +174,33 @@ import Testing
                 #expect(error?.code == .slotLost && crowd.now == 0)
             }
         }
+    }
+
+    @Test("A caller that waits gets its slot from the next node when its own stops")
+    func waiterMoves() async throws {
+        try await TestCluster.with([rule(1)]) { cluster in
+            try await withClient(of: cluster) { client in
+                let held = try await client.takeSlot("render", key: "gpu")
+                let waiter = Task { try await client.withSlot("render", key: "gpu") { $0.generation } }
+                try await Task.sleep(for: .milliseconds(100))
+                let node = try #require(try await client.driver.withRuntime { $0.currentNode })
+                await cluster.stopNode(Int(node.node.rawValue) - 1)
+                held.end()
+                #expect(try await waiter.value > held.slot.generation)
+            }
+        }
+    }
+
+    @Test("A wanted slot goes back, however many were wanted after they had gone", arguments: [true, false])
+    func wantedSlot(isWanted: Bool) {
+        let shelf = SlotShelf()
+        for i in 0...UInt64(SlotShelf.maximumCount) { _ = shelf.want(SlotID(high: 0, low: i)) }
+        let now = ContinuousClock.now
+        let lease = SlotShelf.Lease(
+            id: SlotID(high: 1, low: 0), slot: .init(number: 0, generation: 1),
+            place: .init(rule: "render", key: "gpu", client: ""), end: now + .seconds(30), duration: .seconds(30))
+        shelf.expect(lease.id)
+        if isWanted { _ = shelf.want(lease.id) }
+        #expect(shelf.keep(lease, now: now) == !isWanted)
     }
 }

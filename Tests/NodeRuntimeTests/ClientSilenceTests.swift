@@ -2,6 +2,7 @@ import Holders
 import LimiterCore
 import Raft
 import Simulator
+import Slots
 import Testing
 
 /// The conditions under which an embedded client changes to another node.
@@ -34,6 +35,10 @@ struct ClientSilenceTests {
             runtime.submit([PendingRequest(bucket: bucket, key: [1], cost: 1, number: 1)], sink: 0, now: now)
         }
 
+        func submit(_ request: SlotRequest) { runtime.submit(request, number: 1, patience: 60 * second, now: now) }
+        func hear(_ answer: SlotAnswer) throws { try runtime.receive(.slotAnswer(number: 1, answer), now: now) }
+        func finish() -> ClientOutputs { runtime.finish(now: now) }
+
         var isNodeSilent: Bool { runtime.isNodeSilent(now: now) }
     }
 
@@ -62,5 +67,46 @@ struct ClientSilenceTests {
         #expect(!client.isNodeSilent)
         client.pass(20 * millisecond)
         #expect(client.isNodeSilent, "now this one is silent, too")
+    }
+
+    private let slot = SlotID(high: 1, low: 2)
+    private var claim: SlotRequest { .take(slot, rule: "r", key: [1], client: "", wait: 50 * second) }
+
+    private func sent(_ request: SlotRequest) throws -> Client {
+        let client = Client()
+        client.connect()
+        try client.hearRules()
+        client.submit(request)
+        #expect(client.pass(millisecond) == 1)
+        return client
+    }
+
+    @Test(arguments: [true, false]) func aRenewalWithoutAnAnswerIsSilence(isAnswered: Bool) throws {
+        let client = try sent(.renew(slot))
+        client.pass(1_200 * millisecond)
+        #expect(!client.isNodeSilent)
+        if isAnswered { try client.hear(.granted(slot: 0, generation: 1, lease: second)) }
+        client.pass(millisecond)
+        #expect(client.isNodeSilent == !isAnswered)
+    }
+
+    @Test func aClientThatWaitsForASlotTestsItsNode() throws {
+        let client = try sent(claim)
+        #expect(client.pass(1_201 * millisecond) == 1)
+        #expect(!client.isNodeSilent)
+        #expect(client.pass(1_201 * millisecond) == 0)
+        #expect(client.isNodeSilent)
+    }
+
+    /// The first node gives the slot back when it notices that the client has gone.
+    @Test func aClaimIsNeverSentOverTwoConnections() throws {
+        let client = try sent(claim)
+        client.connect()
+        try client.hearRules()
+        let outputs = client.finish()
+        var requests: [SlotRequest] = []
+        for case .slotRequest(_, let request) in outputs.messages { requests.append(request) }
+        #expect(requests == [.giveBack(slot)])
+        #expect(outputs.slotAnswers.map(\.answer) == [.refused(.forgotten)])
     }
 }
