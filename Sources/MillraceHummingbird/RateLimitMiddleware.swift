@@ -62,8 +62,9 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
         self.whenUnavailable = whenUnavailable
     }
 
-    /// Also limits how many requests are in progress, as the rule's `concurrency` says. A request waits for a free slot
-    /// for at most `patience`, and is then refused with 429.
+    /// Limits also how many requests are in progress, as the rule's `concurrency` says. A request waits for a free slot
+    /// for at most `patience`, and is then refused with 429. A response of unknown length keeps the slot until it is
+    /// written.
     public init(
         _ limiter: some RateLimiting & SlotTaking, rule: String, key: Key, waitingForSlot patience: Duration,
         cost: @escaping @Sendable (Request, Context) -> Int = { _, _ in 1 },
@@ -108,7 +109,20 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
             guard whenUnavailable == .pass else { return LimitedResponse.unavailable(rule) }
             return try await body()
         }
-        do { return try await held.work(body) } catch let error as MillraceClientError where error.code == .slotLost {
+        var isStreamed = false
+        defer { if !isStreamed { held.end() } }
+        do {
+            var response = try await held.watch(body)
+            isStreamed = response.body.contentLength == nil
+            if isStreamed {
+                // If nobody writes this body, the slot ends with its last reference.
+                let stream = response.body
+                response.body = ResponseBody { writer in
+                    try await held.work { [writer] in try await stream.write(writer) }
+                }
+            }
+            return response
+        } catch let error as MillraceClientError where error.code == .slotLost {
             return LimitedResponse.unavailable(rule)
         }
     }

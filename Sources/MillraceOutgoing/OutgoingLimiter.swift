@@ -97,10 +97,13 @@ public final class OutgoingLimiter: Sendable {
             guard left <= patience else { throw Refused(decision: nil, retryAfter: left) }
             try await clock.sleep(for: left)
         }
-        let decision = try await limiter.acquire(
-            rule, key: key.extract(request), cost: cost, priority: .normal, within: patience)
-        guard decision.isAllowed else { throw Refused(decision: decision, retryAfter: decision.retryAfter) }
-        let (response, body) = try await work(key.extract(request)) { try await call(request) }
+        let key = self.key.extract(request)
+        // The slot comes first. Calls that waited for slots with their tokens would bunch up and exceed the rate.
+        let (response, body) = try await work(key) { () async throws -> (HTTPResponse, Body) in
+            let decision = try await limiter.acquire(rule, key: key, cost: cost, priority: .normal, within: patience)
+            guard decision.isAllowed else { throw Refused(decision: decision, retryAfter: decision.retryAfter) }
+            return try await call(request)
+        }
         if response.status.code == 429 || response.status.code == 503, let after = Self.retryAfter(response) {
             pause.begin(for: after)
         }

@@ -11,11 +11,13 @@ import Testing
 /// A limited route with a stand-in for the cluster.
 struct RateLimitMiddlewareTests {
     private struct StandIn: RateLimiting, SlotTaking {
+        var onEnd: @Sendable () -> Void = {}
+
         func takeSlot(
             _ rule: String, key: String, client: String, within time: Duration
         ) async throws -> MillraceClient.HeldSlot {
             if time == .zero { throw MillraceClientError(.noFreeSlot, "all slots are taken") }
-            return MillraceClient.HeldSlot(MillraceClient.Slot(number: 0, generation: 1))
+            return MillraceClient.HeldSlot(MillraceClient.Slot(number: 0, generation: 1), onEnd: onEnd)
         }
 
         func tryAcquire(
@@ -111,5 +113,23 @@ struct RateLimitMiddlewareTests {
     @Test func aRequestWithoutAKeyIsNotLimited() async throws {
         let (answer, isThrough) = try await get(nil)
         #expect(isThrough && answer.headers[.init("RateLimit")!] == nil)
+    }
+
+    @Test(arguments: [true, false]) func aStreamedResponseKeepsItsSlot(isWritten: Bool) async throws {
+        let story = Collector()
+        let middleware = RateLimitMiddleware<BasicRequestContext>(
+            StandIn(onEnd: { story.text.withLock { $0 += "ended" } }), rule: "api", key: .shared("rich"),
+            waitingForSlot: .seconds(1))
+        let context = BasicRequestContext(
+            source: ApplicationRequestContextSource(channel: EmbeddedChannel(), logger: Logger(label: "test")))
+        let head = HTTPRequest(method: .get, scheme: "http", authority: "test", path: "/quotes")
+        let body = ResponseBody { writer in try await writer.write(ByteBuffer(string: "written, ")) }
+        do {
+            let response = try await middleware.handle(
+                Request(head: head, body: .init(buffer: ByteBuffer())), context: context
+            ) { _, _ in Response(status: .ok, body: body) }
+            if isWritten { try await response.body.write(story) }
+        }
+        #expect(story.text.withLock { $0 } == (isWritten ? "written, ended" : "ended"))
     }
 }

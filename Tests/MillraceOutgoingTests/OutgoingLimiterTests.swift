@@ -46,12 +46,13 @@ struct OutgoingLimiterTests {
         let limiter = StandIn(.allowed(by: "partner", limit: 10, remaining: 9))
         let outgoing = OutgoingLimiter(limiter, rule: "partner", key: .host, takingSlots: true)
         _ = try await outgoing.send(request) { _ in (HTTPResponse(status: .ok), "hello") }
-        #expect(limiter.asked.withLock { $0 }.last == "slot of partner.example")
+        #expect(limiter.asked.withLock { $0 } == ["slot of partner.example", "partner partner.example 1"])
         let impatient = OutgoingLimiter(limiter, rule: "partner", key: .host, patience: .zero, takingSlots: true)
         let error = await #expect(throws: OutgoingLimiter.Refused.self) {
             _ = try await impatient.send(request) { _ in (HTTPResponse(status: .ok), "hello") }
         }
         #expect(error?.decision == nil && error?.retryAfter == nil)
+        #expect(limiter.asked.withLock { $0.count } == 2, "a call without a slot takes no tokens")
     }
 
     @Test func aRefusedCallIsNotMade() async throws {
