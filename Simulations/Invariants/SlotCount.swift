@@ -1,4 +1,6 @@
 import LimiterCore
+import NodeRuntime
+import Slots
 
 /// A key never has more callers with slots than it has slots; no two of them have the same one; and a slot's generation
 /// grows with every caller (proof, "Slots"). If a rule allows fewer slots than before, callers may use up their leases.
@@ -6,7 +8,26 @@ final class SlotCount: Invariant {
     /// The highest generation of each slot so far.
     private var generations: [Int: UInt64] = [:]
 
-    init() { super.init("SlotCount") }
+    init() { super.init("SlotCount", actions: true) }
+
+    /// The step that the proof rests on: a slot is taken in every replica while its caller may believe that it has it.
+    override func acted(_ node: Int, _ cluster: SimulatedCluster) {
+        guard let process = cluster.nodes[node].process else { return }
+        let applied = process.runtime.appliedIndex
+        for caller in cluster.slotsInUse where caller.generation / SlotTable.callersPerGrant <= applied {
+            guard process.runtime.grant(of: caller.id)?.slot != caller.slot else { continue }
+            violated("node \(node + 1) has freed slot \(caller.slot!) before its lease was over", at: cluster.time)
+        }
+    }
+
+    /// A node gives back the slots of callers that it has turned away.
+    override func looked(_ cluster: SimulatedCluster) {
+        for node in cluster.living {
+            let slots = cluster.nodes[node].process!.runtime.settledSlots
+            guard slots.contains(where: { cluster.slotCallers.turnedAway.contains($0) }) else { continue }
+            violated("node \(node + 1) keeps a slot for a caller that it has turned away", at: cluster.time)
+        }
+    }
 
     override func tookSlot(_ caller: SimulatedCluster.SlotCaller, _ cluster: SimulatedCluster) {
         let inUse = cluster.slotsInUse

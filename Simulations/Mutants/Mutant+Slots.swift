@@ -34,13 +34,13 @@ extension Mutant {
         Mutant(
             "slots.snapshot-forgets",
             "Slots are free after a snapshot (design, section 9).",
-            .expression(
-                "try reader.readSlotTable()",
-                becomes: "try { () throws(DecodingFailure) in _ = try reader.readSlotTable(); return SlotTable() }()",
-                within: "slots = try reader.readSlotTable()", in: "Sources/ClusterState/ReplicatedState.swift")),
+            .statements(
+                "slots = try reader.readSlotTable()", become: "_ = try reader.readSlotTable(); slots = SlotTable()",
+                in: "Sources/ClusterState/ReplicatedState.swift")),
         Mutant(
             "slots.keeps-unwanted",
             "A node forgets to give back a slot whose caller has gone (design, section 9).",
+            .remove("queue.append(.giveBack(caller.request.id))", in: slotDesk),
             .remove(
                 "queue.append(.giveBack(id))",
                 within: "queue.append(.giveBack(id)) return } // The entry was committed",

@@ -12,6 +12,8 @@ extension SimulatedCluster {
         var duration: Int64
         /// Whether it gives the slot back afterwards. Otherwise it has died at work.
         var ends = true
+        /// Whether it renews only at the end of its lease, when the leader is about to end it.
+        var isLate = false
 
         package init(duration: Int64, ends: Bool = true) {
             self.duration = duration
@@ -37,6 +39,8 @@ extension SimulatedCluster {
         package internal(set) var all: [SlotID: SlotCaller] = [:]
         /// Requests that have no answer yet, with the time at which their callers sent them, by their own clocks.
         var asked: [UInt64: (request: SlotRequest, sentAt: ClockTime)] = [:]
+        /// The callers that were told that they get no slot.
+        var turnedAway: Set<SlotID> = []
         /// How many slots were granted, and how many requests were refused.
         package internal(set) var granted = 0
         package internal(set) var refused = 0
@@ -110,6 +114,10 @@ extension SimulatedCluster {
         guard var caller = slotCallers.all[id] else { return }  // it has finished
         trace.note("slot", at: time, node: i, [("id", .text("\(id)")), ("answer", .text("\(answer)"))])
         switch (request, answer) {
+        case (.renew, .granted(_, let generation, _))
+        where generation != caller.generation && nodes[caller.machine].clock(at: time) >= caller.until:
+            // The lease is over, and a repeated proposal has taken another slot under the same name.
+            slotCallers.all[id] = nil
         case (.take, .granted(let slot, let generation, let lease)),
             (.renew, .granted(let slot, let generation, let lease)):
             let isNew = caller.slot == nil
@@ -127,6 +135,7 @@ extension SimulatedCluster {
             renewLater(caller)
         case (.take, _):
             slotCallers.refused += 1
+            slotCallers.turnedAway.insert(id)
             slotCallers.all[id] = nil
         case (.renew, .unknown):
             if nodes[caller.machine].clock(at: time) < caller.until {
@@ -141,7 +150,8 @@ extension SimulatedCluster {
     private func renewLater(_ caller: SlotCaller) {
         let left = caller.until - nodes[caller.machine].clock(at: time)
         guard caller.work.ends, left > 0 else { return }
-        after(max(1, left / 3)) { cluster in
+        let delay = caller.work.isLate ? left + draws.within(0...100_000_000, .slots, caller.machine) : left / 3
+        after(max(1, delay)) { cluster in
             guard let now = cluster.slotCallers.all[caller.id], now.until == caller.until else { return }
             let target = cluster.draws.below(cluster.nodes.count, .slots, now.machine)
             // If that node does not answer, another one may.

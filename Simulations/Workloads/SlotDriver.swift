@@ -44,9 +44,10 @@ final class SlotDriver {
         cluster.after(cluster.draws.within(0...2_000_000_000 / Int64(perSecond), .slots, i)) { [self] cluster in
             guard cluster.time < end else { return }
             let short = cluster.draws.below(4, .slots, i) > 0
-            let work = SimulatedCluster.SlotWork(
+            var work = SimulatedCluster.SlotWork(
                 duration: cluster.draws.within(0...(short ? 200_000_000 : 3_000_000_000), .slots, i),
                 ends: cluster.draws.below(8, .slots, i) > 0)
+            work.isLate = work.duration % 3 == 0
             let wait = cluster.draws.below(2, .slots, i) == 0 ? 0 : cluster.draws.within(0...2_000_000_000, .slots, i)
             cluster.takeSlot(
                 i, rule: rule.name, key: "k", client: ["a", "b"][cluster.draws.below(2, .slots, i)], wait: wait, work)

@@ -3,7 +3,7 @@ package import Holders
 package import LimiterCore
 package import Owners
 package import Raft
-import Slots
+package import Slots
 
 /// The figures that most of the simulator's invariants depend on. If they have not changed, those invariants need no
 /// check.
@@ -83,6 +83,19 @@ extension NodeRuntime {
     package var waitingAtHolder: Int { holder.waitingCount }
     package var waitingForSlots: Int { slotDesk.waitingCount }
     package var queuedSlotOperations: Int { slotDesk.queuedCount }
+    package func grant(of slot: SlotID) -> SlotTable.Grant? { state.slots.grant(of: slot) }
+
+    /// The slots that this process has asked for and has seen granted; none while its operations are under way.
+    package var settledSlots: [SlotID] {
+        guard slotDesk.isSettled else { return [] }
+        let (origin, snapshot) = (configuration.incarnation, raft.snapshotIndex)
+        var ids: [SlotID] = []
+        state.slots.forEachGrant { claim, grant in
+            if claim.origin == origin, grant.generation / SlotTable.callersPerGrant > snapshot { ids.append(claim.id) }
+        }
+        return ids.sorted()
+    }
+
     package var bucketCount: Int { owner.bucketCount }
     package var boundCount: Int { RangeID.all.reduce(0) { $0 + state.boundCount(of: $1) } }
     package var ownerCounters: Owner.Counters { owner.counters }

@@ -45,14 +45,17 @@ struct SlotClients {
     /// Whether the number is that of a client's request, which may have disconnected.
     static func isOfClient(_ number: UInt64) -> Bool { number >= first }
 
-    /// The clients that have slots of these keys, with the slots.
-    func holders(of pools: [BucketID], _ table: borrowing SlotTable) -> [(client: ClientID, slot: SlotID)] {
+    /// The clients that have slots of these keys, with the slots. Each is returned once for each lease, so that a key
+    /// with a thousand slots does not cost a thousand messages for each caller that waits.
+    mutating func takeHolders(of pools: [BucketID], _ table: borrowing SlotTable) -> [(client: ClientID, slot: SlotID)]
+    {
         guard !pools.isEmpty, !holders.isEmpty else { return [] }
         let pools = Set(pools)
         var found: [(client: ClientID, slot: SlotID)] = []
         for (slot, client) in holders {
             if let pool = table.claim(of: slot)?.pool, pools.contains(pool) { found.append((client, slot)) }
         }
+        for (_, slot) in found { holders[slot] = nil }
         return found.sorted { $0.slot < $1.slot }
     }
 

@@ -82,6 +82,9 @@ public struct SlotDesk: Sendable {
     /// The number of operations that wait for a batch.
     public var queuedCount: Int { queue.count }
 
+    /// Whether all of this node's operations have been applied.
+    package var isSettled: Bool { queue.isEmpty && inFlight.isEmpty }
+
     // MARK: Callers
 
     /// Takes a request. The answer will have the same number. `directory` has the rules in force.
@@ -113,7 +116,10 @@ public struct SlotDesk: Sendable {
             caller.deadline = now + max(wait, SlotDesk.logPatience)
             queue.append(.take(claim))
         case .renew(let id): queue.append(.renew(id))
-        case .giveBack(let id): queue.append(.giveBack(id))
+        case .giveBack(let id):
+            // This is also how an embedded client says that its caller no longer waits.
+            if let claimant = claimant(of: id) { dismiss(claimant, .unknown) }
+            queue.append(.giveBack(id))
         }
         callers[number] = caller
         waiting[request.id, default: []].append(number)
@@ -128,9 +134,8 @@ public struct SlotDesk: Sendable {
 
     /// Records that a caller no longer waits for the slot that it has asked for. It gets none.
     public mutating func withdraw(_ id: SlotID) {
-        guard let caller = caller(of: id, claims: true) else { return }  // it has its answer
-        _ = forget(caller.number)
-        answer(caller.number, .unknown)
+        guard let caller = claimant(of: id) else { return }  // it has its answer
+        dismiss(caller, .unknown)
         queue.append(.giveBack(id))
     }
 
@@ -159,9 +164,19 @@ public struct SlotDesk: Sendable {
         return caller
     }
 
-    /// The first caller that waits for this slot or, if `claims` is false, for something about it.
-    private func caller(of id: SlotID, claims: Bool) -> Caller? {
-        waiting[id]?.lazy.compactMap { callers[$0] }.first { ($0.claim != nil) == claims }
+    private mutating func dismiss(_ caller: Caller, _ reply: SlotAnswer) {
+        _ = forget(caller.number)
+        answer(caller.number, reply)
+    }
+
+    /// The first caller that waits to get this slot.
+    private func claimant(of id: SlotID) -> Caller? {
+        waiting[id]?.lazy.compactMap { callers[$0] }.first { $0.claim != nil }
+    }
+
+    /// The first caller that waits for the answer to this request.
+    private func caller(asking request: SlotRequest) -> Caller? {
+        waiting[request.id]?.lazy.compactMap { callers[$0] }.first { $0.request == request }
     }
 
     // MARK: The log
@@ -179,7 +194,7 @@ public struct SlotDesk: Sendable {
                 granted(id, table: table, now: now)
             case .queued(let id):
                 if let pool = table.claim(of: id)?.pool { wanted.append(pool) }
-                guard var caller = caller(of: id, claims: true), case .take(_, _, _, _, let wait) = caller.request
+                guard var caller = claimant(of: id), case .take(_, _, _, _, let wait) = caller.request
                 else { continue }
                 caller.deadline = max(caller.arrived + wait, now + SlotDesk.returnPatience)
                 callers[caller.number] = caller
@@ -189,26 +204,30 @@ public struct SlotDesk: Sendable {
                 // Only this node's own batch answers its callers, and only the first copy of it.
                 guard own != nil, let grant = table.grant(of: id) else { continue }
                 // The caller got its slot a while ago. This node has renewed it to know how long the lease lasts.
-                if let caller = caller(of: id, claims: true) ?? caller(of: id, claims: false) {
+                if let caller = claimant(of: id) ?? caller(asking: .renew(id)) {
                     tell(caller, of: grant)
                 }
             case .refused(let id, let refusal):
-                guard let caller = caller(of: id, claims: true), let claim = caller.claim else { continue }
+                guard let caller = claimant(of: id), let claim = caller.claim else { continue }
                 if refusal == .forgotten {
                     queue.append(.take(claim))
                 } else {
-                    _ = forget(caller.number)
-                    answer(caller.number, .refused(refusal))
+                    dismiss(caller, .refused(refusal))
+                    // The rule has fewer slots than when this one was granted.
+                    if table.grant(of: id) != nil { queue.append(.giveBack(id)) }
                 }
             case .ended(let id):
                 leases[id] = nil
-                guard own != nil, let caller = caller(of: id, claims: false) else { continue }
-                _ = forget(caller.number)
-                answer(caller.number, .givenBack)
+                guard own != nil, let caller = caller(asking: .giveBack(id)) else { continue }
+                dismiss(caller, .givenBack)
             case .unknown(let id):
-                guard own != nil, let caller = caller(of: id, claims: false) else { continue }
-                _ = forget(caller.number)
-                answer(caller.number, .unknown)
+                guard own != nil else { continue }
+                if let caller = caller(asking: .renew(id)) ?? caller(asking: .giveBack(id)) {
+                    dismiss(caller, .unknown)
+                } else if let claim = claimant(of: id)?.claim {
+                    // The slot was lost before its caller heard of it.
+                    queue.append(.take(claim))
+                }
             }
         }
     }
@@ -223,7 +242,7 @@ public struct SlotDesk: Sendable {
         guard let claim = table.claim(of: id), let grant = table.grant(of: id), claim.origin == incarnation else {
             return
         }
-        guard let caller = caller(of: id, claims: true) else {
+        guard let caller = claimant(of: id) else {
             // The caller has given up in the meantime.
             queue.append(.giveBack(id))
             return
