@@ -8,12 +8,12 @@ extension IntegrationTests {
     struct BrokenNetworkTests {
         /// Several keys of each kind, so that each node owns some. Requests for hot keys stay below the limit. The
         /// others are asked for more than they have.
-        private static let streams =
+        static let streams =
             (0..<9).map { Stream(name: "hot-\($0)", tokens: 100, period: 1_000_000_000, burst: 100, perSecond: 18) }
             + (0..<3).map { Stream(name: "slow-\($0)", tokens: 60, period: 60_000_000_000, burst: 30, perSecond: 4) }
             + (0..<3).map { Stream(name: "tiny-\($0)", tokens: 1, period: 1_000_000_000, burst: 1, perSecond: 4) }
 
-        private static let cuts = [
+        static let cuts = [
             NetworkScenario("calm", seconds: 0.5, pause: 0.5, recovery: 0) { _ in [] },
             NetworkScenario("the leader is cut off", seconds: 5.5) { scene in
                 try scene.network.cut(scene.followers.map { (scene.leader, $0) })
@@ -56,7 +56,7 @@ extension IntegrationTests {
             },
         ]
 
-        private static let losses = [
+        static let losses = [
             NetworkScenario("5 % of all packets are lost", seconds: 2, recovery: 0.5) { scene in
                 try scene.network.lose(percent: 5)
                 return []
@@ -71,7 +71,7 @@ extension IntegrationTests {
             },
         ]
 
-        private static let failures =
+        static let failures =
             (1...3).map { id in
                 NetworkScenario("node \(id) restarts", seconds: 0, recovery: 0.5) { scene in
                     #expect(scene.cluster.terminate(scene.node(id)) == .exited(0))
@@ -121,17 +121,16 @@ extension IntegrationTests {
         @Test("Three nodes keep the promise, and soon serve everybody who reaches a majority")
         func threeNodes() throws { try run(Self.cuts + Self.losses + Self.failures, nodes: 3) }
 
-        @Test("Five nodes need only one that reaches all others")
-        func star() throws {
-            let star = NetworkScenario("only one of five nodes reaches the others", seconds: 2) { scene in
-                let outer = scene.followers
-                for (i, node) in outer.enumerated() {
-                    try scene.network.cut(outer[(i + 1)...].map { (node, $0) })
-                }
-                return []
+        static let hub = NetworkScenario("only one of five nodes reaches the others", seconds: 2) { scene in
+            let outer = scene.followers
+            for (i, node) in outer.enumerated() {
+                try scene.network.cut(outer[(i + 1)...].map { (node, $0) })
             }
-            try run([star], nodes: 5)
+            return []
         }
+
+        @Test("Five nodes need only one that reaches all others")
+        func star() throws { try run([Self.hub], nodes: 5) }
 
         private func run(_ scenarios: [NetworkScenario], nodes: Int) throws {
             let network = try TestNetwork(nodes: nodes)

@@ -42,6 +42,8 @@ struct NetworkScenario: Sendable {
         /// The longest time that any node needed to answer a `PING`. A busy machine delays everything by as much.
         var delay: Int64 = 0
         var violations: [String] = []
+        /// The part of all requests that ended with an error or without an answer.
+        var failed = 0.0
 
         var description: String {
             "longest pauses \(milliseconds(pause)) and \(milliseconds(scarcePause)), last error after"
@@ -80,6 +82,8 @@ struct NetworkScenario: Sendable {
         for id in fallen { try cluster.start(scene.node(id)) }
 
         var result = Result(violations: record.violations)
+        let failed = record.count(.error) + record.count(.lost)
+        result.failed = Double(failed) / Double(max(1, record.outcomes.count - record.count(.echoed)))
         let connected = Set(cluster.nodes.map(\.id)).subtracting(cutOff)
         for (i, stream) in streams.enumerated() where !connected.isEmpty {
             if stream.isScarce {

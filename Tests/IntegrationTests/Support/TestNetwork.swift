@@ -9,6 +9,8 @@ final class TestNetwork {
     private let name = "ml\(getpid())"
     private let count: Int
     private var isDelaying = false
+    /// The percentage of packets that are still lost after ``heal()``.
+    var lastingLoss = 0
 
     /// Whether this machine can have such a network. Prints the reason if not.
     static let isPossible: Bool = {
@@ -76,6 +78,14 @@ final class TestNetwork {
         for other in 1...count where other != node { try filter(at: other, "ip saddr \(address(of: node)) drop") }
     }
 
+    /// Drops what the others send to this node, or only their packets of one protocol. They still hear it.
+    func deafen(_ node: Int, only protocol: String? = nil) throws {
+        let kind = `protocol`.map { "meta l4proto \($0) " } ?? ""
+        for other in 1...count where other != node {
+            try filter(at: node, "ip saddr \(address(of: other)) \(kind)drop")
+        }
+    }
+
     /// Cuts two nodes, and tells both at once that their connections have ended.
     func reset(_ a: Int, _ b: Int) throws {
         for (node, other) in [(a, b), (b, a)] {
@@ -104,6 +114,7 @@ final class TestNetwork {
 
     func heal() throws {
         for node in 1...count { try change(at: node, "flush chain inet faults arriving") }
+        if lastingLoss > 0 { try lose(percent: lastingLoss) }
         guard isDelaying else { return }
         isDelaying = false
         for node in 1...count { try ip("netns exec \(name)-\(node) tc qdisc del dev eth0 root") }
