@@ -32,7 +32,7 @@ struct SlotErrands {
         unsent.append(number)
     }
 
-    /// There is another node now, which knows of nothing. Returns the claims whose callers must ask again.
+    /// Handles a connection to a new node. Returns the claims whose callers must ask again.
     ///
     /// They need new ids. The earlier node gives back what a lost client has waited for, perhaps much later. Under the
     /// same id, that would free a slot whose caller is at work.

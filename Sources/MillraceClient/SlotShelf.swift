@@ -37,10 +37,10 @@ final class SlotShelf: Sendable {
 
     private let state = Mutex(State())
 
-    /// Takes note that a caller asks for a slot. Either ``keep(_:now:)`` or ``forget(_:)`` follows.
+    /// Records that a caller asks for a slot. Either ``keep(_:now:)`` or ``forget(_:)`` follows.
     func expect(_ id: SlotID) { state.withLock { _ = $0.keepable.insert(id) } }
 
-    /// Takes note that a caller has not got its slot, or has lost it.
+    /// Records that a caller has not got its slot, or has lost it.
     func forget(_ id: SlotID) { state.withLock { _ = $0.keepable.remove(id) } }
 
     /// Takes a slot for another caller; nil if there is none.

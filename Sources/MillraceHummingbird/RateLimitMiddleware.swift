@@ -62,7 +62,7 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
         self.whenUnavailable = whenUnavailable
     }
 
-    /// Limits also how many requests are in progress, as the rule's `concurrency` says. A request waits for a free slot
+    /// Also limits how many requests are in progress, as the rule's `concurrency` says. A request waits for a free slot
     /// for at most `patience`, and is then refused with 429. A response of unknown length keeps the slot until it is
     /// written.
     public init(

@@ -259,7 +259,7 @@ public struct SlotTable: Sendable {
         return events
     }
 
-    /// The next caller: of the client that is furthest below its share, and of equals the one that has waited longest.
+    /// The next caller of the client that is furthest below its share. The longest wait breaks ties.
     private func next(in pool: Pool, of slots: Int) -> SlotID? {
         var best: (claim: Waiting, held: Int)?
         var weights = 0
