@@ -22,6 +22,11 @@ struct LogCommand: AsyncParsableCommand {
                 guard FileManager.default.fileExists(atPath: folder) else {
                     throw StartFailure(.configuration, "there is no folder '\(folder)': check the path")
                 }
+                if let files = try? FileManager.default.contentsOfDirectory(atPath: folder),
+                    !files.contains(where: { $0 == "identity" || $0.hasPrefix("segment-") })
+                {
+                    throw StartFailure(.configuration, "there is no log in '\(folder)': name a node's --data folder")
+                }
                 let inspection: LogInspection
                 do {
                     let disk = try FileDisk(path: folder)

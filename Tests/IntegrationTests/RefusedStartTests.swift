@@ -19,6 +19,10 @@ extension IntegrationTests {
                 for word in ["damaged", "byte", "rejoin", "move the data folder away"] {
                     #expect(refusal.errors.contains(word), "\(refusal.errors)")
                 }
+                let inspected = try Binary.run("log", "inspect", damaged.dataFolder)
+                #expect(inspected.code == 79 && inspected.output.contains("segment-"), "\(inspected)")
+                let elsewhere = try Binary.run("log", "inspect", cluster.folder.path)
+                #expect(elsewhere.code == 78 && elsewhere.errors.contains("there is no log in"), "\(elsewhere)")
                 // The second start is refused, too, because nothing was repaired silently.
                 #expect(try start(cluster, damaged).code == 79)
 
