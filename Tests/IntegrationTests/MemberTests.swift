@@ -158,12 +158,9 @@ extension IntegrationTests {
             return (list ?? []).filter { $0["state"] as? String == "voter" }.compactMap { $0["id"] as? Int }
         }
 
-        /// A `millrace` of an earlier version, for the test of upgrades.
-        private static let oldProgram = ProcessInfo.processInfo.environment["MILLRACE_OLD_BINARY"]
-
         @Test(
             "A cluster under load is restarted node by node, also as an upgrade from an earlier version",
-            arguments: [nil, oldProgram].prefix(oldProgram == nil ? 1 : 2))
+            arguments: [nil, Binary.oldPath].prefix(Binary.oldPath == nil ? 1 : 2))
         func rollingRestart(program: String?) throws {
             try ClusterHarness.run(nodes: 3, prepare: { $0.program = program }) { cluster in
                 let rules = try cluster.folder.write(

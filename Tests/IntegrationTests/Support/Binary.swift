@@ -13,6 +13,9 @@ enum Binary {
         return try path(of: "millrace")
     }
 
+    /// A `millrace` of an earlier version, for the test of upgrades.
+    static let oldPath = ProcessInfo.processInfo.environment["MILLRACE_OLD_BINARY"]
+
     /// The path of another program of this package, in the folder of this test program.
     static func path(of program: String) throws -> String {
         let own = (try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")) ?? ""

@@ -110,7 +110,10 @@ final class ClusterHarness {
     var members: String { nodes.filter(\.isFounder).map { "\($0.id)=\($0.address)" }.joined(separator: ",") }
 
     func arguments(of node: Node) -> [String] {
-        [
+        // Version 0.1 does not know this option.
+        let isOld = node.program != nil && node.program == Binary.oldPath
+        let grpc: [String] = isOld ? [] : ["--grpc", "\(node.host):\(node.grpcPort)"]
+        return [
             "serve", "--node", "\(node.id)",
         ]
             + (node.isFounder
@@ -119,8 +122,8 @@ final class ClusterHarness {
             + [
                 "--data", node.dataFolder, "--resp",
                 "\(node.host):\(node.respPort)", "--http", "\(node.host):\(node.httpPort)", "--clients",
-                "\(node.host):\(node.clientPort)", "--grpc", "\(node.host):\(node.grpcPort)",
-            ] + (network == nil ? [] : ["--insecure"]) + node.extraArguments
+                "\(node.host):\(node.clientPort)",
+            ] + grpc + (network == nil ? [] : ["--insecure"]) + node.extraArguments
     }
 
     func start(_ node: Node) throws {
