@@ -3,6 +3,8 @@ import Raft
 
 extension SimulatedCluster {
     func send(_ message: PeerMessage, from i: Int, to j: Int) {
+        // A forged log entry may name a node that does not exist. The real transport drops messages for it, too.
+        if toleratesRefusals, !nodes.indices.contains(j) { return }
         var isCoordination = false
         if case .coordination = message { isCoordination = true }
         nodes[i].countMessage(isCoordination: isCoordination)
