@@ -558,6 +558,8 @@ extension NodeDriver: PeerTransportDelegate {
         do {
             let message = try ClientCodec.decode(message)
             if case .recorded(let batch) = message {
+                // A malformed batch would end the recording of the whole cluster.
+                _ = try RecordedBatch(decoding: batch)
                 recorder.receive(batch, fromClientThrough: transport)
                 return nil
             }

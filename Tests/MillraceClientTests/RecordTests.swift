@@ -1,7 +1,11 @@
+import Basics
 import Holders
 import LimiterCore
 import MillraceServer
+import NIOCore
+import NIOPosix
 import Observations
+import PeerTransport
 import TestSupport
 import Testing
 
@@ -32,6 +36,20 @@ extension MillraceClientTests {
                 // Nobody asks any more, so the client stops after some seconds.
                 #expect(try await eventually { client.path.directory.map { !$0.isRecorded } ?? false })
             }
+        }
+    }
+
+    @Test("A client that sends a malformed batch is disconnected")
+    func malformedBatch() async throws {
+        try await TestCluster.with(nodes: 1, [try rule("api", 10, burst: 10)]) { cluster in
+            let address = try Address(parsing: cluster.addresses[0])
+            let channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+                .connect(host: address.host, port: address.port).get()
+            var frames = ByteBuffer()
+            frames.append(.clientHello, body: ClientHello(name: "liar", token: "").encoded())
+            frames.append(.message, body: ClientCodec.encode(.recorded([])))
+            try await channel.writeAndFlush(frames)
+            #expect(try await eventually { !channel.isActive })
         }
     }
 }
