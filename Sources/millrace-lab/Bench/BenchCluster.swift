@@ -100,17 +100,23 @@ final class BenchRedis {
     .joined()
 
     init?(port: Int) {
-        let paths = ["/usr/bin/redis-server", "/usr/local/bin/redis-server"]
-        guard let path = paths.first(where: { FileManager.default.isExecutableFile(atPath: $0) }) else { return nil }
+        guard let program = InstalledProgram("redis-server") else { return nil }
         self.port = port
         process = Process()
-        process.executableURL = URL(filePath: path)
+        process.executableURL = program.url
         process.arguments = [
             "--port", String(port), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--daemonize", "no",
         ]
         process.standardOutput = FileHandle.nullDevice
         process.standardError = FileHandle.nullDevice
         do { try process.run() } catch { return nil }
+    }
+
+    /// Redis keeps a script that it has seen, so that callers can send its hash.
+    func loadScript(_ group: any EventLoopGroup) async throws {
+        _ = try await LoadGenerator(port: port, connections: 1, pipeline: 1, framing: .lines(2)) { _ in
+            respCommand(["SCRIPT", "LOAD", BenchRedis.script])
+        }.rate(seconds: 0.1, group: group)
     }
 
     func stop() {

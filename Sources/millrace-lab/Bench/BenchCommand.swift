@@ -97,7 +97,7 @@ struct Bench: AsyncParsableCommand {
         var seconds = 3.0
 
         @Option(help: "Rounds, of which the median counts.")
-        var rounds = 3
+        var rounds = 5
 
         @Option(help: "Connections.")
         var connections = 50
@@ -113,7 +113,7 @@ struct Bench: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "resp", abstract: "CL.THROTTLE against a GCRA Lua script in redis-server.",
             discussion: """
-                Starts three nodes and, if it is installed, a redis-server; the same load goes to both in turn. With \
+                Starts three nodes and, if they are installed, a redis-server, and a redis-benchmark that drives both. With \
                 --tls, --idle or --readers, it measures what TLS, idle connections or readers of events cost instead.
                 """)
 
@@ -148,73 +148,7 @@ struct Bench: AsyncParsableCommand {
                 if tls { return try await BenchTLS(load: load).run() }
                 if let readers { return try await BenchReaders(load: load, readers: readers).run() }
                 if let idle { return try await BenchIdleConnections(load: load, idle: idle).run() }
-                let cluster = try await BenchCluster.start()
-                let clients = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-                let redis = BenchRedis(port: 16_379)
-                if redis == nil { say("redis-server is not installed (apt install redis-server): no reference") }
-                try await Task.sleep(for: .milliseconds(500))
-                // One bucket that is never empty, a hundred thousand such buckets in turn, and the limit of the README
-                // for random users.
-                let large = ["999999", "1000000", "1", "1"]
-                let shapes: [(name: String, key: @Sendable (Int) -> String, limit: [String], bounds: [String])] = [
-                    ("one hot key", { _ in "k0" }, large, ["1x", "4x"]),
-                    ("100,000 keys", { "k\($0 % 100_000)" }, large, ["1x", "4x"]),
-                    (
-                        "15 30 60, 100,000 users", { "user:\(SplitMix64.mix(UInt64($0)) % 100_000)" },
-                        ["15", "30", "60"], ["1x", "1.5x"]
-                    ),
-                ]
-                say(
-                    "  \(load.connections) connections, one node of three driven, \(load.seconds) s, \(load.rounds) rounds\n"
-                )
-                if let redis { try await load(BenchRedis.script, into: redis, clients) }
-                for (name, key, limit, bounds) in shapes {
-                    for (pipeline, bound) in zip([1, 16], bounds) {
-                        var (ours, theirs, ping): ([Double], [Double], [Double]) = ([], [], [])
-                        var errors = 0
-                        for round in 0..<load.rounds {
-                            tell("\(name), \(pipeline) deep", round: round, of: load.rounds)
-                            let mine = try await generator(cluster.respPorts[0], pipeline) { n in
-                                ["CL.THROTTLE", key(n)] + limit
-                            }.run(seconds: load.seconds, group: clients)
-                            ours.append(mine.perSecond)
-                            errors += mine.errors
-                            guard let redis else { continue }
-                            let their = try await generator(redis.port, pipeline) { n in
-                                ["EVALSHA", BenchRedis.hash, "1", key(n)] + limit + (limit.count < 4 ? ["1"] : [])
-                            }.run(seconds: load.seconds, group: clients)
-                            theirs.append(their.perSecond)
-                            errors += their.errors
-                            var pings = generator(redis.port, pipeline) { _ in ["PING"] }
-                            pings.framing = .lines(1)
-                            ping.append(try await pings.run(seconds: min(load.seconds, 1), group: clients).perSecond)
-                        }
-                        let reference =
-                            redis == nil ? "-" : "Lua \(perSecond(median(theirs))) PING \(perSecond(median(ping)))"
-                        row(
-                            "CL.THROTTLE, \(name), \(pipeline) deep", perSecond(median(ours)), reference,
-                            ratio: median(ours) / median(theirs), bound: bound)
-                        if errors > 0 { say("    \(errors) error answers") }
-                    }
-                }
-                redis?.stop()
-                await cluster.stop()
-                try? await clients.shutdownGracefully()
-            }
-        }
-
-        /// Redis keeps a script that it has seen, so that callers can send its hash.
-        private func load(_ script: String, into redis: BenchRedis, _ clients: any EventLoopGroup) async throws {
-            var loading = generator(redis.port, 1) { _ in ["SCRIPT", "LOAD", script] }
-            (loading.framing, loading.connections) = (.lines(2), 1)
-            _ = try await loading.run(seconds: 0.1, group: clients)
-        }
-
-        private func generator(
-            _ port: Int, _ pipeline: Int, _ words: @escaping @Sendable (Int) -> [String]
-        ) -> LoadGenerator {
-            LoadGenerator(port: port, connections: load.connections, pipeline: pipeline, framing: .lines(6)) {
-                respCommand(words($0))
+                try await BenchThrottle(load: load).run()
             }
         }
     }

@@ -26,13 +26,12 @@ final class BenchNginx {
     }
 
     init?(port: Int) throws {
-        let paths = ["/usr/sbin/nginx", "/usr/bin/nginx", "/usr/local/bin/nginx"]
-        guard let path = paths.first(where: { FileManager.default.isExecutableFile(atPath: $0) }) else { return nil }
+        guard let program = InstalledProgram("nginx") else { return nil }
         self.port = port
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
         let file = folder.appendingPathComponent("nginx.conf")
         try configuration.write(to: file, atomically: true, encoding: .utf8)
-        process.executableURL = URL(filePath: path)
+        process.executableURL = program.url
         process.arguments = ["-c", file.path, "-e", "stderr"]
         try process.run()
     }

@@ -9,13 +9,12 @@ struct H2Load {
         var p99: Double
     }
 
-    private let program: String
+    private let program: InstalledProgram
     private let message: [UInt8]
     private let seconds: Int
 
     init(message: [UInt8], seconds: Int) throws(StartFailure) {
-        let paths = ["/usr/bin/h2load", "/usr/local/bin/h2load"]
-        guard let program = paths.first(where: { FileManager.default.isExecutableFile(atPath: $0) }) else {
+        guard let program = InstalledProgram("h2load") else {
             throw StartFailure(.failed, "h2load is not installed (apt install nghttp2-client)")
         }
         (self.program, self.message, self.seconds) = (program, message, seconds)
@@ -33,7 +32,7 @@ struct H2Load {
         let prefix: [UInt8] = [0, 0, 0, UInt8(message.count >> 8), UInt8(message.count & 0xFF)]
         try Data(prefix + message).write(to: body)
         let process = Process()
-        process.executableURL = URL(fileURLWithPath: program)
+        process.executableURL = program.url
         process.arguments = [
             "--clients=4", "--max-concurrent-streams=16", "--threads=1", "--duration=\(seconds)", "--warm-up-time=1",
             "--data=\(body.path)", "--log-file=\(log.path)", "--header=content-type: application/grpc",

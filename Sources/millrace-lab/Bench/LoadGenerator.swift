@@ -1,4 +1,5 @@
 import Foundation
+import MillraceServer
 import NIOCore
 import NIOPosix
 import NIOSSL
@@ -208,5 +209,14 @@ struct AnswerCounter {
             }
         }
         return answers
+    }
+}
+
+extension LoadGenerator {
+    /// Runs the load and returns the number of answers per second. Throws if any of them is an error.
+    func rate(seconds: Double, group: any EventLoopGroup) async throws -> Double {
+        let result = try await run(seconds: seconds, group: group)
+        if result.errors > 0 { throw StartFailure(.failed, "\(result.errors) answers were errors") }
+        return result.perSecond
     }
 }

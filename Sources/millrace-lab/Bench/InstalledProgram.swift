@@ -1,0 +1,26 @@
+import Foundation
+
+/// A program of others that a measurement uses as its load or its reference.
+struct InstalledProgram {
+    let url: URL
+
+    /// Nil if it is not installed. Servers are also found outside of `PATH`, where Debian puts them.
+    init?(_ name: String) {
+        let folders = (ProcessInfo.processInfo.environment["PATH"] ?? "").split(separator: ":") + ["/usr/sbin"]
+        let paths = folders.map { "\($0)/\(name)" }
+        guard let path = paths.first(where: FileManager.default.isExecutableFile) else { return nil }
+        url = URL(filePath: path)
+    }
+
+    /// Runs it to its end, and returns all that it has printed.
+    func output(_ arguments: [String]) throws -> String {
+        let (process, pipe) = (Process(), Pipe())
+        process.executableURL = url
+        process.arguments = arguments
+        process.standardOutput = pipe
+        process.standardError = pipe
+        try process.run()
+        defer { process.waitUntilExit() }
+        return String(decoding: pipe.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
+    }
+}
