@@ -135,7 +135,8 @@ enum Injector {
     ) {
         cluster.after(delay) { cluster in
             guard cluster.nodes[node].process == nil else { return }
-            if copy == nil ? cluster.canLoseDisk(of: node) : cluster.isWell(without: node) {
+            // An older copy counts as a lost disk as soon as the leader notices it.
+            if cluster.canLoseDisk(of: node), copy == nil || cluster.isWell(without: node) {
                 cluster.replaceDisk(node, with: copy)
                 cluster.marks.reach(.diskReplaced)
                 cluster.start(node)
