@@ -125,11 +125,12 @@ extension Tenure {
 
     /// Asks the log for a bound that covers `end` and the spending expected after it.
     mutating func requestBound(upTo end: AxisTime, for bucket: inout OwnedBucket, axis: AxisTime, commitTime: Int64) {
-        propose(end + lookAhead(bucket.terms, from: end, axis: axis, commitTime: commitTime), for: &bucket)
+        let ahead = lookAhead(bucket.terms, from: end, axis: axis, commitTime: commitTime)
+        propose(end + ahead, for: &bucket)
+        if isCovered, bucket.terms.hasOneToken(in: ahead) { preparesUntil = axis + Tenure.preparingTime }
     }
 
-    /// Asks for the next bound of a bucket that is being drained before it is needed, if it covers at least two
-    /// requests.
+    /// Asks for the next bound of a bucket that is being drained, before it is needed.
     mutating func requestNextBound(
         for bucket: inout OwnedBucket, log: borrowing RangeState, axis: AxisTime, commitTime: Int64
     ) -> Need {
@@ -139,10 +140,13 @@ extension Tenure {
         let ahead = lookAhead(terms, from: from, axis: axis, commitTime: commitTime)
         let minimumAhead = max(ahead / 2, min(ahead, commitTime + Owner.batchingTime))
         let slack = parameters.slack(tolerance: terms.tolerance, exact: terms.exact)
-        // A bucket needs no bound within its slack. A slow bucket asks for one when its next token is due.
-        guard bucket.tat > axis + slack / 2, slack < terms.tolerance, 2 * terms.emissionInterval <= ahead,
-            covered < minimumAhead
-        else { return [] }
+        // A bucket needs no bound within its slack.
+        guard bucket.tat > axis + slack / 2, slack < terms.tolerance else { return [] }
+        if terms.hasOneToken(in: ahead), covered < terms.emissionInterval {
+            return prepareNextToken(of: &bucket, bound: from + ahead, axis: axis)
+        }
+        // A bucket that is slower still asks for one when its next token is due.
+        guard 2 * terms.emissionInterval <= ahead, covered < minimumAhead else { return [] }
         var need: Need = []
         if bucket.record.proposed - bucket.tat < minimumAhead {
             propose(from + ahead, for: &bucket)
@@ -152,6 +156,24 @@ extension Tenure {
         if covered < ahead / 4 { need.insert(.now) }
         return need
     }
+
+    /// Asks for a bound that covers the next token of a slow bucket, so that its caller will not wait for the log.
+    ///
+    /// The bound is wasted if the caller does not come back soon. So the tenure asks only while such callers do wait,
+    /// and only while the log has plenty of room for bounds (decision 23).
+    private mutating func prepareNextToken(
+        of bucket: inout OwnedBucket, bound: AxisTime, axis: AxisTime
+    ) -> Need {
+        let end = bucket.tat + bucket.terms.emissionInterval
+        guard axis < preparesUntil, bucket.record.proposed < end, end <= bound,
+            buckets.count < min(parameters.bucketsPerRange, parameters.boundsPerRange) / 2
+        else { return [] }
+        propose(bound, for: &bucket)
+        return .sometime
+    }
+
+    /// For how long after a slow bucket's request has waited for the log the tenure prepares tokens, in nanoseconds.
+    static let preparingTime: Int64 = 2_000_000_000
 
     /// How much virtual time a bound covers beyond `end`, which is needed now: a tenth of the tolerance, so that a slow
     /// bucket does not need a record for each token, and at least the spending expected in a quarter of a second or in
@@ -172,5 +194,12 @@ extension Tenure {
         guard bound > bucket.record.proposed else { return }
         bucket.record.proposed = bound
         pendingBounds.append(Bound(id: bucket.id, time: bound))
+    }
+}
+
+extension BucketTerms {
+    /// Whether a bound that looks this far ahead covers one more token, but not two. `exact` rules prepare no tokens.
+    fileprivate func hasOneToken(in ahead: Int64) -> Bool {
+        !exact && emissionInterval <= ahead && ahead < 2 * emissionInterval
     }
 }

@@ -48,6 +48,8 @@ struct Tenure: ~Copyable {
     var wasUsed = false
     /// Bounds for the next batch of covers.
     var pendingBounds: [Bound] = []
+    /// Until the axis reads this, slow buckets ask for the bound of their next token ahead of need.
+    var preparesUntil = AxisTime.never
     var waiting: [Waiter] = []
 
     /// No tenure.

@@ -15,6 +15,7 @@ struct CoverBatchTests {
         private var index: LogIndex = 0
         private var reports: UInt64 = 0
         var now = ClockTime(ns: 1_000)
+        var limit = try! Limit(tokens: 100, per: 1_000_000_000, burst: 100)
         var waiting: Int { owner.waitingGroups }
         func isCovered(_ range: Int) -> Bool { owner.isCovered(RangeID(range)) }
 
@@ -37,7 +38,6 @@ struct CoverBatchTests {
         /// A request for a token of a bucket with a hundred, one each 10 ms; `exact` ones wait for the log, the others
         /// are granted on slack.
         func ask(_ range: Int, _ key: UInt64, exact: Bool, count: UInt32 = 1) {
-            let limit = try! Limit(tokens: 100, per: 1_000_000_000, burst: 100)
             let terms = BucketTerms(
                 emissionInterval: limit.emissionInterval, tolerance: limit.tolerance, unit: limit.unit, exact: exact)
             let id = BucketID(high: key, low: 30)
@@ -111,6 +111,40 @@ struct CoverBatchTests {
         }
         #expect(ticks == 1 + Int(Owner.batchingTime / 10_000_000))
         #expect(covers(proposals).flatMap(\.bounds).count == 1)
+    }
+
+    @Test("While callers of slow buckets wait for the log, the next token of each is covered ahead of need")
+    func preparedTokens() throws {
+        let world = World()
+        world.limit = try Limit(tokens: 30, per: 60_000_000_000, burst: 16)
+        /// Lets the batching time pass, commits what is proposed, and returns the bounds in it.
+        func commit() -> [Bound] {
+            var proposals = world.flush(isTick: true)
+            world.now = world.now + Owner.batchingTime
+            proposals += world.flush(isTick: true)
+            for command in proposals { world.apply(command) }
+            return covers(proposals).flatMap(\.bounds)
+        }
+        // Nobody has waited, so a first request writes nothing. The second one is beyond the slack.
+        world.ask(3, 1, exact: false)
+        #expect(commit().isEmpty)
+        world.ask(3, 1, exact: false)
+        #expect(world.waiting == 1)
+        #expect(commit().count == 1)
+        // Another caller never waits, and its bound is a tenth of the burst ahead of what it has used.
+        let start = world.owner.axis(of: RangeID(3), at: world.now)!
+        for used in 1...Int64(10) {
+            world.ask(3, 2, exact: false)
+            #expect(world.waiting == 0)
+            #expect(commit().map { $0.time - start } == [used * 2_000_000_000 + 3_200_000_000])
+        }
+        // After a while without a wait, first requests write nothing again.
+        world.now = world.now + Tenure.preparingTime
+        world.owner.needCover(RangeID(3))
+        _ = commit()
+        world.ask(3, 3, exact: false)
+        #expect(world.waiting == 0)
+        #expect(commit().isEmpty)
     }
 
     @Test("A batch that leaves anyway also renews ranges that would soon need a batch")
