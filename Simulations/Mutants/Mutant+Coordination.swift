@@ -282,7 +282,7 @@ extension Mutant {
         Mutant(
             "coordination.settles-twice",
             "A request takes every verdict about it, and not only the first (section 5).",
-            .remove("tickets[ticket] = nil", in: holderOwners)),
+            .expression("tickets.removeValue(forKey: ticket)", becomes: "tickets[ticket]", in: holderOwners)),
         Mutant(
             "coordination.admits-one-more",
             "A holder admits one request more of a group than the owner did (section 5).",

@@ -109,7 +109,9 @@ extension SimulatedCluster {
             return
         }
         // The answer may follow from a change of the rule in the same event.
-        noteSlots(setBy: nodes[i].process!.runtime.appliedIndex, at: i)
+        if nodes[i].process!.outputs.directory != nil {
+            noteSlots(setBy: nodes[i].process!.runtime.appliedIndex, at: i)
+        }
         let id = request.id
         guard var caller = slotCallers.all[id] else { return }  // it has finished
         trace.note("slot", at: time, node: i, [("id", .text("\(id)")), ("answer", .text("\(answer)"))])

@@ -26,9 +26,9 @@ extension Holder {
     }
 
     private mutating func install(_ item: AnswerItem, bracket: Bracket, store: some AllowanceStore, scaled: Int64) {
-        let entry = keys[item.id]
-        let interval = entry?.bucket.terms.emissionInterval ?? 0
-        let tolerance = entry?.bucket.room ?? 0
+        let bucket = keys.bucket(item.id)
+        let interval = bucket?.terms.emissionInterval ?? 0
+        let tolerance = bucket?.room ?? 0
         let axis = bracket.base + scaled
         // A record is needed only if there is something to spend, or if the next request will surely be refused.
         let isNeeded = item.allowance != nil || item.tat.ns + interval > axis + tolerance

@@ -46,8 +46,7 @@ extension Holder {
 
     /// Ends a ticket; nil if it has ended before.
     mutating func takeTicket(_ ticket: UInt64) -> Waiting? {
-        guard let waiting = tickets[ticket] else { return nil }
-        tickets[ticket] = nil
+        guard let waiting = tickets.removeValue(forKey: ticket) else { return nil }
         if let i = conversations.firstIndex(where: { $0.tenant == waiting.askedOf }) { conversations[i].waiting -= 1 }
         return waiting
     }

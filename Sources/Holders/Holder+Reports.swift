@@ -71,6 +71,7 @@ extension Holder {
         var order = Array(conversations[i].queue.prefix(taken))
         conversations[i].queue.removeFirst(taken)
         if taken > 1 { order = order.groupedByBucket() }
+        items.reserveCapacity(taken)
         for var waiting in order {
             let ticket = nextTicket
             nextTicket += 1
@@ -134,10 +135,10 @@ extension Holder {
     /// The allowance that a holder would like to have: the expected demand of the next tenth of a second, less what it
     /// still has. It is 0 for keys that are asked for less than twice in that time.
     private mutating func want(_ item: ReportItem, store: some AllowanceStore, scaled: Int64, now: ClockTime) -> Int64 {
-        guard let entry = keys.refresh(item.id, now: now) else { return 0 }
+        guard let demand = keys.demand(for: item.id, now: now) else { return 0 }
         // If the whole bucket is short, the axis would overtake an allowance that is held for long.
         let horizon = min(Holder.demandHorizon, Double(item.terms.room(for: .normal) / role.allowanceDivisor))
-        let ahead = min(entry.demand * horizon, Double(item.terms.room(for: .normal)))
+        let ahead = min(demand * horizon, Double(item.terms.room(for: .normal)))
         guard ahead >= Double(2 * item.terms.emissionInterval) else { return 0 }
         let (held, spans) = store.withTable(for: item.id) { table in
             (table.held(item.id, scaled: scaled), table.contents(of: item.id)?.spans ?? [])
@@ -192,13 +193,11 @@ extension ReportItem {
 extension [Holder.Waiting] {
     /// The same requests, grouped by bucket, critical ones first. Otherwise they keep their order.
     func groupedByBucket() -> [Holder.Waiting] {
-        var keyed = Array<(offset: Int, element: Holder.Waiting)>(enumerated())
-        keyed.sort { a, b in
-            let (x, y) = (a.element.request, b.element.request)
-            if x.bucket.id != y.bucket.id { return x.bucket.id < y.bucket.id }
-            if x.bucket.priority != y.bucket.priority { return x.bucket.priority == .critical }
-            return a.offset < b.offset
+        // Requests are large, so only their keys are sorted.
+        let keys = indices.map { i in
+            let id = self[i].request.bucket.id
+            return (id.high, id.low, self[i].request.bucket.priority == .critical ? 0 : 1, place: i)
         }
-        return keyed.map(\.element)
+        return keys.sorted { $0 < $1 }.map { self[$0.place] }
     }
 }

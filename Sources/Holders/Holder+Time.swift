@@ -20,7 +20,17 @@ extension Holder {
         for waiting in unrouted where waiting.notBefore > now { nextLook = min(nextLook, waiting.notBefore) }
     }
 
+    /// Nearly all requests are decided in time. A new heap is cheaper than taking their deadlines out one by one.
+    private mutating func dropDecidedDeadlines() {
+        guard deadlines.count > 4 * tickets.count + 64 else { return }
+        var open = Deadlines()
+        // The heap's answers do not depend on the order of insertion.
+        for (ticket, waiting) in tickets { open.insert(ticket, at: waiting.deadline) }
+        deadlines = open
+    }
+
     mutating func expire(now: ClockTime) {
+        dropDecidedDeadlines()
         while let ticket = deadlines.takeDue(at: now) {
             // Others were decided in time, or asked again under another ticket.
             if let late = takeTicket(ticket) { decideAlone(late, cause: .timeout, now: now) }

@@ -80,7 +80,7 @@ public struct Holder: ~Copyable {
     /// Requests that have been sent and wait for a verdict, by ticket.
     var tickets: [UInt64: Waiting] = [:]
     var nextTicket: UInt64 = 1
-    /// The deadlines of tickets. A decided request's deadline stays here until it has passed.
+    /// The deadlines of tickets. Those of decided requests stay until there are many of them.
     var deadlines = Deadlines()
     /// Requests whose range has no known owner.
     var unrouted: [Waiting] = []

@@ -25,6 +25,24 @@ struct HotKeys {
         var weighedAt: ClockTime
         /// When a request of this process's own callers was last refused.
         var refusedAt: ClockTime
+
+        mutating func refresh(now: ClockTime) {
+            let elapsed = Double(now - updatedAt)
+            if elapsed >= 1_000_000 {
+                let weight = elapsed / (elapsed + HotKeys.memory)
+                demand += weight * (Double(asked.value) / elapsed - demand)
+                asked = .zero
+                updatedAt = now
+            }
+            let window = now - windowStart
+            if window >= 1_000_000_000 {
+                admittedPerSecond = Double(admitted.value) * 1e9 / Double(window)
+                refusedPerSecond = Double(refused.value) * 1e9 / Double(window)
+                admitted = .zero
+                refused = .zero
+                windowStart = now
+            }
+        }
     }
 
     /// The number of keys that a node remembers.
@@ -39,29 +57,32 @@ struct HotKeys {
     private static let hungerLasts: Int64 = Report.presenceLasts
 
     private var entries: [Entry?]
+    /// The identity of each entry. With many quiet keys, most look-ups find another key and touch only this.
+    private var ids: [BucketID?]
 
     /// `capacity` is a power of two.
     init(capacity: Int = HotKeys.capacity) {
         precondition(capacity > 0 && capacity & (capacity - 1) == 0, "\(capacity) is not a power of two")
         entries = Array(repeating: nil, count: capacity)
+        ids = Array(repeating: nil, count: capacity)
     }
 
     private func cell(_ id: BucketID) -> Int {
         Int(truncatingIfNeeded: id.high ^ (id.low >> 6)) & (entries.count - 1)
     }
 
-    subscript(id: BucketID) -> Entry? {
-        get {
-            guard let entry = entries[cell(id)], entry.bucket.id == id else { return nil }
-            return entry
-        }
-    }
+    private func find(_ id: BucketID) -> Int? { ids[cell(id)] == id ? cell(id) : nil }
+
+    subscript(id: BucketID) -> Entry? { find(id).flatMap { entries[$0] } }
+
+    /// The bucket of a key, without a copy of its whole entry.
+    func bucket(_ id: BucketID) -> RequestedBucket? { find(id).map { entries[$0]!.bucket } }
 
     /// Notes that `asked` nanoseconds of virtual time were asked for. Adds the key if its place is free or taken by a
     /// less busy one.
     mutating func ask(_ bucket: RequestedBucket, key: [UInt8], asked: Int64, now: ClockTime) {
         let cell = cell(bucket.id)
-        if entries[cell]?.bucket.id == bucket.id {
+        if ids[cell] == bucket.id {
             entries[cell]!.asked += asked
             return
         }
@@ -70,6 +91,7 @@ struct HotKeys {
             return
         }
         let longAgo = now + -2 * HotKeys.hungerLasts
+        ids[cell] = bucket.id
         entries[cell] = Entry(
             bucket: bucket.with(.normal), key: key, demand: 0, asked: Amount(asked), updatedAt: now, windowStart: now,
             admitted: .zero, refused: .zero, admittedPerSecond: 0, refusedPerSecond: 0,
@@ -80,15 +102,13 @@ struct HotKeys {
 
     /// Notes that a request of this process's own callers was refused.
     mutating func noteRefusal(of id: BucketID, now: ClockTime) {
-        let cell = cell(id)
-        guard entries[cell]?.bucket.id == id else { return }
+        guard let cell = find(id) else { return }
         entries[cell]!.refusedAt = now
     }
 
     /// Notes the sum of the weights of the clients that go short.
     mutating func weigh(_ id: BucketID, clients weight: UInt32, now: ClockTime) {
-        let cell = cell(id)
-        guard entries[cell]?.bucket.id == id else { return }
+        guard let cell = find(id) else { return }
         entries[cell]!.clientWeight = weight
         entries[cell]!.weighedAt = now
     }
@@ -103,35 +123,23 @@ struct HotKeys {
 
     /// Counts decisions.
     mutating func count(_ id: BucketID, admitted: Int64, refused: Int64, asked: Int64 = 0, tokens: Int64? = nil) {
-        let cell = cell(id)
-        guard entries[cell]?.bucket.id == id else { return }
+        guard let cell = find(id) else { return }
         entries[cell]!.admitted += admitted
         entries[cell]!.refused += refused
         entries[cell]!.asked += asked
         if let tokens { entries[cell]!.tokens = tokens }
     }
 
+    /// Brings a key's demand up to date and returns it.
+    mutating func demand(for id: BucketID, now: ClockTime) -> Double? {
+        guard let cell = find(id) else { return nil }
+        entries[cell]!.refresh(now: now)
+        return entries[cell]!.demand
+    }
+
     /// Brings a key's demand up to date and returns the entry.
     mutating func refresh(_ id: BucketID, now: ClockTime) -> Entry? {
-        let cell = cell(id)
-        guard var entry = entries[cell], entry.bucket.id == id else { return nil }
-        let elapsed = Double(now - entry.updatedAt)
-        if elapsed >= 1_000_000 {
-            let weight = elapsed / (elapsed + HotKeys.memory)
-            entry.demand += weight * (Double(entry.asked.value) / elapsed - entry.demand)
-            entry.asked = .zero
-            entry.updatedAt = now
-        }
-        let window = now - entry.windowStart
-        if window >= 1_000_000_000 {
-            entry.admittedPerSecond = Double(entry.admitted.value) * 1e9 / Double(window)
-            entry.refusedPerSecond = Double(entry.refused.value) * 1e9 / Double(window)
-            entry.admitted = .zero
-            entry.refused = .zero
-            entry.windowStart = now
-        }
-        entries[cell] = entry
-        return entry
+        demand(for: id, now: now) == nil ? nil : self[id]
     }
 
     /// Calls `body` for each key that was asked for in the last second.
@@ -145,7 +153,7 @@ struct HotKeys {
     mutating func top(_ count: Int, now: ClockTime, where matches: (Entry) -> Bool) -> [Entry] {
         var found: [Entry] = []
         for i in entries.indices {
-            guard let id = entries[i]?.bucket.id, let entry = refresh(id, now: now), matches(entry) else { continue }
+            guard let id = ids[i], let entry = refresh(id, now: now), matches(entry) else { continue }
             found.append(entry)
         }
         found.sort {

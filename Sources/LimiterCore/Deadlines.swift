@@ -8,6 +8,8 @@ package struct Deadlines: Sendable {
 
     package init() {}
 
+    package var count: Int { heap.count }
+
     package mutating func insert(_ ticket: UInt64, at deadline: ClockTime) {
         var place = heap.count
         heap.append((deadline, ticket))

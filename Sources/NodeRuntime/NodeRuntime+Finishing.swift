@@ -266,8 +266,9 @@ extension NodeRuntime {
             outputs.events.append(.leaderChanged(raft.leader, term: raft.term))
         }
         lastTerm = raft.term
-        if raft.removedSince != nil, !isRemoved { outputs.events.append(.removed) }
+        let wasRemoved = isRemoved
         isRemoved = raft.removedSince != nil
+        if isRemoved, !wasRemoved { outputs.events.append(.removed) }
         let served = owner.served
         if served != lastServed {
             let gained = served & ~lastServed

@@ -59,9 +59,9 @@ extension NodeRuntime {
     }
 
     mutating func reportToLeader() {
-        let report = ownReport
-        guard report != lastReport else { return }
-        lastReport = report
-        raft.heartbeatContext = report.encoded()
+        let changing = (state.applied, owner.held, isDraining)
+        if let lastReport, lastReport == changing { return }
+        lastReport = changing
+        raft.heartbeatContext = ownReport.encoded()
     }
 }

@@ -58,7 +58,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var membersAskedAt: UInt64 = 0
     var isRemoved = false
     var contacts = Contacts()
-    var lastReport: NodeReport?
+    /// The parts of the last report to the leader that can change.
+    var lastReport: (applied: LogIndex, served: UInt64, isDraining: Bool)?
     /// The numbers of the newest write that was handed out, and of the newest one that is durable.
     var lastWrite: UInt64 = 0
     var lastDurable: UInt64 = 0

@@ -37,7 +37,7 @@ extension Owner {
             {
                 needCover(range)
             }
-            tenures[range].sweep(16, log: state[range], axis: axis)
+            if tenures[range].buckets.count > 0 { tenures[range].sweep(16, log: state[range], axis: axis) }
         }
     }
 

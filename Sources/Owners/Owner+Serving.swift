@@ -22,6 +22,7 @@ extension Owner {
         var readings: [AxisReading] = []
         var seenRanges: UInt64 = 0
         var items: [AnswerItem] = []
+        items.reserveCapacity(report.items.count)
         for var item in report.items {
             guard tenures[item.range].phase == .serving else {
                 for group in item.waiting { give(Verdict(.notOwner, for: group), to: report.conversation) }

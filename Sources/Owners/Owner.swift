@@ -140,7 +140,7 @@ public struct Owner: ~Copyable {
     /// Whether a cover of this tenure has been applied. Before that it hands out nothing.
     public func isCovered(_ range: RangeID) -> Bool { tenures[range].phase == .serving && tenures[range].isCovered }
     /// The ranges that are being given back, one bit each.
-    public var releasing: UInt64 { releases.keys.reduce(0) { $0 | $1.bit } }
+    public var releasing: UInt64 { releases.isEmpty ? 0 : releases.keys.reduce(0) { $0 | $1.bit } }
 
     /// The ranges that this process serves, one bit each.
     public private(set) var served: UInt64 = 0

@@ -45,7 +45,7 @@ struct Durability: Sendable {
 
     /// Whether there is something that has to reach the disk.
     func mustWrite(_ state: HardState, lastIndex: LogIndex) -> Bool {
-        firstUnwritten <= lastIndex || unwrittenSnapshot != nil || writtenHardState.term != state.term
+        firstUnwritten <= lastIndex || unwrittenSnapshot?.index != nil || writtenHardState.term != state.term
             || writtenHardState.vote != state.vote || writtenHardState.disk != state.disk
     }
 

@@ -1,8 +1,10 @@
 extension RaftNode {
     /// Whether ``takeReady()`` would return something. It is false while everything left to do waits for
     /// ``written(_:)``.
+    @inline(__always)
     public var hasReady: Bool {
-        !outbox.isEmpty || replicationDue || durableSnapshot != nil || nextCommitted != nil || isWriteDue
+        // Comparing the snapshot itself with nil would copy it, after each event.
+        !outbox.isEmpty || replicationDue || durableSnapshot?.index != nil || nextCommitted != nil || isWriteDue
             || (hasMessagesAfterSync && !durability.hasFlights) || isReadRoundDue || hasFinishedReads
     }
 
