@@ -42,7 +42,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
         init(_ method: Method, timeout: TimeAmount?) {
             self.method = method
             self.timeout = timeout
-            messages = MessageReader(maximumBytes: method.maximumMessageBytes)
+            messages = MessageReader(maximumBytes: method.maximumMessageBytes, splits: method == .streamQuotas)
         }
 
         /// The memory that the client makes the node hold for it now.
@@ -372,7 +372,8 @@ final class ConnectionHandler: ChannelDuplexHandler {
         }
         // The stream may live longer than its token.
         try caller.check(quotas.authorization)
-        try self.quotas.report(report, domain: quotas.domain, from: quotas.stream)
+        let isCrowded = call.messages.lastLength > QuotaReport.crowdedBytes
+        try self.quotas.report(report, domain: quotas.domain, isCrowded: isCrowded, from: quotas.stream)
     }
 
     /// Sends assignments to a data plane.
@@ -403,7 +404,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
     /// Throws if the input of an unanswered call ends too early.
     private func checkEnd(of call: Call) throws(CallFailure) {
         let hasMessage = call.ticket != nil || call.hasHead
-        guard hasMessage, call.messages.heldBytes == 0 else {
+        guard hasMessage, !call.messages.isInMessage else {
             throw CallFailure(.invalidArgument, "the call ends before its message")
         }
     }

@@ -38,6 +38,30 @@ import Testing
         }
     }
 
+    @Test func longReportsAreSplitBetweenTheirFields() throws {
+        let fields: [[UInt8]] = [[0x0A, 2, 7, 7], [0x12, 3, 7, 7, 7], [0x12, 0]]
+        let bytes = [fields.flatMap { $0 }, [9]].flatMap { Array(ByteBuffer(message: $0).readableBytesView) }
+        func parts(_ bytes: [UInt8], size: Int, maximum: Int = 5) throws -> [[UInt8]] {
+            var reader = MessageReader(maximumBytes: maximum, splits: true)
+            var found: [[UInt8]] = []
+            for start in stride(from: 0, to: bytes.count, by: size) {
+                reader.append(ByteBuffer(bytes: bytes[start..<min(bytes.count, start + size)]))
+                while let part = try reader.next() { found.append(Array(part.readableBytesView)) }
+                #expect(reader.heldBytes < MessageReader.prefixBytes + maximum)
+            }
+            return found
+        }
+        for size in 1...bytes.count { #expect(try parts(bytes, size: size) == fields + [[9]]) }
+        #expect(throws: CallFailure.self) { try parts(bytes, size: 1, maximum: 4) }
+        var random = SplitMix64(seed: 1)
+        for _ in FuzzRun("long quota reports", usually: 500) {
+            var changed = bytes
+            random.change(&changed)
+            let found = (try? parts(changed, size: 1 + random.below(8))) ?? []
+            #expect(found.allSatisfy { $0.count <= 5 })
+        }
+    }
+
     /// A rule may have been changed to a period that Envoy has no unit for.
     @Test(arguments: [
         (10, 60, 10, "minute"), (100, 10, 10, "second"), (1, 10, 6, "minute"), (1, 7200, 12, "day"),

@@ -156,7 +156,7 @@ import Testing
             random.change(&bytes)
             time = time + random.within(0...10_000_000_000)
             let stream = QuotaStreamID(rawValue: UInt64(random.below(3)))
-            for usage in (try? RateLimitQuotaUsageReports(message: bytes))?.bucketQuotaUsages ?? [] {
+            for usage in (try? RateLimitQuotaUsageReports(readablePartOf: bytes))?.bucketQuotaUsages ?? [] {
                 book.report(QuotaReport(usage, domain: "web", in: directory), from: stream, at: time)
             }
             if random.chance(oneIn: 20) { book.end(stream) }

@@ -87,6 +87,21 @@ import Testing
         }
     }
 
+    @Test func idleBucketsOfLongReportsAreAbandoned() async throws {
+        try await TestServer.run { (_, client) async throws in
+            var message = try RateLimitQuotaUsageReports(
+                message: try Self.report([["watched": "1"], ["watched": "2"]]))
+            message.bucketQuotaUsages[0].numRequestsDenied = 0
+            var padding = RateLimitQuotaUsageReports()
+            padding.domain = String(repeating: "x", count: MessageReader.maximumReportBytes / 2)
+            for (stream, before) in [(1, []), (3, padding.encoded + padding.encoded)] {
+                Self.open(stream, of: client)
+                let actions = try await Self.actions(before + message.encoded, count: 2, on: stream, of: client)
+                #expect(actions.map { $0.bucketAction == .abandonAction(.init()) } == [stream == 3, false])
+            }
+        }
+    }
+
     @Test func aNameThatIsNoTextHarmsNoOtherBucket() async throws {
         try await TestServer.run { (_, client) async throws in
             Self.open(1, of: client)
@@ -114,6 +129,8 @@ import Testing
             #expect(try await code(7, TestClient.framed(try Self.report([name]))) == 0)
             var prefix = ByteBuffer(bytes: [0])
             prefix.writeInteger(UInt32(MessageReader.maximumReportBytes + 1))
+            // One bucket of that length, so the report cannot be read in parts.
+            prefix.writeBytes([0x12, 0xFD, 0xFF, 0x3F])
             #expect(try await code(9, prefix) == 8)
             // The domain of the first message counts for the others.
             Self.open(11, of: client)

@@ -7,14 +7,27 @@ struct MessageReader {
     private let maximumBytes: Int
     /// Whether the input's storage has other bytes, too: earlier messages, or the rest of a read from the socket.
     private var hasSurplus = false
+    private let splits: Bool
+    /// How many bytes of a message that is read in parts have not been returned yet.
+    private var unread = 0
+    /// The whole length of the message that was returned last, in bytes.
+    private(set) var lastLength = 0
 
     static let prefixBytes = 5
     /// The maximum length of most messages, in bytes.
     static let maximumMessageBytes = 64 << 10
-    /// The maximum length of a report to the quota service, in bytes. An Envoy reports about all its buckets at once.
+    /// The maximum length of a part of a report to the quota service, in bytes.
     static let maximumReportBytes = 1 << 20
 
-    init(maximumBytes: Int = maximumMessageBytes) { self.maximumBytes = maximumBytes }
+    /// With `splits`, a longer message is returned as several, each with some of its fields. An Envoy reports all its
+    /// buckets at once, and forgets one only when it is told to. So it would never recover from a refused report.
+    init(maximumBytes: Int = maximumMessageBytes, splits: Bool = false) {
+        self.maximumBytes = maximumBytes
+        self.splits = splits
+    }
+
+    /// Whether a message has begun and is not complete.
+    var isInMessage: Bool { heldBytes > 0 || unread > 0 }
 
     /// The number of bytes that wait for the rest of their message.
     var heldBytes: Int { input.readableBytes }
@@ -32,11 +45,18 @@ struct MessageReader {
 
     /// The next message; nil if it is not complete. Throws as soon as a prefix is wrong.
     mutating func next() throws(CallFailure) -> ByteBuffer? {
+        if unread > 0 { return try nextPart() }
         guard let flag = input.getInteger(at: input.readerIndex, as: UInt8.self) else { return nil }
         guard flag == 0 else {
             throw CallFailure(.unimplemented, "compressed messages are not supported: send them uncompressed")
         }
         guard let length = input.getInteger(at: input.readerIndex + 1, as: UInt32.self) else { return nil }
+        lastLength = Int(length)
+        if splits, length > maximumBytes {
+            input.moveReaderIndex(forwardBy: MessageReader.prefixBytes)
+            unread = lastLength
+            return try nextPart()
+        }
         guard length <= maximumBytes else {
             throw CallFailure(
                 .resourceExhausted,
@@ -53,6 +73,38 @@ struct MessageReader {
         guard hasSurplus else { return }
         hasSurplus = false
         input = input.readableBytes == 0 ? ByteBuffer() : ByteBuffer(bytes: input.readableBytesView)
+    }
+
+    /// The next fields of a long message that are complete; nil if there are none.
+    private mutating func nextPart() throws(CallFailure) -> ByteBuffer? {
+        var length = 0
+        while length < unread, let field = try lengthOfField(at: input.readerIndex + length) {
+            guard field <= unread - length else {
+                throw CallFailure(.invalidArgument, "a field is longer than the rest of its message")
+            }
+            guard length + field <= min(maximumBytes, input.readableBytes) else { break }
+            length += field
+        }
+        guard length > 0 else { return nil }
+        unread -= length
+        hasSurplus = true
+        return input.readSlice(length: length)
+    }
+
+    /// The bytes of the field that begins here, with its tag and its length; nil if these have not arrived.
+    private func lengthOfField(at index: Int) throws(CallFailure) -> Int? {
+        guard let tag = input.getInteger(at: index, as: UInt8.self) else { return nil }
+        // All fields of a report have a tag of one byte, and a length.
+        if tag & 0x87 == 2 {
+            var length = 0
+            for i in 0..<5 {
+                guard let byte = input.getInteger(at: index + 1 + i, as: UInt8.self) else { return nil }
+                length |= Int(byte & 0x7F) << (7 * i)
+                if 2 + i + length > maximumBytes { break }
+                if byte < 0x80 { return 2 + i + length }
+            }
+        }
+        throw CallFailure(.resourceExhausted, "the message cannot be read in parts of at most \(maximumBytes) bytes")
     }
 }
 

@@ -101,6 +101,10 @@ struct QuotaBook {
             // There is no room. With its next request, the data plane asks again.
             leave(stream, report.name)
             messages.append(Message(stream: stream, name: report.name, order: .abandon))
+        case _ where report.isSurplus:
+            // The node does not remember buckets without tokens, so nothing else would ever end them.
+            leave(stream, report.name)
+            messages.append(Message(stream: stream, name: report.name, order: .abandon))
         case .free, .unlimited, .bucket:
             leave(stream, report.name)
             messages.append(Message(stream: stream, name: report.name, order: .allowAll))

@@ -8,6 +8,11 @@ struct QuotaReport {
     var name: QuotaBook.Name
     var usage: QuotaUsage
     var target: DescriptorCheck.Target
+    /// Whether the bucket had no requests, and its data plane has too many buckets.
+    var isSurplus = false
+
+    /// A data plane whose reports are longer than this has too many buckets.
+    static let crowdedBytes = 256 << 10
 
     init(name: QuotaBook.Name, usage: QuotaUsage, target: DescriptorCheck.Target) {
         self.name = name
@@ -15,12 +20,16 @@ struct QuotaReport {
         self.target = target
     }
 
-    init(_ message: RateLimitQuotaUsageReports.BucketQuotaUsage, domain: String, in directory: RuleDirectory) {
+    init(
+        _ message: RateLimitQuotaUsageReports.BucketQuotaUsage, domain: String, isCrowded: Bool = false,
+        in directory: RuleDirectory
+    ) {
         name = message.bucketID.bucket
         target = DescriptorCheck.target(ofQuota: name, domain: domain, in: directory)
         // Envoy tells of a new bucket at once, and of all buckets every five seconds.
         usage = QuotaUsage(
             allowed: message.numRequestsAllowed, denied: message.numRequestsDenied,
             isFirst: message.timeElapsed.seconds == 0)
+        isSurplus = isCrowded && message.numRequestsAllowed == 0 && message.numRequestsDenied == 0
     }
 }

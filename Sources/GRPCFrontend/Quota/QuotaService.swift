@@ -67,7 +67,9 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
     }
 
     /// Takes the message of a data plane, on any event loop.
-    func report(_ message: RateLimitQuotaUsageReports, domain: String, from id: QuotaStreamID) throws(CallFailure) {
+    func report(_ message: RateLimitQuotaUsageReports, domain: String, isCrowded: Bool, from id: QuotaStreamID)
+        throws(CallFailure)
+    {
         guard let directory = path.directory else { throw CallFailure(.starting) }
         let count = message.bucketQuotaUsages.count
         guard enter(count) else {
@@ -75,7 +77,9 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
                 .resourceExhausted,
                 "more than \(QuotaService.maximumWaitingReports) reports of buckets wait at this node: try again later")
         }
-        let reports = message.bucketQuotaUsages.map { QuotaReport($0, domain: domain, in: directory) }
+        let reports = message.bucketQuotaUsages.map {
+            QuotaReport($0, domain: domain, isCrowded: isCrowded, in: directory)
+        }
         eventLoop.execute { [self] in
             defer { waitingReports.subtract(count, ordering: .relaxed) }
             guard streams[id] != nil else { return }
