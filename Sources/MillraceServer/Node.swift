@@ -41,6 +41,9 @@ public final class Node: Service {
     private let peerSeed: UInt64
     private let onReady: @Sendable () -> Void
 
+    /// How many threads the front ends should have on this machine. One core is left for the runtime (decision 23).
+    public static var frontEndThreads: Int { max(1, min(System.coreCount - 1, 8)) }
+
     /// The maximum time for closing the log. A disk that hangs must not keep the process alive.
     private static let logPatience = TimeAmount.seconds(1)
 

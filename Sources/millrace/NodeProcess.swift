@@ -23,7 +23,7 @@ struct NodeProcess {
     func run() async throws {
         let logger = Logger(label: "millrace")
         let files = OpenFileLimit.raise() / nodes.count
-        let group = MultiThreadedEventLoopGroup(numberOfThreads: max(1, min(System.coreCount, 8)))
+        let group = MultiThreadedEventLoopGroup(numberOfThreads: Node.frontEndThreads)
         let notReady = Atomic<Int>(nodes.count)
         let services = try nodes.map { options in
             var options = options

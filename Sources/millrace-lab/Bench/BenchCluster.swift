@@ -31,7 +31,7 @@ struct BenchCluster {
             try rules.write(toFile: rulesFile!, atomically: true, encoding: .utf8)
         }
         let members = (1...count).map { Member(id: UInt32($0), address: Address(host: "127.0.0.1", port: 17_100 + $0)) }
-        let group = MultiThreadedEventLoopGroup(numberOfThreads: 2)
+        let group = MultiThreadedEventLoopGroup(numberOfThreads: Node.frontEndThreads)
         var logger = Logger(label: "millrace")
         // A measurement ends its nodes abruptly. The resulting errors are expected.
         logger.logLevel = .critical
