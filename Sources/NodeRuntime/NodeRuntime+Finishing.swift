@@ -108,6 +108,7 @@ extension NodeRuntime {
             state.skip(to: entry.index)
             return
         }
+        pendingProposals.applied(command)
         let effects = state.apply(command, at: entry.index)
         owner.applied(effects, state: state, now: now)
         holder.applied(effects, state: state, now: now)
@@ -235,7 +236,17 @@ extension NodeRuntime {
         return !batches.isEmpty
     }
 
-    mutating func propose(_ command: Command) -> ProposalOutcome { raft.propose(command.encoded(as: state.format)) }
+    mutating func propose(_ command: Command) -> ProposalOutcome {
+        if let index = pendingIndex(of: command) { return .appended(index: index, term: raft.term) }
+        let outcome = raft.propose(command.encoded(as: state.format))
+        if case .appended(let index, let term) = outcome { pendingProposals.appended(command, at: index, in: term) }
+        return outcome
+    }
+
+    /// The entry that a proposal repeats, if this node leads and has not applied that entry yet.
+    func pendingIndex(of command: Command) -> LogIndex? {
+        raft.role == .leader ? pendingProposals.index(of: command, in: raft.term) : nil
+    }
 
     mutating func send(_ message: CoordinationMessage, to peer: NodeID) {
         outputs.messages.append(Outgoing(.coordination(message), to: peer))

@@ -21,6 +21,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var slotDesk: SlotDesk
     var slotClients = SlotClients()
     var assigner: Assigner
+    var pendingProposals = PendingProposals()
     /// The members that the log on the disk named at the start, as far as it went. Some of that may not be committed,
     /// so it only says where to look for the others.
     public private(set) var membersAtStart = ClusterMembers()
@@ -162,15 +163,21 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         guard message.from == peer else {
             throw PeerViolation(.misaddressed, "node \(peer) sent a message in the name of node \(message.from)")
         }
+        var proposal: Command?
         if case .forward(let payload) = message.body {
             // Check this now: once the entry is committed, every node must be able to read it.
-            do { _ = try Command(decoding: payload) } catch {
+            do { proposal = try Command(decoding: payload) } catch {
                 throw PeerViolation(.malformed, "node \(peer) proposes an entry that cannot be read: \(error)")
             }
         }
+        if let proposal, pendingIndex(of: proposal) != nil { return }
+        let lastIndex = raft.lastIndex
         do throws(PeerViolation) { try raft.step(message) } catch {
             if error.code == .committedConflict { damage = error.message }
             throw error
+        }
+        if let proposal, raft.lastIndex > lastIndex {
+            pendingProposals.appended(proposal, at: raft.lastIndex, in: raft.term)
         }
     }
 
