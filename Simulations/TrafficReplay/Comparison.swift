@@ -64,7 +64,7 @@ package struct Comparison: Sendable {
         }
         let ruleNames = recording.rules.map(\.name) + [Comparison.callersLimit]
         rules = zip(ruleNames, byRule).filter { $1.requests > 0 }.map { ($0, $1) }
-        let changed = byKey.indices.filter { byKey[$0].before != byKey[$0].after }
+        let changed = byKey.indices.filter { byKey[$0].differs }
         changedKeys = changed.count
         let first = changed.sorted { (-abs(byKey[$0].change), $0) < (-abs(byKey[$1].change), $1) }
         keys = first.prefix(Comparison.maximumKeys).map { number in
@@ -87,6 +87,12 @@ package struct Comparison: Sendable {
             remarks.append(
                 "\(before.replay.incident == nil ? "In the second run" : "In both runs"), from \(start) to \(end), "
                     + "\(incident.text).")
+        }
+        if all.recorded.shadowed + all.before.shadowed + all.after.shadowed > 0 {
+            let counts = [all.recorded, all.before, all.after].map { Figures.grouped(Int64($0.shadowed)) }
+            remarks.append(
+                "Over the limit, but admitted by shadow rules: \(counts[0]) in the real cluster, \(counts[1]) before, "
+                    + "\(counts[2]) after.")
         }
         if before.replay.incident == nil {
             remarks.append(

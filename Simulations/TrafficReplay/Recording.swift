@@ -47,8 +47,10 @@ package struct Recording: Equatable, Sendable {
     /// What became of a request.
     package enum Outcome: UInt8, Sendable {
         case allowed
-        /// It was over the limit. A shadow rule counts as if it had refused.
+        /// It was over the limit.
         case refused
+        /// It was over the limit of a shadow rule, which admitted it.
+        case shadowed
         /// The key's owner could not be reached, and the rule's `onIsolation` admitted the request.
         case admittedAlone
         /// Nobody could decide in time.

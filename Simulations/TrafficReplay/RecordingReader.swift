@@ -125,7 +125,8 @@ extension Document {
     fileprivate var outcome: Recording.Outcome? {
         switch content {
         case .text("allowed"): .allowed
-        case .text("limited"), .text("shadowed"): .refused
+        case .text("limited"): .refused
+        case .text("shadowed"): .shadowed
         case .text("unavailable"): .unanswered
         default: nil
         }

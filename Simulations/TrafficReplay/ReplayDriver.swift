@@ -94,7 +94,7 @@ final class ReplayDriver {
             guard let request = waiting.removeValue(forKey: number) else { continue }
             outcomes[request] =
                 switch decision.outcome {
-                case .allowed: decision.isShadowed ? .refused : decision.isIsolated ? .admittedAlone : .allowed
+                case .allowed: decision.isShadowed ? .shadowed : decision.isIsolated ? .admittedAlone : .allowed
                 case .limited: .refused
                 case .unavailable: .unanswered
                 }

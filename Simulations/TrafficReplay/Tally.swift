@@ -2,6 +2,7 @@
 package struct Tally: Equatable, Sendable {
     package private(set) var requests = 0
     package private(set) var refused = 0
+    package private(set) var shadowed = 0
     package private(set) var unanswered = 0
     package private(set) var admittedAlone = 0
 
@@ -12,6 +13,7 @@ package struct Tally: Equatable, Sendable {
         switch outcome {
         case .allowed: break
         case .refused: refused += 1
+        case .shadowed: shadowed += 1
         case .admittedAlone: admittedAlone += 1
         case .unanswered: unanswered += 1
         }
@@ -33,6 +35,13 @@ package struct Tallies: Equatable, Sendable {
     }
 
     package var requests: Int { recorded.requests }
+
+    /// Whether callers would notice a difference between the runs.
+    var differs: Bool {
+        (before.refused, before.unanswered, before.admittedAlone) != (
+            after.refused, after.unanswered, after.admittedAlone
+        )
+    }
 
     /// How many more requests were not served in the second run.
     var change: Int { after.refused + after.unanswered - before.refused - before.unanswered }

@@ -37,7 +37,7 @@ import Testing
             #expect(recording.keys == [.init(rule: 0, limit: limit, tokens: 2.5)])
             #expect(
                 recording.requests == [
-                    .init(at: 1_000, key: 0, cost: 0, node: 9, isCharge: true, outcome: .refused),
+                    .init(at: 1_000, key: 0, cost: 0, node: 9, isCharge: true, outcome: .shadowed),
                     .init(at: 1_500_000_000, key: 0, cost: 3, node: 2, isCritical: true, outcome: .refused),
                 ])
         }

@@ -107,6 +107,24 @@ extension ReplayTests {
         #expect(outcomes.count { $0 == .allowed } == 1 && outcomes.count { $0 == .refused } == 2)
     }
 
+    @Test("A shadow rule refuses nobody, so enforcing it shows as a change")
+    func fromShadowToEnforcing() throws {
+        let head = RecordingReaderTests.head.replacing(#""name":"api","#, with: #""name":"api","shadow":true,"#)
+        let requests = ["allowed", "shadowed", "shadowed"].enumerated().map {
+            #"{"at":1.0\#($0 * 4),"node":1,"key":0,"cost":2,"outcome":"\#($1)"}\#n"#
+        }
+        let recording = try RecordedLoad.read(head + requests.joined())
+        let names = KeyNames(numbersOf: recording)
+        let shadow = try Replay(recording, names)
+        let enforcing = try Replay(recording, names, changes: [RecordedLoad.rule("api", 5, burst: 5)])
+        let comparison = Comparison(
+            before: .init("shadow", shadow, try shadow.run()), after: .init("enforcing", enforcing, try enforcing.run())
+        )
+        #expect(comparison.all.before.refused == 0 && comparison.all.after.refused == 2 && comparison.changedKeys == 1)
+        #expect(comparison.text.contains("The real cluster refused 0 requests."))
+        #expect(comparison.text.contains("shadow rules: 2 in the real cluster, 2 before, 0 after."))
+    }
+
     @Test("What was charged afterwards counts, and is never refused")
     func charges() throws {
         let request = "{\"at\":1,\"node\":1,\"key\":0,\"cost\":5,\"outcome\":\"allowed\"}\n"
