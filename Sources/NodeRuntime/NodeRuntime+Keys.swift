@@ -32,7 +32,7 @@ extension NodeRuntime {
         return holder.hotKeys(count, now: now, where: matches).map { hot in
             let (tokens, holders) = standing(of: hot.bucket, now: now)
             return HotKey(
-                key: String(decoding: hot.key, as: UTF8.self),
+                key: KeyText.text(of: hot.key),
                 rule: directory.ruleName(of: hot.bucket) ?? RuleDirectory.earlierVersionName,
                 tokens: tokens ?? hot.tokens, limit: hot.bucket.with(.critical).burst, holders: holders,
                 admittedPerSecond: hot.admittedPerSecond, refusedPerSecond: hot.refusedPerSecond)
@@ -40,8 +40,10 @@ extension NodeRuntime {
     }
 
     /// One key of a rule as this node knows it, busy or not; nil if there is no such rule.
+    ///
+    /// The key is written as in the list of busy keys, where `\xff` stands for one byte.
     public mutating func key(_ key: String, ofRule rule: String, now: ClockTime) -> HotKey? {
-        let (name, bytes) = (Array(rule.utf8), Array(key.utf8))
+        let (name, bytes) = (Array(rule.utf8), KeyText.key(of: key))
         guard let bucket = directory?.bucket(rule: name.span.bytes, key: bytes.span.bytes) else { return nil }
         let rates = holder.rates(of: bucket.id, now: now)
         let (tokens, holders) = standing(of: bucket, now: now)
