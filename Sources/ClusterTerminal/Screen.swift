@@ -31,11 +31,19 @@ public struct Screen: Sendable {
     public private(set) var filter = ""
     /// Whether keys on the keyboard change the filter.
     private var isTyping = false
+    public var following: Following?
+    /// What has been typed of a rule and a key to follow; nil if the screen does not ask for them.
+    private var typedKey: [UInt8]?
 
     /// The maximum length of the filter, in bytes.
     static let maximumFilter = 64
+    /// The maximum length of a typed rule and key, in bytes.
+    static let maximumTypedKey = 256
 
     public init() {}
+
+    /// The query of `GET /v1/events` that brings what this screen shows.
+    public var query: String { following?.query ?? "" }
 
     // MARK: The keyboard
 
@@ -43,7 +51,9 @@ public struct Screen: Sendable {
     public mutating func press(_ byte: UInt8) -> Reaction {
         switch byte {
         case 3, 4: return .quit  // Ctrl-C, Ctrl-D
+        case _ where typedKey != nil: typeKey(byte)
         case 27:  // Escape
+            if !isTyping { following = nil }
             (isTyping, filter) = (false, "")
         case 10, 13: isTyping = false
         case 8,
@@ -53,6 +63,7 @@ public struct Screen: Sendable {
             if filter.utf8.count < Screen.maximumFilter { filter.append(Character(Unicode.Scalar(byte))) }
         case UInt8(ascii: "q"): return .quit
         case UInt8(ascii: "/"): isTyping = true
+        case UInt8(ascii: "f"): typedKey = []
         case UInt8(ascii: "s"):
             let all = Order.allCases
             order = all[(all.firstIndex(of: order)! + 1) % all.count]
@@ -61,28 +72,71 @@ public struct Screen: Sendable {
         return .redraw
     }
 
+    private mutating func typeKey(_ byte: UInt8) {
+        let typed = typedKey ?? []
+        let text = String(decoding: typed, as: UTF8.self)
+        switch byte {
+        case 27: typedKey = nil
+        case 10, 13:
+            let first = keys.first.map { Following(rule: $0.rule, key: $0.key) }
+            guard let chosen = text.isEmpty ? first : Following(text) else { return }
+            // The node repeats nothing about a key that is followed already.
+            if chosen.query != query { following = chosen }
+            typedKey = nil
+        case 8, 127: typedKey = Array(text.dropLast().utf8.prefix(typed.count))
+        case 0x20... where typed.count < Screen.maximumTypedKey: typedKey = typed + [byte]
+        default: break
+        }
+    }
+
     // MARK: Drawing
 
     /// At most `rows` lines, each at most `columns` wide.
     public func lines(columns: Int, rows: Int) -> [String] {
         var lines = head
-        if let traffic {
-            let rules = Screen.rows(of: traffic.rules.filter { matches($0.rule) }, trialKeys: traffic.trialKeys)
-            let keys = traffic.keys.filter { matches($0.key) || matches($0.rule) }.sorted(by: order.precedes)
-            // The keys get what the rules and the last events leave, and at least half.
-            let free = max(0, rows - lines.count - 5)
-            let ruleRows = min(rules.count, free / 4)
-            let eventRows = min(traffic.timeline.count, free / 4)
-            lines += ["", Screen.row("RULE", "ALLOWED/S", "REFUSED/S", "UNDECIDED/S", "IN PLACE")]
-            lines += rules.prefix(ruleRows)
-            lines += ["", Screen.row("KEY (\(order.rawValue) first)", "LEFT", "ADMITTED/S", "REFUSED/S", "HOLDERS")]
-            lines += keys.prefix(free - ruleRows - eventRows).map(Screen.row)
-            lines += traffic.timeline.suffix(eventRows).map { "\(Screen.time($0.atMs))  \($0.text.visible)" }
-        }
-        lines = Array(lines.prefix(max(0, rows - 1)))
-        lines.append(
-            isTyping ? "show only: \(filter)_" : "q quit   s sort   / filter\(filter.isEmpty ? "" : ": " + filter)")
+        if let following { lines += [following.title, "  " + following.news] }
+        if let traffic { lines += tables(traffic, rows: rows - lines.count - 1) }
+        lines = Array(lines.prefix(max(0, rows - 1))) + [foot]
         return lines.suffix(rows).map { $0.columns > columns ? $0.fitted(to: columns) : $0 }
+    }
+
+    private func tables(_ traffic: TrafficReport, rows: Int) -> [String] {
+        let rules = Screen.entries(of: traffic.rules.filter { matches($0.rule) }, trialKeys: traffic.trialKeys)
+        let keys = keys.map { [Screen.row($0)] }
+        // A third is kept for the keys and a sixth for the last events. Each part gets what those above it leave.
+        let free = max(0, rows - 4)
+        let shared = free - min(traffic.timeline.count, free / 6)
+        let ruleLines = Screen.fit(rules, of: "rule", into: shared - min(keys.count, free / 3))
+        let keyLines = Screen.fit(keys, of: "key", into: shared - ruleLines.count)
+        let events = traffic.timeline.suffix(min(free / 4, free - ruleLines.count - keyLines.count))
+        var lines = [Screen.row("", "requests", "requests", "requests")]
+        lines += [Screen.row("RULE", "ALLOWED/S", "REFUSED/S", "UNDECIDED/S", "IN PLACE")] + ruleLines
+        lines += [Screen.row("", "tokens", "tokens", "requests")]
+        lines += [Screen.row("KEY (\(order.rawValue) first)", "LEFT", "ADMITTED/S", "REFUSED/S", "HOLDERS")] + keyLines
+        return lines + events.map { "\(Screen.time($0.atMs))  \($0.text.visible)" }
+    }
+
+    /// The lines of as many whole entries as fit, and one that says how many are left out.
+    private static func fit(_ entries: [[String]], of noun: String, into rows: Int) -> [String] {
+        if entries.joined().count <= rows { return Array(entries.joined()) }
+        guard rows > 0 else { return [] }
+        var lines: [String] = []
+        var rest = entries[...]
+        while let next = rest.first, lines.count + next.count < rows { lines += rest.removeFirst() }
+        return lines + ["… \(rest.count) more \(noun)\(rest.count == 1 ? "" : "s")"]
+    }
+
+    private var keys: [HotKey] {
+        (traffic?.keys ?? []).filter { matches($0.key) || matches($0.rule) }.sorted(by: order.precedes)
+    }
+
+    private var foot: String {
+        if let typedKey {
+            let hint = typedKey.isEmpty ? "   (Enter alone: the first key in the list)" : ""
+            return "follow RULE KEY: \(String(decoding: typedKey, as: UTF8.self).visible)_" + hint
+        }
+        if isTyping { return "show only: \(filter)_" }
+        return "q quit   s sort   f follow   Esc reset   / filter\(filter.isEmpty ? "" : ": " + filter)"
     }
 
     private func matches(_ text: String) -> Bool {
@@ -90,8 +144,9 @@ public struct Screen: Sendable {
     }
 
     private var head: [String] {
-        guard let cluster else { return [problem?.visible ?? "connecting …"] }
-        var lines = ["node \(cluster.node): \((problem ?? cluster.health).visible)   \(leaderText(cluster))"]
+        let alarm = problem.map { "no live data: \($0.visible)" }
+        guard let cluster else { return [alarm ?? "connecting …"] }
+        var lines = [alarm ?? "node \(cluster.node): \(cluster.health.visible)   \(leaderText(cluster))"]
         if let traffic { lines.append(Screen.figures(traffic)) }
         for member in cluster.members {
             let owned = cluster.ranges.count { $0.owner == member.id }
@@ -123,6 +178,7 @@ public struct Screen: Sendable {
         if !missing.isEmpty { text += ", not reachable: \(missing.joined(separator: " "))" }
         if ownerless > 0 { text += ", \(ownerless) ranges without an owner" }
         if let key = traffic.keys.first { text += ", busiest: \(key.rule) \(key.key.visible)" }
+        if let following { text += ", \(following.title): \(following.news)" }
         return text
     }
 
@@ -132,13 +188,19 @@ public struct Screen: Sendable {
         name.fitted(to: 31) + figures.map { " " + $0.fitted(to: 11, right: true) }.joined()
     }
 
-    /// The rules, busiest first. One that is tried stands below the rule in force, with the keys that it would
-    /// refuse.
-    private static func rows(of rules: [TrafficReport.Rule], trialKeys: [HotKey]) -> [String] {
+    /// The lines of each rule. Rules that refuse the largest part of their requests come first, then the busiest.
+    ///
+    /// One that is tried stands below the rule in force, with the keys that it would refuse. Somebody is waiting to see
+    /// that, so the two rank at least as high as a rule that refuses half.
+    private static func entries(of rules: [TrafficReport.Rule], trialKeys: [HotKey]) -> [[String]] {
         let names = Set(rules.map(\.rule))
-        return rules.filter { $0.tries.map { !names.contains($0) } ?? true }.flatMap { rule in
+        let groups = rules.filter { $0.tries.map { !names.contains($0) } ?? true }.map { rule in
             [rule] + rules.filter { $0.tries == rule.rule }
-        }.flatMap { rule -> [String] in
+        }
+        func rank(_ group: [TrafficReport.Rule]) -> (Double, Double) {
+            (max(group[0].troubledShare, group.contains { $0.tries != nil } ? 0.5 : 0), group[0].requests)
+        }
+        return groups.sorted { rank($0) > rank($1) }.joined().map { rule -> [String] in
             let keys = trialKeys.filter { $0.rule == rule.rule }
             guard rule.tries != nil, !keys.isEmpty else { return [row(rule)] }
             let list = keys.map { "\($0.key.visible) (\(count($0.refusedPerSecond))/s)" }.joined(separator: ", ")

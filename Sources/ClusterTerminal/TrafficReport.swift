@@ -13,6 +13,8 @@ public struct TrafficReport: Decodable, Equatable, Sendable {
         public var inPlacePerSecond: Double
 
         var requests: Double { allowedPerSecond + limitedPerSecond + shadowedPerSecond + unavailablePerSecond }
+        /// The part of the requests that were over the limit or not decided.
+        var troubledShare: Double { requests > 0 ? 1 - allowedPerSecond / requests : 0 }
     }
 
     public struct Event: Decodable, Equatable, Sendable {

@@ -1,30 +1,47 @@
 import HTTPTypes
 
-/// Protects a node without a token from web pages.
+/// Protects a node from the web pages of other sites.
 ///
 /// A browser on the same machine or network can reach the node, and any web page can make it send requests. The browser
 /// adds the page's origin to every request that could change something. Other programs send no origin.
 enum BrowserCheck {
     /// The reason to refuse a request, if it may come from another site's web page.
     ///
-    /// `isLoopback` says whether the node only listens on the loopback interface.
-    static func problem(_ head: HTTPRequest, isLoopback: Bool) -> Problem? {
-        let authority = head.authority ?? ""
+    /// `isLoopback` says whether the node only listens on the loopback interface. `names` are its DNS names, in
+    /// lower case.
+    static func problem(_ head: HTTPRequest, isLoopback: Bool, names: Set<String> = []) -> Problem? {
         let origin = head.headerFields[.origin]
         // DNS rebinding: the owner of a domain can let its name resolve to this node. Then their page has the same
         // origin as the node, and reads without naming it.
         let isBrowser =
             origin != nil || head.method == .get && head.headerFields[.userAgent]?.hasPrefix("Mozilla/") == true
-        if isBrowser || isLoopback, !isOwnAddress(host(of: authority)) {
-            return refusal(
-                "the request is for the host '\(String(authority.prefix(80)))'",
-                remedy: "use the node's IP address or 'localhost', or configure a token")
-        }
+        if isBrowser || isLoopback, let problem = foreignHost(head, names: names) { return problem }
         return foreignOrigin(head)
     }
 
+    /// The reason to refuse a request for the page or its events, with or without a token.
+    static func pageProblem(_ head: HTTPRequest, names: Set<String>) -> Problem? {
+        // Browsers let no script send a field that begins with "Sec-".
+        let isProgram = head.headerFields.contains { $0.name.canonicalName == "sec-millrace-program" }
+        return foreignOrigin(head) ?? (isProgram ? nil : foreignHost(head, names: names))
+    }
+
+    private static func foreignHost(_ head: HTTPRequest, names: Set<String>) -> Problem? {
+        let authority = head.authority ?? ""
+        guard !isOwn(authority, names: names) else { return nil }
+        return refusal(
+            "the request is for the host '\(String(authority.prefix(80)))'",
+            remedy: "use the node's IP address or 'localhost', or add the name to the node's setting --http-names")
+    }
+
+    /// Whether the value of a `Host` field means this node.
+    static func isOwn(_ authority: String, names: Set<String>) -> Bool {
+        let host = host(of: authority)
+        return isOwnAddress(host) || names.contains(host.lowercased())
+    }
+
     /// The reason to refuse a request that says that it comes from another site's web page.
-    static func foreignOrigin(_ head: HTTPRequest) -> Problem? {
+    private static func foreignOrigin(_ head: HTTPRequest) -> Problem? {
         let authority = head.authority ?? ""
         guard let origin = head.headerFields[.origin], origin != "http://" + authority, origin != "https://" + authority
         else { return nil }

@@ -8,8 +8,9 @@ import Synchronization
 
 /// Answers `GET /v1/events`: the whole cluster as it changes, as server-sent events.
 ///
-/// There are three events. `cluster` has the members and the owners of the key ranges, and comes when they change.
-/// `traffic` comes once a second. `key` is about the key that the reader follows.
+/// There are four events. `cluster` has the members and the owners of the key ranges, and comes when they change.
+/// `traffic` comes once a second. `key` is about the key that the reader follows, and `unknown` says why there
+/// is nothing about it.
 final class EventRoutes: Sendable {
     /// The maximum number of readers at a node.
     static let maximumReaders = 64
@@ -72,9 +73,13 @@ final class EventRoutes: Sendable {
 
     /// The event about a followed key; empty if no node knows it yet.
     private func state(of key: FollowedKey) async -> ByteBuffer {
+        let isAdHoc = key.rule == RuleDirectory.adHocName
+        if !isAdHoc, await !control.rules().contains(where: { $0.rule.name == key.rule }) {
+            return EventText.unknown("there is no rule '\(key.rule)'")
+        }
         let followed = ClusterTraffic(await control.observe(following: key)).followed
         guard let state = followed.first(where: { $0.rule == key.rule && $0.key == key.key }) else {
-            return ByteBuffer()
+            return isAdHoc ? EventText.unknown("a key without a rule is shown only while it is busy") : ByteBuffer()
         }
         return EventText.event("key", EventText.json(state))
     }

@@ -13,6 +13,13 @@ enum EventText {
         return buffer
     }
 
+    /// The event that says why nothing is known about a followed key.
+    static func unknown(_ reason: String) -> ByteBuffer {
+        var json = JSONText()
+        json.object { $0.field("reason", reason) }
+        return event("unknown", json)
+    }
+
     static func json(_ status: ClusterStatus) -> JSONText {
         var json = JSONText()
         json.object { json in

@@ -39,6 +39,8 @@ public final class HTTPServer: Service {
         public var prepareConnection: (@Sendable (any Channel) throws -> Void)?
         /// Whether to add the older header fields `X-RateLimit-Limit`, `-Remaining` and `-Reset`.
         public var hasLegacyHeaders: Bool
+        /// The DNS names under which the page is shown, besides ``host`` and `localhost`.
+        public var names: [String] = []
 
         public init(
             host: String = "127.0.0.1", port: Int = 8080, access: PortAccess = .open,
@@ -100,7 +102,8 @@ public final class HTTPServer: Service {
             gubernator: GubernatorRoutes(acquirer: acquirer, control: control),
             slots: SlotRoutes(handler: control), events: EventRoutes(control: control),
             recording: RecordRoute(control: control), access: configuration.access,
-            isLoopback: ["localhost", "::1"].contains(configuration.host) || configuration.host.hasPrefix("127."))
+            isLoopback: ["localhost", "::1"].contains(configuration.host) || configuration.host.hasPrefix("127."),
+            names: Set((configuration.names + [configuration.host]).map { $0.lowercased() }))
     }
 
     // MARK: Running

@@ -300,7 +300,7 @@ enum OpenAPI {
             ],
             "responses": {
               "200": {
-                "description": "Server-sent events named cluster, traffic and key, each with a JSON object.",
+                "description": "Server-sent events named cluster, traffic, key and unknown, each with a JSON object.",
                 "content": {"text/event-stream": {"schema": {"type": "string"}}}
               },
               \(errors())

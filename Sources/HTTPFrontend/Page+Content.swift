@@ -44,7 +44,8 @@ extension Page {
               <h2 id="h-keys">Busiest keys</h2>
               <div class="scroll" tabindex="0" role="region" aria-labelledby="h-keys">
                 <table>
-                  <thead><tr><th>Key</th><th>Rule</th><th class="n">Refused/s</th><th class="n">Admitted/s</th>
+                  <thead><tr><th>Key</th><th>Rule</th><th class="n">Requests refused/s</th>
+                    <th class="n">Tokens admitted/s</th>
                     <th>Tokens left</th><th class="n">Holders</th></tr></thead>
                   <tbody id="keys"></tbody>
                 </table>
@@ -62,6 +63,7 @@ extension Page {
                   <button type="button" id="stop" hidden>Stop</button>
                 </div>
               </form>
+              <p id="follow-note" role="status"></p>
               <div id="followed" hidden>
                 <p><bdi id="followed-name"></bdi>: <strong id="followed-tokens"></strong>
                   <span id="followed-rates"></span></p>
@@ -77,8 +79,8 @@ extension Page {
               <h2 id="h-rules">Rules</h2>
               <div class="scroll" tabindex="0" role="region" aria-labelledby="h-rules">
                 <table>
-                  <thead><tr><th>Rule</th><th class="n">Refused/s</th><th class="n">Allowed/s</th>
-                    <th class="n">Undecided/s</th><th>Limit</th></tr></thead>
+                  <thead><tr><th>Rule</th><th class="n">Requests refused/s</th><th class="n">Requests allowed/s</th>
+                    <th class="n">Requests undecided/s</th><th>Limit</th></tr></thead>
                   <tbody id="rules"></tbody>
                 </table>
               </div>

@@ -4,8 +4,10 @@ extension Page {
         'use strict';
         const $ = id => document.getElementById(id);
         const steps = 120;
+        // A node sends something every second. One that stands still keeps its connections open.
+        const silentSeconds = 5;
         const past = {all: [], refused: [], tokens: []};
-        let cluster, traffic, followed, followedState, reading, rules = [], rulesEvent;
+        let cluster, traffic, followed, followedState, reading, silence, rules = [], rulesEvent;
         let token = sessionStorage.getItem('token') || '';
 
         // Keys come from strangers. Characters that cannot be seen, or that reorder a line, are shown by their numbers.
@@ -175,11 +177,19 @@ extension Page {
 
         function showKey(key) {
           $('followed').hidden = false;
+          put('follow-note', '');
           put('followed-name', `${key.rule} ${shown(key.key)}`);
           put('followed-tokens', `${count(Math.max(0, key.tokens))} of ${count(key.limit)} tokens left`);
-          put('followed-rates', `· ${count(key.admittedPerSecond)} admitted and ${count(key.refusedPerSecond)} refused `
-            + `a second, ${key.holders} ${key.holders === 1 ? 'holder' : 'holders'}`);
+          put('followed-rates', `· ${count(key.admittedPerSecond)} tokens admitted and `
+            + `${count(key.refusedPerSecond)} requests refused a second, `
+            + `${key.holders} ${key.holders === 1 ? 'holder' : 'holders'}`);
           followedState = key;
+        }
+
+        function showNoKey(note) {
+          put('follow-note', note);
+          $('followed').hidden = true;
+          followedState = undefined;
         }
 
         function follow(rule, key) {
@@ -187,8 +197,7 @@ extension Page {
           $('follow-rule').value = rule ?? '';
           $('follow-key').value = key ?? '';
           $('stop').hidden = !followed;
-          $('followed').hidden = true;
-          followedState = undefined;
+          showNoKey(followed ? 'Waiting for the nodes …' : '');
           past.tokens = [];
           draw('line-tokens', past.tokens, 1);
           if (reading) reading.abort();
@@ -247,22 +256,31 @@ extension Page {
           if (event.startsWith('event: cluster')) { cluster = value; showCluster(); }
           if (event.startsWith('event: traffic')) { traffic = value; showTraffic(); }
           if (event.startsWith('event: key')) showKey(value);
+          if (event.startsWith('event: unknown')) showNoKey(`Nothing to show: ${shown(value.reason)}.`);
           $('all').hidden = false;
+        }
+
+        function expectNews() {
+          clearTimeout(silence);
+          silence = setTimeout(() => reading.abort(new Error(`the node has been silent for ${silentSeconds} seconds`)),
+            1000 * silentSeconds);
         }
 
         async function read() {
           reading = new AbortController();
+          expectNews();
           const query = followed ? '?' + new URLSearchParams(followed) : '';
           const response = await fetch('/v1/events' + query,
             {headers: headers(), signal: reading.signal, cache: 'no-store'});
           if (response.status === 401 || response.status === 403) return askForToken(await response.json());
           if (!response.ok) throw new Error((await response.json()).detail);
-          if (cluster) showCluster(); else loadRules();
+          loadRules();
           const stream = response.body.pipeThrough(new TextDecoderStream()).getReader();
           let rest = '';
           for (;;) {
             const {value, done} = await stream.read();
             if (done) throw new Error('the node has stopped');
+            expectNews();
             const events = (rest + value).split('\n\n');
             rest = events.pop();
             events.forEach(take);
@@ -270,6 +288,7 @@ extension Page {
         }
 
         function askForToken(problem) {
+          clearTimeout(silence);
           put('refusal', token ? problem.detail : '');
           put('health', 'waiting for a token');
           $('all').hidden = true;
@@ -299,8 +318,10 @@ extension Page {
         (async () => {
           for (;;) {
             try { await read(); } catch (error) {
-              if (reading.signal.aborted) continue;
-              put('health', `no live data: ${error.message}. Trying again; every other node shows the same page.`);
+              const cause = reading.signal.reason ?? error;
+              // The reader has chosen another key.
+              if (cause.name === 'AbortError' && reading.signal.aborted) continue;
+              put('health', `no live data: ${cause.message}. Trying again; every other node shows the same page.`);
               $('health').className = 'wrong';
               await new Promise(done => setTimeout(done, 1000));
             }

@@ -50,7 +50,7 @@ extension Page {
         table { border-collapse: collapse; width: 100%; font-variant-numeric: tabular-nums; font-size: .9rem; }
         th, td { text-align: left; padding: .3rem .8rem .3rem 0; border-bottom: 1px solid var(--edge);
           white-space: nowrap; }
-        th { font-weight: 600; }
+        th { font-weight: 600; white-space: normal; vertical-align: bottom; }
         .n { text-align: right; }
         .wrong { color: var(--bad); }
         td button { font: inherit; text-align: left; background: none; border: 0; padding: 0; color: var(--accent);

@@ -16,6 +16,8 @@ struct Router: Sendable {
     let access: PortAccess
     /// Whether the node only listens on the loopback interface.
     let isLoopback: Bool
+    /// The DNS names of the node, in lower case.
+    let names: Set<String>
 
     /// Answers a request. Throws only if the connection cannot be used any more.
     ///
@@ -50,12 +52,11 @@ struct Router: Sendable {
             _ = try caller(of: head)
             throw unknownPath(head)
         }
-        if route == .page || route == .events, let problem = BrowserCheck.foreignOrigin(head) { throw problem }
+        if route == .page || route == .events, let problem = BrowserCheck.pageProblem(head, names: names) {
+            throw problem
+        }
         if route.isPublic {
             _ = try method(head, of: route.methods)
-            if route == .page, access.isOpen, let problem = BrowserCheck.problem(head, isLoopback: isLoopback) {
-                throw problem
-            }
             return try await answerPublic(route)
         }
         let caller = try caller(of: head)
@@ -197,7 +198,7 @@ struct Router: Sendable {
     /// from another site's page.
     private func caller(of head: HTTPRequest) throws(Problem) -> Caller {
         guard !access.isOpen else {
-            if let problem = BrowserCheck.problem(head, isLoopback: isLoopback) { throw problem }
+            if let problem = BrowserCheck.problem(head, isLoopback: isLoopback, names: names) { throw problem }
             return Caller(of: head)
         }
         if let token = token(head.headerFields[.authorization]) { return Caller(token: token) }
@@ -222,6 +223,6 @@ struct Router: Sendable {
     /// why not.
     func allowsDecision(_ request: PlainRequest) -> Bool {
         guard access.isOpen else { return token(request.authorization)?.allows(.decide) ?? false }
-        return !isLoopback || BrowserCheck.isOwnAddress(BrowserCheck.host(of: request.host ?? ""))
+        return !isLoopback || BrowserCheck.isOwn(request.host ?? "", names: names)
     }
 }

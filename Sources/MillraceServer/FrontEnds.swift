@@ -26,13 +26,14 @@ final class FrontEnds: Service {
         self.node = node
         self.handler = handler
         http = node.options.http.map { address in
-            HTTPServer(
-                HTTPServer.Configuration(
-                    host: address.host, port: address.port,
-                    access: node.access(password: node.options.token, setting: "--token"),
-                    budget: node.budget,
-                    shutdownSeconds: FrontEnds.closingSeconds, prepareConnection: node.tls?.prepare),
-                path: node.path, handler: handler, control: node, group: group, logger: node.logger)
+            var configuration = HTTPServer.Configuration(
+                host: address.host, port: address.port,
+                access: node.access(password: node.options.token, setting: "--token"),
+                budget: node.budget,
+                shutdownSeconds: FrontEnds.closingSeconds, prepareConnection: node.tls?.prepare)
+            configuration.names = node.options.httpNames
+            return HTTPServer(
+                configuration, path: node.path, handler: handler, control: node, group: group, logger: node.logger)
         }
         resp = node.options.resp.map { address in
             RESPServer(

@@ -19,6 +19,8 @@ public struct NodeOptions: Sendable {
     public var size: UInt32?
     public var dataFolder: String
     public var http: Address?
+    /// The DNS names under which operators open the page.
+    public var httpNames: [String] = []
     public var resp: Address?
     /// The address for Envoy's rate limit service.
     public var grpc: Address?

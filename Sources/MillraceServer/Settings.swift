@@ -13,7 +13,7 @@ public struct Settings: Sendable {
     /// The names of all settings.
     public static let names = [
         "node", "cluster", "size", "join", "address", "data", "http", "resp", "grpc", "clients", "rules",
-        "resp-password",
+        "http-names", "resp-password",
         "token", "tokens",
         "secret-file", "tls-cert", "tls-key", "tls-ca", "insecure",
         "timescale", "udp",
@@ -109,6 +109,18 @@ public struct Settings: Sendable {
         return level
     }
 
+    private func httpNames() throws(StartFailure) -> [String] {
+        guard let (text, source) = values["http-names"] else { return [] }
+        let names = text.split { $0 == "," || $0 == " " }.map(String.init)
+        for name in names where !name.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-._".contains($0)) }) {
+            throw StartFailure(
+                .configuration,
+                "\(source): '\(name)' is not a DNS name: write it without a port or a wildcard, such as limits.example.com"
+            )
+        }
+        return names
+    }
+
     private func tlsFiles() throws(StartFailure) -> TLSFiles? {
         guard values["tls-cert"] != nil || values["tls-key"] != nil || values["tls-ca"] != nil else { return nil }
         return TLSFiles(
@@ -174,6 +186,7 @@ public struct Settings: Sendable {
         options.source = try source()
         options.size = try values["size"].map { value throws(StartFailure) in try number("size", value.value) }
         if let text = values["http"]?.value { options.http = try Address(text) }
+        options.httpNames = try httpNames()
         if let text = values["resp"]?.value { options.resp = try Address(text) }
         if let text = values["grpc"]?.value { options.grpc = try Address(text) }
         if let text = values["clients"]?.value { options.clients = try Address(text) }

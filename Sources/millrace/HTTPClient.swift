@@ -56,18 +56,22 @@ struct HTTPClient {
         request.method = .init(rawValue: method)
         // Where no token says who this is, the history of the rules shows this name.
         request.headers.add(name: "Millrace-User", value: NSUserName())
+        // No web page can send this field, so the node gives its events under any of its names.
+        request.headers.add(name: "Sec-Millrace-Program", value: "millrace")
         if let token { request.headers.add(name: "Authorization", value: "Bearer \(token)") }
         return request
     }
 
     private func withClient<Result>(
-        _ body: (AsyncHTTPClient.HTTPClient) async throws -> Result
+        silentSeconds: Int64? = nil, _ body: (AsyncHTTPClient.HTTPClient) async throws -> Result
     ) async throws -> Result {
         var tls = TLSConfiguration.makeClientConfiguration()
         if let authority { tls.trustRoots = .file(authority) }
         let client = AsyncHTTPClient.HTTPClient(
             eventLoopGroupProvider: .singleton,
-            configuration: .init(tlsConfiguration: tls, timeout: .init(connect: HTTPClient.timeout)))
+            configuration: .init(
+                tlsConfiguration: tls,
+                timeout: .init(connect: HTTPClient.timeout, read: silentSeconds.map { .seconds($0) })))
         do {
             let result = try await body(client)
             try await client.shutdown()
@@ -75,6 +79,9 @@ struct HTTPClient {
         } catch {
             try? await client.shutdown()
             if let failure = error as? StartFailure { throw failure }
+            if let silentSeconds, error as? HTTPClientError == .readTimeout {
+                throw StartFailure(.failed, "the node at \(address) has been silent for \(silentSeconds) seconds")
+            }
             throw StartFailure(
                 .failed, "no node answers HTTP at \(address) (\(error)): is it running, and is --http right?")
         }
@@ -82,12 +89,14 @@ struct HTTPClient {
 
     /// The maximum size of an event, in bytes.
     private static let maximumEvent = 4 << 20
+    /// How long to wait for the next event. A node sends one every second, unless it stands still.
+    private static let maximumSilentSeconds: Int64 = 5
 
     /// Reads `/v1/events`, and calls `body` with the name and the data of each event until it returns false, or until
     /// the answer ends.
-    func readEvents(_ body: (String, Data) throws -> Bool) async throws {
+    func readEvents(query: String, _ body: (String, Data) throws -> Bool) async throws {
         var rest = Data()
-        try await read("/v1/events") { part in
+        try await read("/v1/events" + query, silentSeconds: HTTPClient.maximumSilentSeconds) { part in
             rest.append(contentsOf: part)
             while let end = rest.firstRange(of: Data("\n\n".utf8)) {
                 let lines = rest[..<end.lowerBound].split(separator: UInt8(ascii: "\n"))
@@ -106,8 +115,8 @@ struct HTTPClient {
     }
 
     /// Reads an answer that may have no end, and calls `body` with its parts until it returns false.
-    func read(_ path: String, _ body: (ByteBufferView) throws -> Bool) async throws {
-        try await withClient { client in
+    func read(_ path: String, silentSeconds: Int64? = nil, _ body: (ByteBufferView) throws -> Bool) async throws {
+        try await withClient(silentSeconds: silentSeconds) { client in
             let response = try await client.execute(request("GET", path), deadline: .distantFuture)
             guard response.status == .ok else {
                 let problem = try await response.body.collect(upTo: HTTPClient.maximumEvent)

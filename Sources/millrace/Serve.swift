@@ -46,6 +46,9 @@ struct Serve: AsyncParsableCommand {
     @Option(help: ArgumentHelp("Where to answer HTTP.", valueName: "host:port"))
     var http: String?
 
+    @Option(help: ArgumentHelp("The DNS names under which the page may be opened.", valueName: "name,…"))
+    var httpNames: String?
+
     @Option(help: ArgumentHelp("Where to answer Redis clients.", valueName: "host:port"))
     var resp: String?
 
@@ -118,6 +121,7 @@ struct Serve: AsyncParsableCommand {
             settings.set("address", address)
             settings.set("data", data)
             settings.set("http", http)
+            settings.set("http-names", httpNames)
             settings.set("resp", resp)
             settings.set("grpc", grpc)
             settings.set("clients", clients)

@@ -3,6 +3,7 @@ import ClusterTerminal
 import CommandLineSupport
 import Foundation
 import HTTPFrontend
+import LimiterCore
 import MillraceServer
 import Synchronization
 import UnixSignals
@@ -13,8 +14,8 @@ struct TopCommand: AsyncParsableCommand {
         commandName: "top",
         abstract: "Show the traffic of the whole cluster, live.",
         discussion: """
-            Every node shows the whole cluster. The keys 's' and '/' sort and filter, 'q' ends. If the output is no \
-            terminal, there is one line a second.
+            Every node shows the whole cluster. The keys 's' and '/' sort and filter, 'f' follows one key, 'q' ends. \
+            If the output is no terminal, there is one line a second.
             """)
 
     @Option(help: ArgumentHelp("The HTTP address of any node.", valueName: "host:port"))
@@ -23,8 +24,20 @@ struct TopCommand: AsyncParsableCommand {
     @Option(help: "End after this many lines, if the output is not a terminal.")
     var lines: Int?
 
+    @Option(help: ArgumentHelp("A key to follow, after its rule and a space.", valueName: "'rule key'"))
+    var follow: String?
+
     func validate() throws {
         if let lines, lines < 1 { throw ValidationError("--lines must be at least 1") }
+        if let follow, Following(follow) == nil {
+            throw ValidationError("--follow takes a rule, a space and a key, such as 'api user:42'")
+        }
+    }
+
+    private var firstScreen: Screen {
+        var screen = Screen()
+        screen.following = follow.flatMap { Following($0) }
+        return screen
     }
 
     func run() async throws {
@@ -40,9 +53,9 @@ struct TopCommand: AsyncParsableCommand {
 
     /// Prints a line for each `traffic` event.
     private func printLines(_ client: HTTPClient) async throws {
-        var screen = Screen()
+        var screen = firstScreen
         var left = lines ?? .max
-        try await client.readEvents { name, data in
+        try await client.readEvents(query: screen.query) { name, data in
             try TopCommand.take(name, data, into: &screen)
             guard name == "traffic" else { return true }
             say(screen.summary)
@@ -57,6 +70,8 @@ struct TopCommand: AsyncParsableCommand {
             switch name {
             case "cluster": screen.cluster = try JSONDecoder().decode(ClusterStatus.self, from: data)
             case "traffic": screen.traffic = try JSONDecoder().decode(TrafficReport.self, from: data)
+            case "key": screen.following?.take(try JSONDecoder().decode(HotKey.self, from: data))
+            case "unknown": screen.following?.take(try JSONDecoder().decode(Following.Unknown.self, from: data))
             default: break
             }
         } catch { throw StartFailure(.failed, "the node's answer cannot be read: is it of another version? \(error)") }
@@ -69,23 +84,10 @@ struct TopCommand: AsyncParsableCommand {
         _ = try await client.get("GET", "/v1/cluster")
         let terminal = try RawTerminal()
         defer { terminal.restore() }
-        let live = LiveScreen(terminal: terminal)
+        let live = LiveScreen(firstScreen, terminal: terminal)
         live.redraw()
         try await withThrowingTaskGroup(of: Void.self) { tasks in
-            tasks.addTask {
-                while !Task.isCancelled {
-                    do {
-                        try await client.readEvents { name, data in
-                            try live.change {
-                                try TopCommand.take(name, data, into: &$0)
-                                $0.problem = nil
-                            }
-                            return true
-                        }
-                    } catch { live.change { $0.problem = "\(error)".replacingOccurrences(of: "\n", with: " ") } }
-                    try await Task.sleep(for: .seconds(1))
-                }
-            }
+            tasks.addTask { try await TopCommand.feed(live, from: client) }
             tasks.addTask {
                 for await byte in terminal.keys {
                     if live.change({ $0.press(byte) }) == .quit { return }
@@ -100,14 +102,41 @@ struct TopCommand: AsyncParsableCommand {
             while let result = await tasks.nextResult() { _ = result }
         }
     }
+
+    /// Reads the node's events until it is cancelled. It connects again after a failure, and for another key.
+    private static func feed(_ live: LiveScreen, from client: HTTPClient) async throws {
+        while !Task.isCancelled {
+            let query = live.query
+            var problem = "the node has stopped"
+            do {
+                try await client.readEvents(query: query) { name, data in
+                    try live.change { screen in
+                        guard screen.query == query else { return false }
+                        try take(name, data, into: &screen)
+                        screen.problem = nil
+                        return true
+                    }
+                }
+                if live.query != query { continue }
+            } catch { problem = "\(error)".replacingOccurrences(of: "\n", with: " ") }
+            try Task.checkCancellation()
+            live.change { $0.problem = problem }
+            try await Task.sleep(for: .seconds(1))
+        }
+    }
 }
 
 /// A screen that the keyboard and the cluster change at the same time.
 private final class LiveScreen: Sendable {
     private let terminal: RawTerminal
-    private let screen = Mutex(Screen())
+    private let screen: Mutex<Screen>
 
-    init(terminal: RawTerminal) { self.terminal = terminal }
+    init(_ screen: Screen, terminal: RawTerminal) {
+        self.screen = Mutex(screen)
+        self.terminal = terminal
+    }
+
+    var query: String { screen.withLock { $0.query } }
 
     func change<Result: Sendable>(_ body: (inout Screen) throws -> Result) rethrows -> Result {
         let result = try screen.withLock { try body(&$0) }

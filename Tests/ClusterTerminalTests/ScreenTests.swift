@@ -65,6 +65,60 @@ import Testing
         #expect(lines[1].hasPrefix("100 requests/s, 25 % refused"))
     }
 
+    @Test("On a full screen, trials and rules that refuse come first, and the rest is counted")
+    func crowded() {
+        func rule(_ name: String, tries: String? = nil, allowed: Double, limited: Double = 0) -> TrafficReport.Rule {
+            .init(
+                rule: name, tries: tries, allowedPerSecond: allowed, limitedPerSecond: limited, shadowedPerSecond: 0,
+                unavailablePerSecond: 0, inPlacePerSecond: 0)
+        }
+        var screen = Self.screen
+        screen.traffic?.rules = (0..<10).map { rule("busy-\($0)", allowed: 1_000) }
+        screen.traffic?.rules += [
+            rule("old", allowed: 5), rule("api", tries: "old", allowed: 4), rule("shut", allowed: 0, limited: 1),
+        ]
+        screen.traffic?.trialKeys = [Self.key("greedy", tokens: 0, admitted: 4, refused: 1)]
+        screen.traffic?.keys = (0..<32).map { Self.key("k\($0)", tokens: 1, admitted: 1, refused: 0) }
+        let lines = screen.lines(columns: 80, rows: 24)
+        let words = lines.map { $0.split(separator: " ").joined(separator: " ") }
+        #expect(lines.count == 24)
+        let starts = [
+            "requests requests requests", "RULE", "shut", "old", "tried: api", "would refuse greedy", "busy-0",
+            "busy-1",
+            "busy-2", "… 7 more rules", "tokens tokens requests", "KEY", "api k0", "api k1", "api k2", "… 29 more keys",
+            "01:02:03", "q quit",
+        ]
+        for (line, start) in zip(words.dropFirst(6), starts) { #expect(line.hasPrefix(start)) }
+        for rows in 0..<60 { #expect(screen.lines(columns: 80, rows: rows).count <= rows) }
+    }
+
+    @Test("It follows the first key of the list, or one that is typed")
+    func following() {
+        var screen = Self.screen
+        func press(_ text: String) -> [String] {
+            for byte in text.utf8 { _ = screen.press(byte) }
+            return screen.lines(columns: 80, rows: 24)
+        }
+        #expect(press("sf\r").contains("following api refused"))
+        screen.following?.take(Self.key("refused", tokens: 50, admitted: 1, refused: 25))
+        #expect(press("f\r").contains("  50 of 100 tokens left, 1 admitted/s; 25 requests refused/s; holders: 2"))
+        #expect(press("fq <b>éé\u{7F}\r").contains("following q <b>é"))
+        #expect(screen.query == "?rule=%71&key=%3c%62%3e%c3%a9")
+        screen.following?.take(Following.Unknown(reason: "no rule\u{1B}"))
+        #expect(press("").contains(#"  no rule\u{1b}"#))
+        _ = press("fa " + String(repeating: "x", count: Screen.maximumTypedKey) + "\r")
+        #expect(screen.following?.key.count == Screen.maximumTypedKey - 2)
+        _ = press("\u{1B}")
+        #expect(screen.query.isEmpty)
+    }
+
+    @Test("Old figures do not pass for live ones")
+    func stale() {
+        var screen = Self.screen
+        screen.problem = "the node has stopped"
+        #expect(screen.lines(columns: 80, rows: 24)[0] == "no live data: the node has stopped")
+    }
+
     @Test("No key can send commands to the terminal", arguments: [(80, 24), (20, 10), (200, 60)])
     func escapes(columns: Int, rows: Int) {
         let lines = Self.screen.lines(columns: columns, rows: rows) + [Self.screen.summary]

@@ -75,10 +75,31 @@ import Testing
 
     @Test func thePageAndItsEventsRefuseOtherSitesEvenWithAToken() async throws {
         try await Bench.run(.init(port: 0, access: PortAccess(password: "t", setting: "--token"))) { bench in
-            let headers = ["Host: limits.example", "Origin: https://evil.example", "Authorization: Bearer t"]
+            let headers = ["Host: localhost", "Origin: https://evil.example", "Authorization: Bearer t"]
             for path in ["/", "/v1/events"] {
                 let answer = try await bench.call("GET", path, headers: headers)
                 #expect(answer.status == 403)
+            }
+        }
+    }
+
+    @Test func thePageAndItsEventsRefuseForeignHostsEvenWithAToken() async throws {
+        var configuration = HTTPServer.Configuration(port: 0, access: PortAccess(password: "t", setting: "--token"))
+        configuration.names = ["Limits.example"]
+        try await Bench.run(configuration) { bench in
+            // The events ask for a token once the host is accepted.
+            for (path, accepted) in [("/", 200), ("/v1/events", 401)] {
+                let answer = try await bench.call(
+                    "GET", path, headers: ["Host: evil.example", "Authorization: Bearer t"])
+                #expect(answer.status == 403 && answer.body.contains("--http-names"))
+                for headers in [
+                    ["Host: limits.EXAMPLE:8080"], ["Host: 10.0.0.7"], ["Host: node-1", "Sec-Millrace-Program: x"],
+                ] {
+                    #expect(try await bench.call("GET", path, headers: headers).status == accepted)
+                }
+            }
+            for (path, status) in [("/healthz", 200), ("/metrics", 401)] {
+                #expect(try await bench.call("GET", path, headers: ["Host: node-1"]).status == status)
             }
         }
     }

@@ -14,11 +14,83 @@ extension IntegrationTests {
         /// The numbers in the squares of the page's picture.
         private static let owners = "return [...document.querySelectorAll('#ranges span')].map(s => s.textContent)"
 
-        private func expectSameOwners(in browser: Browser, at node: ClusterHarness.Node) throws {
-            let ranges = try node.get("/v1/cluster").json["ranges"] as? [[String: Any]] ?? []
-            let owners = ranges.map { ($0["owner"] as? Int).map(String.init) ?? "?" }
-            let shown = try browser.run(Self.owners) as? [String]
-            #expect(shown == owners)
+        private func expectSameCluster(in browser: Browser, at node: ClusterHarness.Node) throws {
+            let script = """
+                return [...document.querySelectorAll('#health, #members span, #ranges span')].map(e => e.textContent)
+                """
+            var (shown, expected): ([String], [String]) = ([], [])
+            // The page may be a moment behind.
+            _ = try eventually(within: 20) {
+                let status = try node.get("/v1/cluster").json
+                let owners = (status["ranges"] as? [[String: Any]] ?? []).map { $0["owner"] as? Int }
+                let head = ["node", "leader", "term"].map { "\($0) \(status[$0] as? Int ?? -1)" }
+                expected = ["live from " + head.joined(separator: ", ")]
+                for member in status["members"] as? [[String: Any]] ?? [] {
+                    let id = member["id"] as? Int ?? -1
+                    let role = member["reachable"] as? Bool == true ? member["role"] as? String ?? "" : "not reachable"
+                    expected += [
+                        "\(id)", "\(role), \(owners.count { $0 == id }) ranges", member["address"] as? String ?? "",
+                    ]
+                }
+                expected += owners.map { $0.map(String.init) ?? "?" }
+                shown = try browser.run(script) as? [String] ?? []
+                return shown == expected
+            }
+            #expect(shown == expected)
+        }
+
+        @Test("Its figures are those of the API, and it says when they are no longer live")
+        func figures() throws {
+            try ClusterHarness.run(nodes: 1, with: ["--http-names", "limits.example"]) { cluster in
+                let node = cluster.nodes[0]
+                let named = "GET / HTTP/1.1\r\nHost: limits.example\r\nConnection: close\r\n\r\n"
+                #expect(try HTTPCall.raw(Array(named.utf8), port: node.httpPort).status == 200)
+                let rule = #"{"rate":{"tokens":20,"per":"1s"},"burst":14}"#
+                #expect(try HTTPCall.send("PUT /v1/rules/api", port: node.httpPort, body: rule).status == 200)
+                let client = try node.client()
+                try Browser.open("http://127.0.0.1:\(node.httpPort)/") { browser in
+                    var figures: PageFigures?
+                    let agree = try eventually(within: 60, every: 0.2) {
+                        for _ in 0..<12 { _ = try client.ask("MR.ACQUIRE", "api", "ann", "2") }
+                        figures = try PageFigures(in: browser, port: node.httpPort)
+                        return figures?.agree == true
+                    }
+                    #expect(agree, "\(String(describing: figures))")
+                    try browser.wait(for: "Tokens admitted/s", in: "table:has(#keys)")
+                    try browser.wait(for: "Requests allowed/s", in: "table:has(#rules)")
+                    cluster.freeze(node)
+                    try browser.wait(for: "no live data: the node has been silent", in: "#health.wrong")
+                    cluster.thaw(node)
+                    try browser.wait(for: "live from node 1", in: "#health")
+                }
+            }
+        }
+
+        @Test("Binary keys have their own rows and can be followed, and an unknown rule gets a message")
+        func following() throws {
+            try ClusterHarness.run(nodes: 1) { cluster in
+                let node = cluster.nodes[0]
+                let rule = #"{"rate":{"tokens":1,"per":"1h"},"burst":9}"#
+                #expect(try HTTPCall.send("PUT /v1/rules/api", port: node.httpPort, body: rule).status == 200)
+                let client = try node.client()
+                func ask() throws {
+                    for (byte, cost): (UInt8, String) in [(0xFF, "5"), (0xFE, "7")] {
+                        let command = RESPClient.command(["MR.ACQUIRE", "api", "?\u{1}", cost])
+                        try client.socket.write(command.map { $0 == UInt8(ascii: "?") ? byte : $0 })
+                        _ = try client.reply()
+                    }
+                }
+                try Browser.open("http://127.0.0.1:\(node.httpPort)/") { browser in
+                    try browser.wait(for: "burst 9", in: "#rules")
+                    try browser.type("nope\tann\n", into: "#follow-rule")
+                    try browser.wait(for: "there is no rule 'nope'", in: "#follow-note")
+                    for (name, left) in [("xff", 4), ("xfe", 2)] {
+                        try browser.wait(for: "\\\(name)\\x01", in: "#keys", meanwhile: ask)
+                        try browser.type("\n", into: "#keys [data-name*=\(name)] button")
+                        try browser.wait(for: "\(left) of 9 tokens left", in: "#followed", meanwhile: ask)
+                    }
+                }
+            }
         }
 
         @Test("It shows what the API says, and changes when a node dies")
@@ -44,11 +116,7 @@ extension IntegrationTests {
                     let page = try browser.run("return document.body.innerText")
                     #expect(isShown, "\(page)")
                     #expect(try browser.run("return document.images.length") as? Int == 0)
-                    try expectSameOwners(in: browser, at: node)
-                    let refused = try browser.run(
-                        "return document.querySelector('#rules tr').innerText + document.getElementById('refused').innerText"
-                    )
-                    #expect("\(refused)".hasPrefix("api"))
+                    try expectSameCluster(in: browser, at: node)
                     let isTried = try eventually(within: 20) {
                         for _ in 0..<10 { _ = try client.ask("MR.ACQUIRE", "api", Self.key) }
                         let rules = "\(try browser.run("return document.getElementById('rules').innerText"))"
@@ -63,9 +131,12 @@ extension IntegrationTests {
                         let shown = try browser.run(Self.owners) as? [String] ?? []
                         return !shown.contains("3") && !shown.contains("?") && shown.count == 64
                     }
-                    print("  the page showed the new owners after \(Date().timeIntervalSince(killed)) s")
+                    let seconds = Date().timeIntervalSince(killed)
+                    print("  the page showed the new owners after \(seconds) s")
+                    // This depends on the machine's speed.
+                    if ProcessInfo.processInfo.environment["MILLRACE_LONG"] != nil { #expect(seconds < 2) }
                     #expect(isChanged)
-                    try expectSameOwners(in: browser, at: node)
+                    try expectSameCluster(in: browser, at: node)
                     let isNoted = try eventually(within: 20) {
                         "\(try browser.run("return document.getElementById('timeline').innerText"))".contains(
                             "took over")

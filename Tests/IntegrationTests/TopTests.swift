@@ -16,11 +16,13 @@ extension IntegrationTests {
                 let client = try cluster.nodes[2].client()
                 var last = ""
                 let isShown = try eventually(within: 60) {
-                    for _ in 0..<10 { _ = try client.ask("CL.THROTTLE", "evil\u{1B}[2J", "4", "1", "3600") }
+                    for _ in 0..<10 {
+                        _ = try client.ask("CL.THROTTLE", "<img src=x onerror=alert(1)>\u{1B}[2J", "4", "1", "3600")
+                    }
                     let result = try Binary.run("top", "--http", "127.0.0.1:\(port)", "--lines", "3")
                     last = result.output + result.errors
                     #expect(result.code == 0 && result.output.split(separator: "\n").count == 3, "\(last)")
-                    return last.contains(#"busiest: CL.THROTTLE evil\u{1b}[2J"#)
+                    return last.contains(#"busiest: CL.THROTTLE <img src=x onerror=alert(1)>\u{1b}[2J"#)
                 }
                 #expect(isShown, "\(last)")
                 #expect(last.contains("leader ") && !last.contains("\u{1B}"))
@@ -32,6 +34,27 @@ extension IntegrationTests {
             try ClusterHarness.run(nodes: 1) { cluster in
                 let result = try Binary.run("top", "--http", "127.0.0.1:\(cluster.nodes[0].httpPort)", "--lines", "4")
                 #expect(result.code == 0 && result.output.split(separator: "\n").count == 4, "\(result)")
+            }
+        }
+
+        @Test("It follows a key, says if there is no such rule, and notices a node that stands still")
+        func following() throws {
+            try ClusterHarness.run(nodes: 1) { cluster in
+                let node = cluster.nodes[0]
+                let rule = #"{"rate":{"tokens":1,"per":"1h"},"burst":5}"#
+                #expect(try HTTPCall.send("PUT /v1/rules/api", port: node.httpPort, body: rule).status == 200)
+                _ = try node.client().ask("MR.ACQUIRE", "api", "<b>&a b", "2")
+                let address = "127.0.0.1:\(node.httpPort)"
+                let unknown = try Binary.run("top", "--http", address, "--follow", "nope k", "--lines", "2")
+                #expect(unknown.output.contains("following nope k: there is no rule 'nope'"), "\(unknown)")
+                let log = cluster.folder.file("top")
+                let top = try ChildProcess(
+                    try Binary.path(), ["top", "--http", address, "--follow", "api <b>&a b"], output: log, errors: log)
+                #expect(eventually(within: 30) { Binary.text(of: log).contains("api <b>&a b: 3 of 5 tokens left") })
+                cluster.freeze(node)
+                defer { cluster.thaw(node) }
+                #expect(top.wait(upTo: 60) == .exited(1))
+                #expect(Binary.text(of: log).contains("has been silent"))
             }
         }
 

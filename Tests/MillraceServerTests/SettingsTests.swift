@@ -24,6 +24,16 @@ struct SettingsTests {
         }
     }
 
+    @Test func namesOfThePage() throws {
+        var settings = ["MILLRACE_NODE": "1", "MILLRACE_CLUSTER": "1=127.0.0.1:7101"]
+        settings["MILLRACE_HTTP_NAMES"] = "limits.example, node-1"
+        #expect(try options(settings).httpNames == ["limits.example", "node-1"])
+        for wrong in ["limits.example:8080", "*.example"] {
+            settings["MILLRACE_HTTP_NAMES"] = wrong
+            #expect(throws: StartFailure.self) { try options(settings) }
+        }
+    }
+
     @Test("Settings that do not say who forms the cluster are refused")
     func contradictions() throws {
         let node = ["MILLRACE_NODE": "1", "MILLRACE_ADDRESS": "127.0.0.1:7101"]
