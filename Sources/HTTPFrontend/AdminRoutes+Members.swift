@@ -59,6 +59,10 @@ extension AdminRoutes {
 
     private static func address(_ text: String) throws(Problem) -> Address {
         let remedy = "name the HOST:PORT where the other nodes reach it"
+        // Addresses end up in logs and on terminals.
+        guard text.utf8.allSatisfy({ (UInt8(ascii: "!")...UInt8(ascii: "~")).contains($0) }) else {
+            throw .malformed("an address may have only visible ASCII characters", remedy: remedy)
+        }
         let address: Address
         do { address = try Address(parsing: text) } catch { throw .malformed(error.description, remedy: remedy) }
         guard address.port > 0 else { throw .malformed("'\(address)' has no port", remedy: remedy) }
