@@ -234,5 +234,10 @@ extension Mutant {
             "A leader answers reads without asking whether it still leads (thesis, section 6.4).",
             .expression(
                 "$0.round.map { $0 <= confirmed } ?? false", becomes: "true", in: "Sources/Raft/RaftNode+Reads.swift")),
+        Mutant(
+            "raft.reads-before-first-commit",
+            "A new leader answers reads before it has committed an entry of its own term (thesis, section 6.4).",
+            .expression(
+                "max(commitIndex, firstOwnIndex)", becomes: "commitIndex", in: "Sources/Raft/RaftNode+Reads.swift")),
     ]
 }
