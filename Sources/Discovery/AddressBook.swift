@@ -45,6 +45,9 @@ struct AddressBook {
         return hadTrouble != (entries[i].trouble != nil)
     }
 
+    /// Each name with its known addresses.
+    var addressesByName: [(name: Address, addresses: [Address])] { entries.map { ($0.name, $0.addresses) } }
+
     /// All known addresses, each once.
     var addresses: [Address] {
         var all: [Address] = []

@@ -34,6 +34,9 @@ package final class NodeFinder {
     /// The addresses known now.
     package var addresses: [Address] { book.addresses }
 
+    /// Each name with its addresses. It has none until a look-up has succeeded.
+    package var addressesByName: [(name: Address, addresses: [Address])] { book.addressesByName }
+
     /// What could not be looked up the last time, and why; nil if all is well.
     package var trouble: String? { sourceTrouble ?? book.trouble }
 

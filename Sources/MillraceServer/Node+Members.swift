@@ -58,12 +58,23 @@ extension Node {
         }
         switch await driver.change(changes) {
         case .applied: return
-        case .refused(let why): throw ControlError(.refused, why)
+        case .refused(let why):
+            // Whoever repeats an interrupted command wants to go on waiting for it.
+            guard await isUnderWay(add: add, remove: remove) else { throw ControlError(.refused, why) }
         case .notProposed(let why): throw ControlError(.unavailable, why)
         case .unknown:
             throw ControlError(
                 .timeout, "the change was not committed in time and may still happen: look at 'millrace member list'")
         }
+    }
+
+    /// Whether the log has all of this change already, and the cluster has not completed it.
+    private func isUnderWay(add: [NodeID: Address], remove: [NodeID]) async -> Bool {
+        let list = await members().members
+        func member(_ node: NodeID) -> MemberList.Member? { list.first { $0.id == Int(node.rawValue) } }
+        return remove.allSatisfy { member($0)?.state == .leaving }
+            && add.allSatisfy { member($0.key)?.address == "\($0.value)" && member($0.key)?.state != .leaving }
+            && (remove + add.keys).contains { member($0)?.state != .voter }
     }
 
     public func backup() async throws(ControlError) -> [UInt8] {
@@ -78,6 +89,10 @@ extension Node {
     }
 
     public func transferLeadership(to target: NodeID?) async throws(ControlError) -> NodeID {
+        if let old = try? await driver.leaderOfOldVersion(), old != target {
+            throw ControlError(
+                .refused, "node \(old) leads, and its older version cannot be asked to hand over: upgrade it first")
+        }
         let before: NodeID?
         do {
             let (refusal, leader) = try await driver.act { runtime in

@@ -142,7 +142,8 @@ public final class Node: Service {
     private func connectToPeers() async throws {
         let configuration = peerConfiguration
         do {
-            try await driver.loop.flatSubmit { self.driver.start(configuration) }.get()
+            try await driver.loop.flatSubmit { self.driver.start(configuration, searches: self.options.source != nil) }
+                .get()
         } catch {
             throw StartFailure(.configuration, "\(error)")
         }

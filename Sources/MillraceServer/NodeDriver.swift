@@ -62,6 +62,7 @@ final class NodeDriver: @unchecked Sendable {
     private var nextSink = 0
     private var changes: [UInt64: EventLoopPromise<Completion.Result>] = [:]
     private var slotCallers = SlotCallers()
+    private var survey = ClusterSurvey()
     private var ticker: RepeatedTask?
     private var clockJump = ClockJump()
     private var watchdog: DiskWatchdog
@@ -102,8 +103,10 @@ final class NodeDriver: @unchecked Sendable {
 
     // MARK: Life, on the loop
 
-    func start(_ configuration: PeerTransport.Configuration) -> EventLoopFuture<Void> {
+    /// - Parameter searches: whether ``lookForNodes(at:with:)`` will be called. No cluster forms before that.
+    func start(_ configuration: PeerTransport.Configuration, searches: Bool) -> EventLoopFuture<Void> {
         loop.preconditionInEventLoop()
+        if searches { survey.names = [] }
         transport = PeerTransport(configuration: configuration, loop: loop, delegate: self, logger: logger)
         wal.start(
             onDurable: { [weak self] number in self?.durable(number) },
@@ -121,13 +124,14 @@ final class NodeDriver: @unchecked Sendable {
     /// Looks up where other nodes may be, unless this one is connected to them.
     func lookForNodes(at source: NodeSource, with finder: NIOLoopBound<NodeFinder>) async throws {
         try await loop.flatSubmit { [self] in
-            guard !isStopped, transport.connectedPeers.isEmpty || transport.needsSeeds else {
+            guard !isStopped, runtime.isForming || transport.connectedPeers.isEmpty || transport.needsSeeds else {
                 return loop.makeSucceededVoidFuture()
             }
             return finder.value.refresh().assumeIsolated().map { [self] in
                 guard !isStopped else { return }
                 let places = finder.value.addresses
                 transport.setSeeds(places)
+                survey.names = finder.value.addressesByName
                 searchResult =
                     "this node looks for the others at \(source), and finds "
                     + (places.isEmpty ? "no address" : places.prefix(8).map(\.description).joined(separator: ", "))
@@ -183,11 +187,23 @@ final class NodeDriver: @unchecked Sendable {
             runtime.distrustClock(now: now)
         }
         watchDisk(now)
+        watchForCluster()
         runtime.tick(now: now)
         finish(now)
         noteReadiness(now)
         observer.tick(&runtime, log: wal, transport: transport, now: now)
         recorder.tick(transport, now: now)
+    }
+
+    /// Tells a runtime that waits for a new cluster whether there may be one already.
+    private func watchForCluster() {
+        transport.surveysSeeds = runtime.isForming
+        guard runtime.isForming else { return }
+        survey.answers = transport.answersOfSeeds
+        // A founder that has a cluster sends no notice, which the runtime sees for itself.
+        let founders = runtime.configuration.founders
+        survey.nodesWithCluster = transport.peersWithCluster.filter { !founders.contains($0) }
+        runtime.objectToFormation(survey.objection)
     }
 
     private func watchDisk(_ now: ClockTime) {
@@ -430,6 +446,12 @@ final class NodeDriver: @unchecked Sendable {
         try await loop.submit { [self] in
             (transport.statistics, connected: Set(transport.connectedPeers))
         }.get()
+    }
+
+    /// The leader, if it runs the previous version of the protocol.
+    func leaderOfOldVersion() async throws -> NodeID? {
+        try await loop.submit { [self] in runtime.leader.flatMap { transport.knowsOnlyOldVersion($0) ? $0 : nil } }
+            .get()
     }
 
     /// Sends a message to all other nodes that can read it.

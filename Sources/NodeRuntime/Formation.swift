@@ -36,6 +36,8 @@ struct Formation: Sendable {
     private let address: Address
     private let founders: [NodeID]
     private var heard: [NodeID: (notice: FormationNotice, at: UInt64)] = [:]
+    /// Why the cluster may exist already, even if all founders' disks are empty.
+    var objection: String?
 
     init(of founders: [NodeID], own: Member, at address: Address) {
         self.own = own
@@ -71,6 +73,7 @@ struct Formation: Sendable {
 
     /// Why there is no cluster yet, for an operator.
     func obstacle(at tick: UInt64) -> String {
+        if let objection { return objection }
         for node in others {
             guard let (notice, at) = heard[node], at + Formation.patience > tick else { continue }
             if notice.founders != founders {

@@ -11,6 +11,10 @@ extension NodeRuntime {
 
     // MARK: A new cluster
 
+    /// Says why the cluster may exist already; nil if nothing suggests that. As long as there is a reason, this node
+    /// neither begins a log nor invites another one to.
+    public mutating func objectToFormation(_ reason: String?) { formation?.objection = reason }
+
     /// Begins the log of a new cluster, if this node is the one to do that and all others are there.
     mutating func formIfPossible() {
         guard formation != nil else { return }
@@ -18,6 +22,7 @@ extension NodeRuntime {
             formation = nil  // Another node has begun it, or the cluster has existed before.
             return
         }
+        guard formation!.objection == nil else { return }
         if let founders = formation!.members(at: ticks) {
             let members = founders.map { MemberChange.add(ClusterMember(node: $0.member.id, address: $0.address)) }
             let request = RequestID(incarnation: configuration.incarnation, number: 0)

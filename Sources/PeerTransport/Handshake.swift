@@ -134,6 +134,8 @@ package struct Refusal: Equatable, Sendable {
         case noSecret = 12
         /// The nodes do not have the same secret.
         case otherSecret = 13
+        /// As ``unknownNode``, from a node that does not belong to a cluster itself.
+        case noCluster = 14
         /// A reason that only newer versions know.
         case unknown = 255
     }

@@ -33,7 +33,12 @@ package struct HandshakeRules: Sendable {
         }
         if let refusal = refusal(of: hello.node, in: hello.cluster) { return refusal }
         // A seed may be a name that leads to all nodes, this one included.
-        if hello.node == node, hello.target == NodeID(0) { return redundant(node) }
+        if hello.node == node, hello.target == NodeID(0) {
+            guard cluster != 0, hello.cluster == .number(0), hello.incarnation != incarnation else {
+                return redundant(node)
+            }
+            return Refusal(.unknownNode, "another process is node \(node) of a cluster here; give each node its own id")
+        }
         if hello.node == node, hello.incarnation == incarnation {
             return Refusal(
                 .wrongNode,
@@ -62,7 +67,7 @@ package struct HandshakeRules: Sendable {
             cluster == 0 ? hello.cluster != .number(0) : acceptsUnknownMembers && hello.cluster == .number(cluster)
         guard isMember(hello.node) || mayBeMember else {
             return Refusal(
-                .unknownNode,
+                cluster == 0 ? .noCluster : .unknownNode,
                 "node \(hello.node) is not a member of the cluster as node \(node) knows it; add it with 'millrace member"
                     + " add', or start it with an id that is one")
         }
@@ -81,7 +86,8 @@ package struct HandshakeRules: Sendable {
         return Refusal(
             .otherCluster,
             "node \(other) and node \(node) belong to different clusters: correct the addresses if two clusters were mixed"
-                + " up; a node changes its cluster only with an empty data folder")
+                + " up. If one was formed by mistake, stop its nodes. Keep all data folders: they may be the last copies"
+        )
     }
 
     private func otherVersion(_ version: UInt16) -> Refusal {

@@ -17,7 +17,11 @@ final class Peer {
     /// The connection that messages use.
     private(set) var connection: PeerConnection?
     /// What the peer has said about itself on ``connection``.
-    var hello: Hello?
+    var hello: Hello? {
+        didSet { if let hello { noteCluster(in: hello) } }
+    }
+    /// Whether it belonged to a cluster when it last said so, on any connection; nil if it never has.
+    var hasCluster: Bool?
     private var connectedAt = NIODeadline.uptimeNanoseconds(0)
 
     /// The number of the current dial.

@@ -282,6 +282,7 @@ final class PeerConnection: ChannelInboundHandler {
         guard case .hello(let hello) = reading, let peer = transport.peer(hello.node) ?? transport.stranger(hello.node)
         else { return end() }
         guard isNode(peer) else { return }
+        peer.noteCluster(in: hello)
         if let refusal = transport.refusal(of: ConnectionIdentity(diallerSaid: hello), of: peer) {
             transport.refusing(self, reading, refusal)
             return refuse(refusal)
@@ -337,6 +338,7 @@ final class PeerConnection: ChannelInboundHandler {
     /// The dialler's side of the handshake.
     private func answered(by dialled: Peer, attempt: UInt64, _ body: ArraySlice<UInt8>) throws(ProtocolViolation) {
         let reading = try Hello.read(body)
+        if case .hello(let hello) = reading, dialled.id == NodeID(0) { dialled.noteCluster(in: hello) }
         if let refusal = transport.refusal(of: reading, dialled: dialled.id) {
             transport.refusing(self, reading, refusal)
             return refuse(refusal)

@@ -94,6 +94,7 @@ extension PeerTransport {
                 return
             }
             peer.knowsOnlyOldVersion = false
+            peer.noteCluster(in: refusal)
             noteMisfit(peer, refusal)
         case .awaitingConfirmation(let it, _), .established(let it): peer = it
         // No refusal is read in these states.

@@ -41,6 +41,8 @@ public final class PeerTransport {
     private(set) var peers: [Peer] = []
     /// Where to ask for the cluster while this node is alone.
     private(set) var seeds: [Peer] = []
+    /// Whether to dial the seeds even if no peer is missing, to learn whether there is a cluster at any of them.
+    package var surveysSeeds = false
     private var dirty: [Peer] = []
     /// All connections whose channels exist, in any state.
     var connections: [PeerConnection] = []
@@ -227,8 +229,10 @@ public final class PeerTransport {
     /// Whether there is no connection to any other node.
     private var isAlone: Bool { peers.allSatisfy { $0.connection == nil } }
 
-    /// Whether to dial the seeds: this node is alone, or it misses a node that only the seeds can lead to.
-    package var needsSeeds: Bool { isAlone || peers.contains { $0.connection == nil && isExpected($0) } }
+    /// Whether to dial the seeds: this node surveys them, is alone, or misses a node that only the seeds can lead to.
+    package var needsSeeds: Bool {
+        surveysSeeds || isAlone || peers.contains { $0.connection == nil && isExpected($0) }
+    }
 
     private func isExpected(_ peer: Peer) -> Bool { peer.address == nil && configuration.expected.contains(peer.id) }
 

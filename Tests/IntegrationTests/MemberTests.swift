@@ -45,6 +45,18 @@ extension IntegrationTests {
                 let advice = "'millrace member replace 4 1 \(nodes[0].address)' takes it back"
                 #expect(eventually(within: 60) { Binary.text(of: output).contains(advice) })
                 child.destroy()
+                // The same command goes on waiting. Another one is still refused.
+                let repeated = cluster.folder.file("repeated")
+                let again = try ChildProcess(
+                    Binary.path(),
+                    ["member", "replace", "1", "4", nodes[3].address, "--http", "127.0.0.1:\(nodes[1].httpPort)"],
+                    output: repeated, errors: repeated)
+                #expect(eventually(within: 30) { Binary.text(of: repeated).contains("node 1 is leaving") })
+                again.destroy()
+                let refusal = #expect(throws: HarnessError.self) {
+                    try member("replace", "1", "4", "127.0.0.1:1", of: cluster)
+                }
+                #expect(String(describing: refusal).contains("node 1 is not a member"))
                 for node in nodes.prefix(3) { cluster.kill(node) }
                 for node in nodes.prefix(2) { try cluster.start(node) }
                 try cluster.waitUntilWhole()
@@ -196,6 +208,20 @@ extension IntegrationTests {
             }
         }
 
+        @Test("A transfer under a leader of the old version says to upgrade it", .enabled(if: Binary.oldPath != nil))
+        func transferUnderOldLeader() throws {
+            try ClusterHarness.run(nodes: 3, prepare: { $0.program = Binary.oldPath }) { cluster in
+                let leader = try cluster.leader()
+                let node = try #require(cluster.nodes.first { $0 !== leader })
+                #expect(cluster.terminate(node) == .exited(0))
+                node.program = nil
+                try cluster.start(node)
+                try cluster.waitUntilWhole()
+                let run = try Binary.run("member", "transfer", "--http", "127.0.0.1:\(node.httpPort)")
+                #expect(run.code != 0 && "\(run)".contains("upgrade it first"), "\(run)")
+            }
+        }
+
         @Test("A backup begins a new cluster with the same rules and quotas")
         func backup() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
@@ -275,6 +301,37 @@ extension IntegrationTests {
                 #expect(cluster.terminate(cluster.nodes[0]) == .exited(0))
                 try cluster.start(cluster.nodes[0])
                 try cluster.waitUntilWhole()
+            }
+        }
+
+        @Test("The founders of a cluster that has grown form no second one after they have all lost their disks")
+        func foundersEmptied() throws {
+            try ClusterHarness.run(nodes: 3, spares: 1) { cluster in
+                let (founders, last) = (cluster.nodes.prefix(3), cluster.nodes[3])
+                func allSay(_ reason: String) -> Bool {
+                    eventually(within: 30) {
+                        founders.allSatisfy { (try? $0.get("/readyz"))?.body.contains(reason) == true }
+                    }
+                }
+                try cluster.start(last)
+                try member("add", "4", last.address, of: cluster)
+                try cluster.waitUntilWhole()
+                for node in cluster.nodes { cluster.kill(node) }
+                let list = cluster.nodes.map(\.address).joined(separator: ",")
+                for node in founders {
+                    try FileManager.default.removeItem(atPath: node.dataFolder)
+                    node.extraArguments = ["--cluster", list, "--size", "3", "--address", node.address]
+                    try cluster.start(node)
+                }
+                #expect(allSay("No answer yet from \(last.address):"))
+                try cluster.start(last)
+                #expect(allSay("belongs to a cluster, so this node forms no new one"))
+
+                // A listed node without a cluster is no obstacle.
+                for node in cluster.nodes { cluster.kill(node) }
+                try FileManager.default.removeItem(atPath: last.dataFolder)
+                for node in cluster.nodes { try cluster.start(node) }
+                #expect(allSay(#""ready":true"#))
             }
         }
 

@@ -1,5 +1,8 @@
 import Basics
+import ClusterState
+import LimiterCore
 import Raft
+import Simulator
 import Testing
 
 @testable import NodeRuntime
@@ -76,6 +79,27 @@ struct FormationTests {
         #expect(
             first.obstacle(at: 3).contains(
                 "node 2 expects the nodes 1, 2 to form the cluster, and this node expects 1, 2, 3"))
+    }
+
+    @Test("While the cluster may exist already, a node begins no log and sends no notice", arguments: [1, 3])
+    func objection(size: Int) throws {
+        let now = ClockTime(ns: 0)
+        let configuration = NodeConfiguration(
+            node: all[0], address: Address(host: "a", port: 1), founders: Array(all.prefix(size)), incarnation: 1,
+            seed: 1,
+            genesis: Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters()))
+        var node = try NodeRuntime(configuration, restored: PersistedState(), store: TableStore(capacity: 16), now: now)
+        for reason in ["node 4 has a cluster", nil] {
+            node.objectToFormation(reason)
+            var sent = 0
+            for _ in 0..<2 * Formation.interval {
+                node.tick(now: now)
+                sent += node.finish(now: now).messages.count
+            }
+            let (isForming, said) = (node.isForming, node.unreadiness(now: now))
+            #expect((isForming && sent == 0) == (reason != nil))
+            if let reason { #expect(said == reason) }
+        }
     }
 
     @Test("A single node forms its cluster at once")

@@ -97,6 +97,29 @@ struct ClusterTests {
         try await stopAll([nodes[0], nodes[1], other])
     }
 
+    @Test("A node without a cluster learns who has one, also from nodes that refuse it or that it does not look for")
+    func survey() async throws {
+        let others = [TestNode(2, cluster: 0), TestNode(3), TestNode(1, incarnation: 5)]
+        var seeds = [Address(host: "127.0.0.1", port: 1)]
+        for other in others { seeds.append(try await other.start()) }
+        let (node, caller) = (TestNode(1, cluster: 0), TestNode(4))
+        let own = try await node.start()
+        try await caller.start()
+        try await caller.knows(node, at: own)
+        try await node.isConnected(caller)
+        try await node.on { [seeds] in
+            $0.transport.surveysSeeds = true
+            $0.transport.setSeeds(seeds + [own])
+        }
+        try await node.until("all that run have answered") { $0.transport.answersOfSeeds.count == 4 }
+        let answers = try await node.on { $0.transport.answersOfSeeds }
+        #expect(answers == [seeds[1]: false, seeds[2]: true, seeds[3]: true, own: false])
+        try await caller.stop()
+        try await node.until("node 4 is gone") { !$0.transport.isConnected(NodeID(4)) }
+        #expect(try await node.on { $0.transport.peersWithCluster } == [NodeID(4)])
+        try await stopAll(others + [node])
+    }
+
     @Test("A node without a cluster has room for so many unknown nodes, and those that are gone make room")
     func strangers() async throws {
         let node = TestNode(1, cluster: 0)
