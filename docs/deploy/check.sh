@@ -17,6 +17,9 @@ echo "kubernetes.yaml"
 }
 "$work/../millrace-validate/bin/kubernetes-validate" --strict kubernetes.yaml
 
+echo "envoy-gateway.yaml"
+"$work/../millrace-validate/bin/python" check-patch-policy.py < envoy-gateway.yaml
+
 echo "compose.yaml"
 touch "$work/secret"
 cp compose.yaml "$work/"
