@@ -24,6 +24,10 @@ struct NodeShare: Sendable {
     static let memory = 12.0
     /// All credit together grows a little faster than the bucket fills, so that no tokens are left over.
     private static let surplus = 1.125
+    /// So many tokens may seem to be in a busy bucket only because this node has not asked for a while.
+    private static let uncertainty = 64.0
+    /// The time in which the tokens that a bucket has saved become credit, in seconds.
+    private static let releaseTime = 2.0
 
     mutating func hear(_ demand: Double, from node: NodeID, at now: ClockTime) {
         others.removeAll { $0.node == node }
@@ -32,16 +36,19 @@ struct NodeShare: Sendable {
     }
 
     /// The number of tokens that this node may buy now. Its data planes have this demand, and the bucket gets `rate`
-    /// tokens in a second.
-    mutating func limit(demand: Double, rate: Double, burst: Int64, at now: ClockTime) -> Double {
+    /// tokens in a second. It probably has `level` tokens.
+    mutating func limit(demand: Double, rate: Double, burst: Int64, level: Double, at now: ClockTime) -> Double {
         others.removeAll { $0.heardAt.seconds(until: now) >= NodeShare.memory }
         guard !others.isEmpty else {
             creditedAt = nil
             return .infinity
         }
         let part = demand / others.reduce(demand) { $0 + $1.demand }
-        let maximum = 1 + Double(burst) / 2 * part
-        let new = creditedAt.map { NodeShare.surplus * rate * part * $0.seconds(until: now) } ?? maximum
+        // Credit for tokens that are not there would let this node keep its part after its demand has fallen.
+        let maximum = 1 + min(Double(burst), level + 2 * rate) / 2 * part
+        let saved = max(0, level - rate - NodeShare.uncertainty)
+        let growth = NodeShare.surplus * rate + saved / NodeShare.releaseTime
+        let new = creditedAt.map { growth * part * $0.seconds(until: now) } ?? maximum
         credit = min(maximum, credit + new)
         creditedAt = now
         return credit

@@ -58,6 +58,10 @@ public struct QuotaDivision: Sendable {
     static let maximumLife: Int64 = 365 * 86_400
     /// After this time without a request, in seconds, a data plane is told to forget the bucket.
     static let idleTime: Int64 = 60
+    /// The time between two reports of Envoy, in seconds.
+    private static let reportTime = 5.0
+    /// Any data plane may have so many requests at once, however few it has reported.
+    private static let minimumNeed = 32.0
     /// The shortest ``pause``, in nanoseconds.
     public static let minimumPause: Int64 = 250_000_000
     /// The longest ``pause``, in nanoseconds.
@@ -105,7 +109,7 @@ public struct QuotaDivision: Sendable {
         guard portions.isEmpty else { return step }
         step.orders = abandonIdle(at: now)
         let level = level(at: now)
-        let share = share.limit(demand: demand, rate: rate, burst: burst, at: now)
+        let share = share.limit(demand: demand, rate: rate, burst: burst, level: level, at: now)
         guard level >= 1, share >= 1, nextAttempt.map({ $0 <= now }) ?? true else {
             // Without any assignment, a data plane may let everything pass.
             step.orders += planes.indices.filter { !planes[$0].hasAssignment(at: now, life: life) }
@@ -114,7 +118,9 @@ public struct QuotaDivision: Sendable {
         }
         let maximumTokens = max(1, min(level / 2, share))
         let shares = shares(of: maximumTokens, fullness: level / Double(burst), at: now)
-        if !shares.isEmpty { step.cost = divide(Int64(maximumTokens), by: shares) }
+        guard !shares.isEmpty else { return step }
+        let needed = shares.map { need(of: $0.weight, level: level) }.reduce(0, +)
+        step.cost = divide(Int64(min(maximumTokens, needed)), by: shares)
         return step
     }
 
@@ -170,6 +176,12 @@ public struct QuotaDivision: Sendable {
         return planes.map { max($0.demand ?? average, equal / 32) }
     }
 
+    /// The number of tokens that are worth buying for a data plane with this demand: enough until its next report, or a
+    /// part of the bucket in case its demand grows. More would be missing elsewhere, since nothing can be taken back.
+    private func need(of demand: Double, level: Double) -> Double {
+        max(demand * (QuotaDivision.reportTime + Double(pause) / 1e9), level / 8, QuotaDivision.minimumNeed)
+    }
+
     /// The data planes that should get new tokens now, with their demand. There are at most `maximumTokens` tokens for
     /// them.
     ///
@@ -190,7 +202,8 @@ public struct QuotaDivision: Sendable {
             // Its demand may have grown since its last report.
             let use = max(planes[i].demand ?? equal, equal * fullness / 2)
             let left = Double(assignment.tokens) - use * age
-            return left <= maximumTokens * weight / total * fullness / 2
+            let margin = need(of: weight, level: fullness * Double(burst)) / 8 + use * Double(pause) / 1e9
+            return left <= min(maximumTokens * weight / total / 2, margin) * fullness
         }
     }
 

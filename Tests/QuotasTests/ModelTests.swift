@@ -27,6 +27,24 @@ import Testing
         #expect(Self.tenths(&model, seconds: 5, demand: [200, 1600, 200]) == [1, 8, 1])
     }
 
+    @Test(arguments: [1, 3], [1, 2] as [UInt64]) func aLargeBucketIsDividedByDemandToo(nodes: Int, seed: UInt64) throws
+    {
+        var model = Model(try Self.limit(1000, per: 60), planes: 3, nodes: nodes, seed: seed)
+        // The burst lasts for about twelve seconds.
+        model.run(seconds: 20, demand: [80, 10, 10])
+        #expect(Self.tenths(&model, seconds: 15, demand: [80, 10, 10]) == [8, 1, 1])
+        model.run(seconds: 10, demand: [10, 80, 10])
+        #expect(Self.tenths(&model, seconds: 10, demand: [10, 80, 10]) == [1, 8, 1])
+    }
+
+    @Test func whatABucketHasSavedFollowsTheDemandToAnotherNode() throws {
+        var model = Model(try Self.limit(10_000, per: 3_600), planes: 3, nodes: 3, seed: 1)
+        model.run(seconds: 35, demand: [80, 10, 10])
+        model.run(seconds: 25, demand: [10, 80, 10])
+        let requests = model.counts.map(\.requests).reduce(0, +)
+        #expect(Double(model.admitted) > 0.95 * Double(requests), "\(model.admitted) of \(requests)")
+    }
+
     /// Each data plane is connected to another node.
     @Test(arguments: [(1000, 1), (20, 1), (1, 1)] as [(Int64, Int64)], [2.0, 20])
     func theLimitIsDividedByDemandAmongNodesToo(limit: (Int64, Int64), load: Double) throws {
