@@ -140,6 +140,7 @@ extension Holder {
         let horizon = min(Holder.demandHorizon, Double(item.terms.room(for: .normal) / role.allowanceDivisor))
         let ahead = min(demand * horizon, Double(item.terms.room(for: .normal)))
         guard ahead >= Double(2 * item.terms.emissionInterval) else { return 0 }
+        if let bucket = keys.bucket(item.id), directory?.isNeverLent(bucket) == true { return 0 }
         let (held, spans) = store.withTable(for: item.id) { table in
             (table.held(item.id, scaled: scaled), table.contents(of: item.id)?.spans ?? [])
         }

@@ -102,6 +102,8 @@ extension AllowanceTable {
             expectReturns(of: id, tat: span.end, scaled: scaled)
             return true
         }
+        // The known `tat` may be the end of another span of the same request.
+        if table[at].heard != 0, table[at].tat == span.start.ns { table[at].tat = span.end.ns }
         if table[at].tag == span.tag, table[at].start == span.end.ns, table[at].end > table[at].start {
             // The usual case: nothing was spent in the meantime.
             table[at].start = span.start.ns

@@ -252,6 +252,22 @@ public final class RuleDirectory: Sendable {
         bucket.ruleIndex >= 0 && index(of: bucket).map { rules[$0].rule.tries != nil } ?? false
     }
 
+    /// Whether nodes do without allowances for the bucket, so that all its tokens can be given back (decision 18).
+    ///
+    /// Only callers that bring their limit, and Envoy, give tokens back. If their bucket is small and slow, its owner
+    /// has little work with admitting each request.
+    package func isNeverLent(_ bucket: RequestedBucket) -> Bool {
+        let terms = bucket.terms
+        guard terms.emissionInterval > RuleDirectory.slowInterval,
+            terms.tokens(in: terms.tolerance) <= RuleDirectory.smallBurst
+        else { return false }
+        return bucket.ruleIndex < 0 || ruleName(of: bucket)?.hasPrefix(Domain.ruleNamePrefix) == true
+    }
+
+    /// A bucket is slow if a token takes longer than this, in nanoseconds. Requests at its rate get no allowance anyway.
+    private static let slowInterval: Int64 = 50_000_000
+    private static let smallBurst: Int64 = 1_024
+
     /// The hash's state after the name of a rule.
     func prefix(ofRule index: Int) -> SipState { compiled[index].prefix }
 

@@ -114,15 +114,32 @@ extension Owner {
             return false
         }
         let closed = closed + waiter.group.closed
-        let waiter = reuse(waiter, in: range, &bucket, closed: closed, state: state, now: now)
-        let group = waiter.group
+        var rest = reuse(waiter, in: range, &bucket, closed: closed, state: state, now: now)
+        var isAnyRefused = false
+        let atOnce = tenures[range].dueAtOnce(rest.group, of: bucket, closed: closed, axis: axis)
+        if atOnce > 0 {
+            var first = rest
+            (first.group.count, first.group.maximumWait) = (atOnce, 0)
+            isAnyRefused = admit(first, in: range, &bucket, closed: closed, state: state, now: now)
+            rest.group.firstTicket += UInt64(atOnce)
+            rest.group.count -= atOnce
+        }
+        return admit(rest, in: range, &bucket, closed: closed, state: state, now: now) || isAnyRefused
+    }
+
+    /// Gives the verdicts for requests that take tokens. Returns whether any were refused.
+    private mutating func admit(
+        _ waiter: Tenure.Waiter, in range: RangeID, _ bucket: inout OwnedBucket, closed: Int64,
+        state: borrowing ReplicatedState, now: ClockTime
+    ) -> Bool {
+        let (group, axis) = (waiter.group, tenures[range].axis(at: now))
         guard group.count > 0 else { return false }
         let ruling = tenures[range].admit(group, to: &bucket, closed: closed, log: state[range], axis: axis)
-        // The spans of gathering requests end at the bucket's own `tat`.
-        let tat = group.gathers ? bucket.tat : tenures[range].shownTat(of: bucket, axis: axis)
+        // Such spans end at the bucket's own `tat`. It also tells a request that waits when it is due.
+        let tat = group.needsOwnSpans ? bucket.tat : tenures[range].shownTat(of: bucket, axis: axis)
         if ruling.admitted > 0 {
             count { $0.admitted += UInt64(ruling.admitted) }
-            trace(ruling, waiter, bucket, shown: tat, in: range, now: now)
+            trace(ruling, waiter, shown: tat, in: range, now: now)
         }
         if ruling.admitted > 0 || ruling.waiting == 0 {
             count { $0.refused += UInt64(ruling.waiting == 0 ? ruling.refused : 0) }
@@ -239,15 +256,14 @@ extension Owner {
 
     /// Notes the admitted requests of a group for the decision log. `shown` is the `tat` that their holder hears.
     private mutating func trace(
-        _ ruling: Tenure.Ruling, _ waiter: Tenure.Waiter, _ bucket: OwnedBucket, shown: AxisTime, in range: RangeID,
-        now: ClockTime
+        _ ruling: Tenure.Ruling, _ waiter: Tenure.Waiter, shown: AxisTime, in range: RangeID, now: ClockTime
     ) {
         // A charge is not an admission, so the promise does not cover it.
         guard isTracing, waiter.group.purpose == .take else { return }
         let time = waiter.group.time
         for i in 1...ruling.admitted {
             let later = (ruling.admitted - i) * time
-            trace(time, waiter, shown: shown - later, end: bucket.tat - later, in: range, now: now)
+            trace(time, waiter, shown: shown - later, end: shown - later, in: range, now: now)
         }
     }
 

@@ -44,6 +44,24 @@ struct ReturnedSpans {
             at -= 1
             list[at] = ReturnedSpans.joined(list[at], list.remove(at: at + 1), at: axis)
         }
+        update(&bucket, with: &list, at: axis)
+    }
+
+    /// Frees up to `time` nanoseconds of what is spent ahead of the axis, the latest first. Returns how much it freed.
+    mutating func free(_ time: Int64, of bucket: inout OwnedBucket, at axis: AxisTime) -> Int64 {
+        var list = parts(of: bucket.id, at: axis)
+        var freed: Int64 = 0
+        for i in list.indices.reversed() {
+            let more = max(0, min(time - freed, list[i].free - max(list[i].start, axis)))
+            list[i].free = list[i].free - more
+            freed += more
+        }
+        if freed > 0 { update(&bucket, with: &list, at: axis) }
+        return freed
+    }
+
+    /// Stores a bucket's parts after time has become free.
+    private mutating func update(_ bucket: inout OwnedBucket, with list: inout [Part], at axis: AxisTime) {
         if let last = list.last, last.end == bucket.tat {
             bucket.tat = last.free
             // Keep the spent part. It may move down when an earlier span is returned.

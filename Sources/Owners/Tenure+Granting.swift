@@ -41,8 +41,8 @@ extension Tenure {
     /// Admits as many of a group's requests as possible. `closed` is the part of the bucket that their holder cannot
     /// use.
     ///
-    /// Requests use returned spans first, because those expire sooner. Gathering requests need spans of their own,
-    /// which ``reuse(_:of:closed:log:axis:)`` finds.
+    /// Requests use returned spans first, because those expire sooner. For those that need spans of their own, see
+    /// ``reuse(_:of:closed:log:axis:)`` and ``dueAtOnce(_:of:closed:axis:)``.
     mutating func admit(
         _ group: WaitingGroup, to bucket: inout OwnedBucket, closed: Int64, log: borrowing RangeState, axis: AxisTime
     ) -> Ruling {
@@ -51,7 +51,7 @@ extension Tenure {
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
         let covered = coveredEnd(of: bucket, log: log, axis: axis)
         let limit = min(allowed, covered)
-        let free = returned.isEmpty || group.gathers ? 0 : returned.time(of: bucket.id, upTo: limit, at: axis)
+        let free = returned.isEmpty || group.needsOwnSpans ? 0 : returned.time(of: bucket.id, upTo: limit, at: axis)
         // If the bucket is in debt, returned spans pay the debt first.
         let fitting = max(0, min(Int64(group.count), (free + (allowed - start)) / group.time))
         let admitted = max(0, min(fitting, (free + (covered - start)) / group.time))
@@ -59,6 +59,10 @@ extension Tenure {
             let time = admitted * group.time
             returned.spend(min(free, time), of: bucket.id, upTo: limit, at: axis)
             if time > free { bucket.tat = start + (time - free) }
+            // The record has room for one spent stretch, and another one begins.
+            if bucket.record.mayFall, !group.gathers, time > free, start != bucket.record.spentEnd {
+                fileSpent(of: &bucket, axis: axis)
+            }
             bucket.note(group, from: start, axis: axis)
             wasUsed = true
         }

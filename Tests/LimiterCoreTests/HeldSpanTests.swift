@@ -140,4 +140,16 @@ struct HeldSpanTests {
             }
         }
     }
+
+    @Test("Two spans that are put back do not make the bucket look fuller than it is")
+    func twoSpansOfOneRequest() {
+        var table = AllowanceTable(capacity: 8)
+        for start: Int64 in [0, 10] {
+            let span = HeldSpan(
+                start: AxisTime(ns: start), end: AxisTime(ns: start + 10), base: 0, tag: 1, generation: 0)
+            _ = table.putBack(span, of: Self.id, scaled: 0)
+        }
+        let finding = table.decide(Self.id, time: 10, tokens: 1, tolerance: 20, scaled: 0)
+        #expect(finding == .allowed(tat: AxisTime(ns: 10), axis: AxisTime(ns: 0)))
+    }
 }

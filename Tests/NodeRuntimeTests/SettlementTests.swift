@@ -145,4 +145,57 @@ import Testing
         #expect(try #require(cluster.decide(0, rule: "llm", key: "k", cost: 0)).remaining <= 100)
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
+
+    @Test("Requests between reservations do not keep their rests apart", arguments: [1, 3], 0..<3)
+    func restsGrowTogether(count: Int, node: Int) throws {
+        let cluster = try cluster(seed: 14, 1_000, per: 86_400 * second)
+        for i in 0..<count {
+            cluster.gather(
+                node: (node + i) % 3, [(rule: "llm", key: "k", cost: 300)], .reserve(actual: 10, after: second / 2))
+            cluster.run(for: 100 * millisecond)
+            #expect(cluster.decide(node, rule: "llm", key: "k")?.isAllowed == true)
+        }
+        cluster.run(for: second)
+        let rest = Int64(1_000 - 11 * count)
+        for (cost, left) in [(rest + 1, rest), (rest, 0)] {
+            cluster.gather(node: node, [(rule: "llm", key: "k", cost: cost)], .reserve(actual: cost, after: 0))
+            cluster.run(for: second)
+            #expect(cluster.decide(node, rule: "llm", key: "k", cost: 0)?.remaining == left)
+        }
+        #expect(cluster.problems().isEmpty, "\(cluster.problems())")
+    }
+
+    @Test("A request that waits does not pass together with the rest of a later reservation")
+    func waitingBehindReservations() throws {
+        let cluster = try cluster(seed: 16, 100, per: second)
+        for after in [100 * millisecond, 600 * millisecond] {
+            cluster.gather(node: 0, [(rule: "llm", key: "k", cost: 50)], .reserve(actual: 0, after: after))
+        }
+        cluster.run(for: 200 * millisecond)
+        let decision = try #require(cluster.decide(1, rule: "llm", key: "k", cost: 100, wait: 2 * second))
+        #expect(decision.isAllowed && decision.dueIn > 700 * millisecond, "\(decision)")
+        cluster.load(0, rule: "llm", key: "k", perSecond: 200, cost: 10, until: cluster.time + second)
+        cluster.run(for: 2 * second)
+        #expect(cluster.problems().isEmpty, "\(cluster.problems())")
+    }
+
+    @Test("A small, slow limit of a caller or of Envoy gets back all of a quick series", arguments: [false, true])
+    func givingBackASeries(isEnvoys: Bool) throws {
+        let hourly = try limit(1_000, per: 3_600 * second, burst: 1_000)
+        let cluster = NodeRuntimeTests.cluster(seed: 15, [try Rule(name: "envoy.web.user", limit: hourly)])
+        let known = try #require(
+            isEnvoys ? cluster.known(1, rule: "envoy.web.user", key: "k") : cluster.known(1, limit: hourly, key: "k"))
+        cluster.keepsDecisions = true
+        func take(_ cost: Int64) throws -> Bool {
+            let number = try #require(cluster.request(1, known, cost: cost))
+            _ = cluster.run(atMost: second) { $0.decisions[number] != nil }
+            return cluster.decisions[number]?.isAllowed == true
+        }
+        for _ in 0..<30 { #expect(try take(10)) }
+        cluster.charge(node: 1, known, cost: -300)
+        cluster.run(for: 100 * millisecond)
+        #expect(try take(1_000))
+        #expect(try !take(1))
+        #expect(cluster.problems().isEmpty, "\(cluster.problems())")
+    }
 }

@@ -55,4 +55,35 @@ import Testing
         owner.now = owner.now + 2_000_000_000
         #expect(owner.ask(holder: 1, count: 10) == 1)
     }
+
+    /// Takes tokens that stay with their holder.
+    private func reserve(_ tokens: Int64, at owner: TestOwner) {
+        let group = WaitingGroup(firstTicket: 1, count: 1, time: tokens * owner.token, maximumWait: 0, gathers: true)
+        #expect(owner.report(holder: 8, [group]).verdicts.first?.admitted == 1)
+    }
+
+    @Test("Tokens on both sides of a reservation come back, again and again, and never those of the reservation")
+    func aroundAReservation() throws {
+        let owner = try TestOwner(tokens: 1, burst: 100)
+        #expect(owner.ask(holder: 1, count: 30) == 30)
+        reserve(20, at: owner)
+        #expect(owner.ask(holder: 1, count: 100) == 50)
+        for (given, free): (Int64, Int64) in [(60, 60), (100, 80), (100, 80)] {
+            giveBack(given, to: owner)
+            #expect(owner.ask(holder: 1, count: 100) == free)
+        }
+    }
+
+    @Test("A request that waits gets no returned time, which would have expired when it is due")
+    func waiting() throws {
+        let owner = try TestOwner(tokens: 1, burst: 10)
+        #expect(owner.ask(holder: 1, count: 5) == 5)
+        reserve(5, at: owner)
+        giveBack(5, to: owner)
+        let group = WaitingGroup(firstTicket: 1, count: 2, time: 3 * owner.token, maximumWait: 20 * owner.token)
+        let verdicts = owner.report(holder: 2, [group]).verdicts
+        // The first passes at once. The second waits for three new tokens, although two old ones are left.
+        #expect(verdicts.map(\.admitted) == [1, 1] && verdicts.map(\.firstTicket) == [1, 2])
+        #expect(verdicts.map { ($0.tat - $0.axis) / owner.token } == [8, 13])
+    }
 }
