@@ -264,7 +264,7 @@ public final class RuleDirectory: Sendable {
         return bucket.ruleIndex < 0 || ruleName(of: bucket)?.hasPrefix(Domain.ruleNamePrefix) == true
     }
 
-    /// A bucket is slow if a token takes longer than this, in nanoseconds. Requests at its rate get no allowance anyway.
+    /// A bucket is slow if a token takes longer than this, in nanoseconds. Steady requests get no allowance then.
     private static let slowInterval: Int64 = 50_000_000
     private static let smallBurst: Int64 = 1_024
 

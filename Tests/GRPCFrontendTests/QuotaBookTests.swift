@@ -79,8 +79,8 @@ import Testing
         #expect(first.map(\.cost) == [30])
         other.hear(DemandNotice([.init(bucket: bucket.id, demand: 9)]), from: NodeID(1), at: now)
         other.decided(first[0].number, Decision(outcome: .limited, limit: 60, resetAfter: 31_000_000_000), at: now)
-        // It has a tenth of the demand: 3 of the 30, and one for the beginning.
-        #expect(other.takeSteps().requests.map(\.cost) == [4])
+        // It has a tenth of the demand: 1 of the 15 that are half of what is left, and one for the beginning.
+        #expect(other.takeSteps().requests.map(\.cost) == [2])
 
         book.end(stream)
         #expect(book.takeNotice() == DemandNotice([.init(bucket: bucket.id, demand: 0)]))

@@ -167,7 +167,8 @@ import Testing
 
     @Test("A request that waits does not pass together with the rest of a later reservation")
     func waitingBehindReservations() throws {
-        let cluster = try cluster(seed: 16, 100, per: second)
+        let rule = try Rule(name: "llm", limit: limit(100, burst: 100), onLimit: .delay(2 * second))
+        let cluster = NodeRuntimeTests.cluster(seed: 16, [rule])
         for after in [100 * millisecond, 600 * millisecond] {
             cluster.gather(node: 0, [(rule: "llm", key: "k", cost: 50)], .reserve(actual: 0, after: after))
         }

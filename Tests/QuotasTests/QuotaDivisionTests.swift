@@ -122,7 +122,7 @@ import Testing
         _ = division.report(QuotaUsage(allowed: 1), from: a, at: Self.at(0))
         #expect(division.next(at: Self.at(0)).cost == nil)
         _ = division.report(QuotaUsage(allowed: 1, denied: 1), from: a, at: Self.at(5))
-        #expect(division.next(at: Self.at(5)).cost == 86_400 / 8)
+        #expect(division.next(at: Self.at(5)).cost == 10_800)
     }
 
     @Test func anIdleDataPlaneIsAbandoned() throws {
