@@ -83,6 +83,8 @@ struct HotKeys {
     mutating func ask(_ bucket: RequestedBucket, key: [UInt8], asked: Int64, now: ClockTime) {
         let cell = cell(bucket.id)
         if ids[cell] == bucket.id {
+            // Its rule may have been deleted and added again.
+            entries[cell]!.bucket.ruleIndex = bucket.ruleIndex
             entries[cell]!.asked += asked
             return
         }
@@ -119,6 +121,16 @@ struct HotKeys {
         guard let entry = self[id] else { return 1 }
         let clients = now - entry.weighedAt < HotKeys.hungerLasts ? Int64(entry.clientWeight) : 0
         return UInt32(clamping: max(1, clients + (now - entry.refusedAt < HotKeys.hungerLasts ? 1 : 0)))
+    }
+
+    /// Keeps each key with its rule when rules change their places. Keys of deleted rules get a place that no rule has.
+    mutating func renumber(from old: [VersionedRule], to new: [VersionedRule]) {
+        let places = old.map { new.place(ofRule: $0.rule.name) ?? RuleDirectory.maximumRules }
+        guard !places.elementsEqual(old.indices) else { return }
+        for cell in ids.indices where ids[cell] != nil {
+            let place = Int(entries[cell]!.bucket.ruleIndex)
+            if places.indices.contains(place) { entries[cell]!.bucket.ruleIndex = Int32(places[place]) }
+        }
     }
 
     /// Counts decisions.

@@ -31,6 +31,31 @@ struct HolderTests {
         #expect(decisions.map(\.dueIn) == [0, 4 * Self.second])
     }
 
+    @Test("A busy key stays with its rule when other rules come and go")
+    func busyKeysFollowTheirRules() throws {
+        let test = TestHolder()
+        let limit = try Limit(tokens: 1, per: Self.second, burst: 5)
+        /// Rules from one file share their version.
+        func apply(_ names: String...) throws -> RuleDirectory {
+            let rules = try names.map { VersionedRule(rule: try Rule(name: $0, limit: limit), version: 1) }
+            let directory = RuleDirectory(rules: rules, hash: KeyedHash(secret: (1, 2)), drift: .standard)
+            test.holder.directory = directory
+            return directory
+        }
+        func rulesOfBusyKeys(_ directory: RuleDirectory) -> [String?] {
+            test.holder.hotKeys(9, now: test.now) { _ in true }.map { directory.ruleName(of: $0.bucket) }
+        }
+        let (name, key) = (Array("c".utf8), Array("k".utf8))
+        let bucket = try apply("b", "c").bucket(rule: name.span.bytes, key: key.span.bytes)!
+        test.submit(bucket)
+        #expect(try rulesOfBusyKeys(apply("a", "b", "c")) == ["c"])
+        #expect(try rulesOfBusyKeys(apply("c", "d")) == ["c"])
+        #expect(try rulesOfBusyKeys(apply("d")) == [nil])
+        let again = try apply("b", "c")
+        test.submit(bucket)
+        #expect(rulesOfBusyKeys(again) == ["c"])
+    }
+
     @Test("Tokens are given back once, even if the report is given up and its requests are asked again")
     func givingBackIsNotRepeated() throws {
         let test = TestHolder()
