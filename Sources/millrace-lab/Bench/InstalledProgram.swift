@@ -6,8 +6,8 @@ struct InstalledProgram {
 
     /// Nil if it is not installed. Servers are also found outside of `PATH`, where Debian puts them.
     init?(_ name: String) {
-        let folders = (ProcessInfo.processInfo.environment["PATH"] ?? "").split(separator: ":") + ["/usr/sbin"]
-        let paths = folders.map { "\($0)/\(name)" }
+        let folders = (ProcessInfo.processInfo.environment["PATH"] ?? "/usr/bin") + ":/usr/sbin"
+        let paths = folders.components(separatedBy: ":").map { "\($0)/\(name)" }
         guard let path = paths.first(where: FileManager.default.isExecutableFile) else { return nil }
         url = URL(filePath: path)
     }
