@@ -60,7 +60,7 @@ let ring0: [Target] = [
 
 /// Ring 0 only.
 let ring1: [Target] = [
-    library("ClusterState", ["Basics", "Descriptors", "LimiterCore", "Slots"]),
+    library("ClusterState", ["Basics", "Descriptors", "LimiterCore", "Raft", "Slots"]),
     library("Holders", ["Basics", "LimiterCore", "Slots"]),
     library("Owners", ["Basics", "ClusterState", "Holders", "LimiterCore"]),
     library("NodeRuntime", ["Basics", "ClusterState", "Holders", "LimiterCore", "Owners", "Raft", "Slots"]),
@@ -307,7 +307,8 @@ let testTargets: [Target] = [
             nioPosix, nioSSL, x509,
         ]),
     tests("PeerSecurityTests", ["Basics", "PeerSecurity", "PeerTransport", "TestSupport", crypto, nioCore]),
-    tests("SimulatorTests", ["LimiterCore", "Raft", "RuleFiles", "Simulator", "Telling", "WorkloadFiles"]),
+    tests(
+        "SimulatorTests", ["LimiterCore", "Raft", "RuleFiles", "Simulator", "Telling", "TestSupport", "WorkloadFiles"]),
     tests("TrafficReplayTests", ["Basics", "LimiterCore", "RuleFiles", "Simulator", "TrafficReplay"]),
     tests(
         "StudiesTests",
