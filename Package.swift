@@ -28,6 +28,7 @@ let nioHPACK = Target.Dependency.product(name: "NIOHPACK", package: "swift-nio-h
 let nioHTTP2 = Target.Dependency.product(name: "NIOHTTP2", package: "swift-nio-http2")
 let nioHTTP1 = Target.Dependency.product(name: "NIOHTTP1", package: "swift-nio")
 let nioSSL = Target.Dependency.product(name: "NIOSSL", package: "swift-nio-ssl")
+let nioHTTPTypes = Target.Dependency.product(name: "NIOHTTPTypes", package: "swift-nio-extras")
 let nioPosix = Target.Dependency.product(name: "NIOPosix", package: "swift-nio")
 let protobuf = Target.Dependency.product(name: "SwiftProtobuf", package: "swift-protobuf")
 let tracing = Target.Dependency.product(name: "Tracing", package: "swift-distributed-tracing")
@@ -84,7 +85,7 @@ let ring2: [Target] = [
         [
             "AccessTokens", "Basics", "Descriptors", "FrontendBudget", "GRPCFrontend", "LimiterCore", "Observations",
             "RuleFiles", "Slots", httpTypes, hummingbirdCore, logging,
-            nioCore, nioHTTP1, nioPosix, serviceLifecycle,
+            nioCore, nioHTTP1, nioHTTPTypes, nioPosix, serviceLifecycle,
         ]),
     .target(
         name: "GRPCMessages", dependencies: [protobuf], exclude: ["Protos"], swiftSettings: settings),
@@ -136,7 +137,7 @@ let ring3: [Target] = [
         dependencies: [
             "AccessTokens", "Basics", "ClusterTerminal", "CommandLineSupport", "Descriptors", "HTTPFrontend",
             "LimiterCore", "MillraceServer",
-            "NodeTLS", "PeerSecurity", "Recordings", "RuleFiles", "TerminalOutput",
+            "NodeTLS", "Observations", "PeerSecurity", "Recordings", "RuleFiles", "TerminalOutput",
             "WriteAheadLog", argumentParser, asyncHTTPClient, logging, nioCore, nioHTTP1, nioPosix,
             nioSSL,
             serviceLifecycle, unixSignals,
@@ -252,7 +253,6 @@ let testTargets: [Target] = [
     tests("RecordingsTests", ["Basics", "Holders", "LimiterCore", "Recordings", "TestSupport"]),
     tests("ClusterTerminalTests", ["ClusterTerminal", "HTTPFrontend", "LimiterCore", "TerminalOutput"]),
     tests("SystemTimeTests", ["LimiterCore", "SystemTime"]),
-    tests("SeparatePackageTests", ["TestSupport"]),
     tests("MillraceServerTests", ["Basics", "Holders", "LimiterCore", "MillraceServer", "Observations", nioCore]),
     tests("MillraceThrottledTests", ["Basics", "MillraceClient", "MillraceThrottled"]),
     tests("MillraceOutgoingTests", ["MillraceClient", "MillraceOutgoing", httpTypes]),
@@ -313,10 +313,12 @@ let testTargets: [Target] = [
     tests(
         "StudiesTests",
         ["Elections", "LimiterCore", "Plots", "RingElection", "Simulator", "Strategies", "StudyTools"]),
-    tests("ReplicatedStoreTests", ["TestSupport", "replicated-store"]),
     tests(
         "IntegrationTests",
-        ["Basics", "TestSupport", "limited-service", "millrace", "millrace-lab", "simulate", "worker-fleet"]),
+        [
+            "Basics", "TestSupport", "limited-service", "millrace", "millrace-lab", "replicated-store", "simulate",
+            "worker-fleet",
+        ]),
 ]
 
 // MARK: Building a part
@@ -368,6 +370,7 @@ let packages: [String: Package.Dependency] = [
     "swift-log": .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
     "swift-metrics": .package(url: "https://github.com/apple/swift-metrics", from: "2.5.0"),
     "swift-nio": .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
+    "swift-nio-extras": .package(url: "https://github.com/apple/swift-nio-extras.git", from: "1.35.2"),
     "swift-nio-http2": .package(url: "https://github.com/apple/swift-nio-http2", from: "1.46.0"),
     "swift-nio-ssl": .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.6"),
     "swift-protobuf": .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0"),

@@ -18,7 +18,7 @@ package struct ElectionPages {
 
     // MARK: Tables
 
-    /// By the names in the document's marks.
+    /// Keyed by the names in the document's markers.
     package var excerpts: [(name: String, markdown: String)] {
         [
             ("ring-messages", ringMessages), ("same-network", sameNetwork),
@@ -76,7 +76,7 @@ package struct ElectionPages {
             cell: { faults.percent($0, column, low, high) })
     }
 
-    /// How long two led at once, on average over the runs in which that happened.
+    /// The mean time with two leaders, over the runs that had two.
     private var doubleTime: String {
         faults.pivot(
             "fault", by: "algorithm", values: faults.values(of: "algorithm"),
@@ -118,7 +118,7 @@ package struct ElectionPages {
 
     // MARK: Plots
 
-    /// By file name, without the ending.
+    /// By file name, without the extension.
     package var plots: [(name: String, chart: Chart)] {
         [
             ("ring-messages", ringPlot), ("ring-orders", orderPlot),

@@ -22,7 +22,7 @@ struct ElectionConditions: Sendable {
     var faults: [(at: Int64, ElectionFault)] = []
     /// The end of the run.
     var limit: Int64 = 3_000_000_000
-    /// Whether the run ends as soon as all living members agree on a leader that knows it.
+    /// Whether the run ends as soon as all living members agree on a leader, including the leader itself.
     var stopsWhenAgreed = false
 }
 
@@ -167,7 +167,7 @@ struct ElectionRun<M: Member> {
         var actions = Actions<M.Message>()
         body(&members[i], &actions)
         for number in actions.writes {
-            // A disk does one write after the other.
+            // A disk performs one write at a time.
             let done = max(time, lastWrite[i]) + draws.within(conditions.syncTime, .sync, i)
             lastWrite[i] = done
             heap.push(.written(number, i), at: done)

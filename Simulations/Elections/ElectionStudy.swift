@@ -71,7 +71,7 @@ package struct ElectionStudy: Sendable {
     }
 
     private func ring(_ algorithm: Algorithm, _ order: Order, _ n: Int) -> [String] {
-        // Without randomness, one run is enough. Large rings have fewer runs, above all with the algorithm that needs
+        // Without randomness, one run is enough. Large rings have fewer runs, especially with the algorithm that needs
         // n^2 messages.
         let maximumSeeds = min(size.ringSeeds, n <= 100 ? .max : algorithm == .toldGreaterPasses ? 10 : 200)
         let seeds = order == .random ? maximumSeeds : 1
@@ -109,7 +109,7 @@ package struct ElectionStudy: Sendable {
 
     // MARK: Rings and Raft on the same network
 
-    /// Messages and time until all know the leader, on a network with delays of 0.5 to 1.5 ms, without faults.
+    /// Messages and time until all members know the leader, on a network with delays of 0.5 to 1.5 ms, without faults.
     package func groups() -> StudyTable {
         var table = StudyTable(
             "same-network",

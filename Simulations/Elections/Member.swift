@@ -9,14 +9,14 @@ struct Actions<Message: Sendable> {
 protocol Member: Sendable {
     associatedtype Message: Sendable
 
-    /// Whether the driver must call it at regular times.
+    /// Whether the driver must call it at regular intervals.
     static var usesTime: Bool { get }
 
     /// The term in which it believes that it leads; nil if it does not. 0 if the algorithm has no terms.
     var reign: UInt64? { get }
     /// The place of the member that it believes to be the leader.
     var leader: Int? { get }
-    /// How often it stood for election.
+    /// How many times it ran for election.
     var attempts: Int { get }
 
     mutating func start(_ actions: inout Actions<Message>)

@@ -3,17 +3,17 @@ import RingElection
 
 /// Raft with a ring in front of it.
 ///
-/// The members that miss a leader hold an LCR election. Its winner is nominated and starts an ordinary Raft election,
+/// The members that have no leader hold an LCR election. Its winner is nominated and starts an ordinary Raft election,
 /// and the vote decides as always. If a nomination fails, the members only wait for Raft's own timeout.
 ///
-/// A member misses its leader after the *shortest* election timeout. Raft itself waits for a random time between that
-/// and twice that. A new member (`isCold`) misses a leader at once. The missing leader is not part of the ring. The
-/// member with the longest log has the greatest UID, because one with a shorter log cannot be elected (paper, section
-/// 5.4.1).
+/// A member considers its leader lost after the *shortest* election timeout. Raft itself waits for a random time
+/// between that and twice that. A new member (`isCold`) does so immediately. The missing leader is not part of the
+/// ring. The member with the longest log has the greatest UID, because one with a shorter log cannot be elected (paper,
+/// section 5.4.1).
 struct NominatedMember: Member {
     enum Message: Sendable {
         case raft(Raft.Message)
-        /// `skipping` is the missing leader. All members of one election miss the same one.
+        /// `skipping` is the missing leader. All members in one election skip the same leader.
         case ring(LCR.Message, skipping: Int?)
     }
 
@@ -52,8 +52,8 @@ struct NominatedMember: Member {
             }
             carry(&actions) { raft, inner in raft.receive(message, from: from, &inner) }
         case .ring(let message, let skipping):
-            // A leader, and a member that hears one, nominates nobody. A member that misses another leader is in
-            // another election.
+            // A leader nominates nobody, and neither does a member that hears from one. A member that has lost a
+            // different leader is in a different election.
             guard ticks + 1 >= missedAt, skipping == lastLeader, skipping != place else { return }
             join(skipping: skipping)
             step(&actions) { $0.receive(message, travelling: .clockwise) }

@@ -1,6 +1,6 @@
 import Raft
 
-/// The production ``RaftNode`` with production timing: ticks of 10 ms, heartbeats each 50 ms, elections after 250 to
+/// The production ``RaftNode`` with production timing: ticks of 10 ms, heartbeats every 50 ms, elections after 250 to
 /// 500 ms.
 struct RaftMember: Member {
     typealias Message = Raft.Message

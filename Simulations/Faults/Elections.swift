@@ -2,8 +2,8 @@
 /// times. It would do harm if a certain rule of elections or replication were missing.
 struct Elections: FigureScript {
     private enum Figure: CaseIterable {
-        /// A node starts an election without a reason. The winner may be cut off at once, when only its own disk has
-        /// its first entry. Figure 8 of the Raft paper begins and ends like this.
+        /// A node starts an election for no reason. The winner may be cut off at once, when only its own disk has its
+        /// first entry. Figure 8 of the Raft paper begins and ends like this.
         case upheaval
         /// Two candidates that do not hear each other ask for votes in the same terms. A voter may crash before it has
         /// written its vote.
@@ -58,9 +58,11 @@ struct Elections: FigureScript {
         let conditions = maker.conditions()
         let faultTime = seconds * 1_000_000_000
         maker.figures(until: faultTime - 700 * ms)
-        return Schedule(
+        var schedule = Schedule(
             seed: seed, profile: Profile.elections.rawValue, nodes: maker.nodes, faultTime: faultTime,
-            conditions: conditions, workload: workload ?? .quiet, faults: maker.faults)
+            conditions: conditions, workload: workload ?? .quiet)
+        schedule.faults = maker.faults
+        return schedule
     }
 
     private mutating func conditions() -> Schedule.Conditions {
@@ -85,7 +87,7 @@ struct Elections: FigureScript {
 
     private mutating func figures(until end: Int64) {
         let ms = Elections.ms
-        // Swarm testing: each seed leaves some out.
+        // Swarm testing: each seed leaves some figures out.
         var swarm = Figure.allCases.filter { _ in chance(700) }
         if !swarm.contains(.upheaval), !swarm.contains(.duel) { swarm.append(.upheaval) }
         let weighted = swarm.map { ($0, $0.weight) }

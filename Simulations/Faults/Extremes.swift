@@ -40,9 +40,11 @@ struct Extremes: FigureScript {
         let conditions = maker.conditions()
         let faultTime = stretch * seconds * 1_000_000_000
         maker.outages(until: faultTime - 1_000 * ms)
-        return Schedule(
+        var schedule = Schedule(
             seed: seed, profile: Profile.extremes.rawValue, nodes: maker.nodes, faultTime: faultTime,
-            conditions: conditions, workload: workload ?? .extreme, faults: maker.faults)
+            conditions: conditions, workload: workload ?? .extreme)
+        schedule.faults = maker.faults
+        return schedule
     }
 
     private mutating func conditions() -> Schedule.Conditions {

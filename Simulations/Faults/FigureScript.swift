@@ -22,7 +22,7 @@ extension FigureScript {
         faults.append(Fault(at: at + delay, kind: kind, target: target, duration: duration, amount: amount))
     }
 
-    /// Removes the faults from `end` on, and sorts the others by their times.
+    /// Removes the faults at or after `end`, and sorts the rest by time.
     mutating func putInOrder(until end: Int64) {
         faults = faults.filter { $0.at < end }.enumerated().sorted {
             ($0.element.at, $0.offset) < ($1.element.at, $1.offset)

@@ -7,9 +7,10 @@ import Raft
 extension SimulatedCluster {
     /// Applies one fault now. Its target must be a node or the leader.
     package func inject(_ fault: Fault) {
-        let schedule = Schedule(
+        var schedule = Schedule(
             seed: seed, profile: Profile.calm.rawValue, nodes: nodes.count, faultTime: fault.duration,
-            conditions: options.conditions, workload: Workload(name: "", rules: [], loads: []), faults: [fault])
+            conditions: options.conditions, workload: Workload(name: "", rules: [], loads: []))
+        schedule.faults = [fault]
         Injector.inject(fault, 0, self, schedule)
     }
 }
@@ -106,8 +107,8 @@ enum Injector {
         cluster.network.lossPermille = 0
         cluster.network.duplicatePermille = 0
         cluster.network.latePermille = 0
-        // Nodes may stay dead only if the others are a majority that still has its promises. If some have left, nobody
-        // can say who votes now.
+        // Nodes may stay dead only if the others are a majority that still remembers its promises. If some have left,
+        // the current voters are unknown.
         let isWhole =
             cluster.marks[.memberLeft] == 0
             && cluster.nodes.indices.allSatisfy { !cluster.nodes[$0].isDamaged && cluster.isKnownVoter($0) }
@@ -121,8 +122,10 @@ enum Injector {
             }
         }
         for i in cluster.nodes.indices where cluster.nodes[i].refusesToStart {
-            // As operations.md says: once the others are well, with an empty folder.
+            // Follow operations.md: wait until the other nodes are healthy, then start with an empty folder.
             _ = cluster.run(atMost: 6_000_000_000) { $0.isWell(without: i) }
+            // A fault that was still under way may have replaced the disk in the meantime.
+            guard cluster.nodes[i].process == nil else { continue }
             cluster.replaceDisk(i)
             cluster.start(i)
             cluster.run(for: 1_000_000_000)
@@ -164,7 +167,7 @@ enum Injector {
         }
     }
 
-    /// Random clients, as many as the fault's amount says.
+    /// Picks as many random clients as the fault's amount.
     private static func clients(_ fault: Fault, _ cluster: SimulatedCluster) -> [Int] {
         guard !cluster.clients.isEmpty else { return [] }
         return (0..<fault.amount).map { _ in cluster.draws.below(cluster.clients.count, .crash, 1_000) }
@@ -188,11 +191,11 @@ enum Injector {
         }
     }
 
-    /// Suspends the machine of a running process. Its clock stands still.
+    /// Suspends the machine of a running process. Its clock stops.
     private static func suspend(_ node: Int, for duration: Int64, _ cluster: SimulatedCluster) {
         let incarnation = cluster.nodes[node].process?.incarnation
         cluster.pause(node, for: duration)
-        // The driver checks its clocks before it handles what has waited.
+        // The driver checks its clocks before it handles pending events.
         cluster.after(duration) { cluster in
             // If a new process has started in the meantime, the machine is awake.
             guard cluster.nodes[node].process?.incarnation == incarnation else { return }
@@ -310,8 +313,8 @@ enum Injector {
         cluster.after(fault.duration) { cluster in for node in leaving { addAgain(node, cluster) } }
     }
 
-    /// Adds a node whenever it is missing, until the end of the run: nobody knows when a removal that was proposed
-    /// comes into force.
+    /// Adds a node whenever it is missing, until the end of the run, because a proposed removal can take effect at any
+    /// time.
     private static func addAgain(_ node: Int, _ cluster: SimulatedCluster) {
         let id = NodeID(UInt32(node + 1))
         if let leader = cluster.leader, leader != node, cluster.nodes[leader].pausedUntil <= cluster.time {
@@ -337,7 +340,7 @@ enum Injector {
         cluster.act(node) { runtime, _ in _ = runtime.change(rules: [.put(rule)]) }
     }
 
-    /// The first rule of the workload, with the burst that the fault says.
+    /// The first rule of the workload, with the burst that the fault specifies.
     private static func changedRule(_ fault: Fault, _ schedule: Schedule) -> Rule? {
         guard let terms = schedule.workload.rules.first else { return nil }
         return try? terms.rule(burst: max(1, terms.burst * fault.amount / 1_000))
@@ -349,8 +352,8 @@ enum Injector {
         cluster.after(fault.duration) { addAgain(rule, $0) }
     }
 
-    /// Adds a rule whenever it is missing, until the end of the run: nobody knows when a deletion that was proposed
-    /// comes into force.
+    /// Adds a rule whenever it is missing, until the end of the run, because a proposed deletion can take effect at any
+    /// time.
     private static func addAgain(_ rule: Rule, attempts: Int = 0, _ cluster: SimulatedCluster) {
         var attempts = attempts
         if let leader = cluster.leader, cluster.nodes[leader].pausedUntil <= cluster.time,
@@ -358,7 +361,8 @@ enum Injector {
         {
             cluster.marks.reach(.ruleReplaced)
             attempts += 1
-            // If the rule has changed too often, the cluster refuses new limits, but not the last ones.
+            // If the rule has changed too often, the cluster refuses new limits, but still accepts the most recent
+            // ones.
             let takesLast = attempts > 3
             cluster.act(leader) { runtime, _ in
                 let last = takesLast ? runtime.ruleChanges.first { $0.name == rule.name }?.before : nil

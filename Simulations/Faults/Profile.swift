@@ -15,7 +15,7 @@ package enum Profile: String, CaseIterable, Sendable {
     /// batches, little load.
     case raft
     /// Elections at every moment that matters: candidates of the same term, late votes and answers, leaders that are
-    /// cut off at once, and snapshots between.
+    /// cut off at once, and snapshots in between.
     case elections
     /// Ranges that change hands at every moment that matters: zombies with the slowest and fastest clocks, processes
     /// that distrust their clocks while they are cut off, handovers in many parts, tables smaller than the number of
@@ -95,13 +95,13 @@ package enum Profile: String, CaseIterable, Sendable {
         return schedule
     }
 
-    /// In some schedules, nodes leave and return, move, or lose their disks besides everything else.
+    /// In some schedules, nodes also leave and return, move, or lose their disks.
     private func changeMembers(in schedule: inout Schedule, _ draws: inout Draws) {
         guard draws.chance(permille: 300, .members) else { return }
         let latest = max(1, schedule.faultTime - 1_000_000_000)
-        // Without most of its disks, a cluster stands still, which is not calm.
+        // A cluster stalls without a majority of its disks, so a calm run must not lose them.
         var kinds: [Fault.Kind] = [.leave, .leave, .leave, .move, .wipe] + (self == .calm ? [] : [.unmount])
-        // If entries go one by one to slow disks, a busy log has no room for moving all ranges twice.
+        // If entries go to slow disks one at a time, a busy log is too slow to move all ranges twice.
         if schedule.conditions.tinyBatches, schedule.conditions.syncNanoseconds > 5_000_000,
             schedule.workload.name != Workload.quiet.name
         {
@@ -167,18 +167,20 @@ package enum Profile: String, CaseIterable, Sendable {
         // This has a stream of its own, so that it does not change the schedules of other seeds.
         if draws.chance(permille: 300, .gathering) { conditions.gatheringsPerSecond = 20 }
         if draws.chance(permille: 300, .slots) { conditions.slotsPerSecond = 10 }
-        return Schedule(
+        var schedule = Schedule(
             seed: seed, profile: rawValue, nodes: count, faultTime: faultTime, conditions: conditions,
-            workload: workload, faults: Profile.varyingRuleChanges(faults, &draws))
+            workload: workload)
+        schedule.faults = Profile.varyingRuleChanges(faults, &draws)
+        return schedule
     }
 
-    /// In some schedules with changes of a rule, one of them becomes many, or half of them delete the rule and add it
-    /// again.
+    /// In some schedules with rule changes, one change becomes a series, or half of the changes delete and re-add the
+    /// rule.
     static func varyingRuleChanges(_ faults: [Fault], _ draws: inout Draws) -> [Fault] {
         replacingRules(repeatingChange(faults, &draws), &draws)
     }
 
-    /// Makes many changes of one, within so short a time that nobody asks for some keys in between.
+    /// Turns one change into a series so rapid that some keys get no requests in between.
     private static func repeatingChange(_ faults: [Fault], _ draws: inout Draws) -> [Fault] {
         let changes = faults.filter { $0.kind == .changeRule }
         guard !changes.isEmpty, draws.chance(permille: 300, .succession) else { return faults }

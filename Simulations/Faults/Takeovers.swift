@@ -54,9 +54,11 @@ struct Takeovers: FigureScript {
         let conditions = maker.conditions(workload)
         let faultTime = seconds * 1_000_000_000
         maker.figures(until: faultTime - 700 * ms, workload)
-        return Schedule(
+        var schedule = Schedule(
             seed: seed, profile: Profile.takeovers.rawValue, nodes: maker.nodes, faultTime: faultTime,
-            conditions: conditions, workload: workload, faults: Profile.varyingRuleChanges(maker.faults, &maker.draws))
+            conditions: conditions, workload: workload)
+        schedule.faults = Profile.varyingRuleChanges(maker.faults, &maker.draws)
+        return schedule
     }
 
     private mutating func conditions(_ workload: Workload) -> Schedule.Conditions {
@@ -88,7 +90,7 @@ struct Takeovers: FigureScript {
 
     private mutating func figures(until end: Int64, _ workload: Workload) {
         let ms = Takeovers.ms
-        // Swarm testing: each seed leaves some out.
+        // Swarm testing: each seed leaves some figures out.
         var swarm = Figure.allCases.filter { _ in chance(650) }
         if let focus { swarm = [focus, .rest] }
         if workload.name == "swings", !swarm.contains(.changeRule) { swarm.append(.changeRule) }

@@ -1,7 +1,7 @@
 import LimiterCore
 
-/// Usage counts once: callers hear of no more admissions than owners made, each request is settled at most once, and
-/// no node refuses what a correct node says.
+/// Usage counts once: callers hear of no more admissions than owners made, each request is settled at most once, and no
+/// node refuses a message from a correct node.
 final class Accounting: Invariant {
     private var reported = 0
 

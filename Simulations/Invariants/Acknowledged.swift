@@ -1,9 +1,9 @@
 import NodeRuntime
 import Raft
 
-/// What a node has acknowledged stays on its disk until its term ends, since the leader may have counted it. An append
-/// removes only entries that conflict with it, and a snapshot removes nothing that agrees with it (figure 2 of the Raft
-/// paper).
+/// Entries that a node has acknowledged stay on its disk until its term ends, since the leader may have counted it. An
+/// append removes only entries that conflict with it, and a snapshot removes nothing that agrees with it (figure 2 of
+/// the Raft paper).
 final class Acknowledged: Invariant {
     @exclusivity(unchecked) private var acknowledged: PerNode<(term: Term, match: LogIndex)> = PerNode()
 

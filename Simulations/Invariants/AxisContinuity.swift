@@ -16,8 +16,8 @@ final class AxisContinuity: Invariant {
 
     /// The newest tenure with an applied cover. A tenure without one has handed out nothing.
     @exclusivity(unchecked) private var newest: [Reading?] = Array(repeating: nil, count: RangeID.count)
-    /// Tenures that have begun but were not seen covered yet, and how far their axes were ahead. A tenure may be
-    /// covered for less time than passes between two looks. The first tenure of a range cannot be wrong.
+    /// Tenures that have begun but have not yet been seen with a cover, and how far their axes were ahead. A tenure may
+    /// be covered for less than the interval between two checks. The first tenure of a range cannot be wrong.
     @exclusivity(unchecked) private var begun: [[UInt64: (reading: Reading, excess: Int64)]] = Array(
         repeating: [:], count: RangeID.count)
     @exclusivity(unchecked) private var served: PerNode<(incarnation: UInt64, mask: UInt64)> = PerNode()

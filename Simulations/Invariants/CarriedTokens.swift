@@ -3,12 +3,12 @@ import NodeRuntime
 import Owners
 
 /// A new version of a rule starts with as many tokens used as the old one had (design, section 2), so that a change
-/// does not hand out the burst again. The promise holds for each version by itself. Across versions, half a burst
-/// more is tolerated, for requests in flight.
+/// does not hand out the burst again. The promise holds for each version by itself. Across versions, an extra half
+/// burst is tolerated, for requests in flight.
 ///
-/// It judges at the end, by the times of the decisions, since callers may hear of them late. It judges only if one
-/// tenure served both versions, because the log does not know what the old version granted on slack. How often the rule
-/// has changed in between does not matter, nor whether it was deleted.
+/// The check runs at the end and uses the times of the decisions, since callers may hear of them late. It applies only
+/// if one tenure served both versions, because the log does not know what the old version granted on slack. It does not
+/// matter how often the rule changed in between, or whether it was deleted.
 final class CarriedTokens: Invariant {
     /// The epochs in which a version of a bucket was served.
     @exclusivity(unchecked) private var epochs: [BucketID: ClosedRange<UInt64>] = [:]
@@ -84,6 +84,6 @@ final class CarriedTokens: Invariant {
 }
 
 extension BucketTerms {
-    /// The tokens that a stretch of virtual time is worth.
+    /// The tokens that a span of virtual time is worth.
     fileprivate func tokens(in span: Int64) -> Double { Double(span) / Double(emissionInterval) * Double(unit) }
 }

@@ -2,8 +2,8 @@ import LimiterCore
 import NodeRuntime
 import Owners
 
-/// A charge that was confirmed to its caller counts: owners admit nothing that the bucket would not have after it,
-/// whoever fails. And no more tokens come back than callers have given (docs/proof.md, "Tokens that come back").
+/// Once a charge is confirmed to its caller, owners admit only what the bucket holds after that charge, whichever nodes
+/// fail. A bucket also never gets back more tokens than callers have returned (docs/proof.md, "Tokens that come back").
 ///
 /// It takes the costs from the callers, and not from the owners. Allowances that were lent before a charge stay valid,
 /// and a zombie cannot know what its successor was told.
@@ -14,13 +14,13 @@ final class Debts: Invariant {
         var asked: Int64
         var confirmed: Int64
         var span: Int64
-        /// Tenures from this epoch on must know it.
+        /// Tenures from this epoch on must know about it.
         var epoch: UInt64
     }
 
     private struct Account {
         var tolerance: Int64
-        /// In the order in which they were asked for.
+        /// In request order.
         var entries: [Entry] = []
     }
 

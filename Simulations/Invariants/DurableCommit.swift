@@ -1,7 +1,7 @@
 import NodeRuntime
 import Raft
 
-/// A leader calls an entry committed only when it is on the disks of a majority (section 5.3 of the Raft paper).
+/// A leader considers an entry committed only when it is on the disks of a majority (section 5.3 of the Raft paper).
 final class DurableCommit: Invariant {
     @exclusivity(unchecked) private var highest: LogIndex = 0
 

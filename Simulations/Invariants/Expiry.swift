@@ -7,10 +7,9 @@ import Owners
 /// No node can spend virtual time that its epoch's axis has already passed: the node's bracket is at least what that
 /// axis reads, whatever the brackets of other epochs say (design, section 4).
 ///
-/// It looks at what a node holds of a bucket when an answer has come, if the bucket has lived through more than one
-/// epoch.
+/// It checks a node's allowances for a bucket after each answer, if the bucket has existed in more than one epoch.
 final class Expiry: Invariant {
-    /// What an owner lent of one bucket, and when its axis read what.
+    /// The spans that an owner lent from one bucket, and timestamped readings of its axis.
     private struct Lent {
         var start: Int64
         var end: Int64

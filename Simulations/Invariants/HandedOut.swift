@@ -21,7 +21,7 @@ struct HandedOut {
         return common
     }
 
-    /// Takes a span out again.
+    /// Removes a span.
     mutating func remove(_ start: Int64, _ end: Int64) {
         parts = parts.flatMap { part in
             [(part.start, min(part.end, start)), (max(part.start, end), part.end)].filter { $0.0 < $0.1 }

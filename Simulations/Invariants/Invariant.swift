@@ -67,7 +67,7 @@ package class Invariant {
     /// A reservation has ended. `used` virtual nanoseconds of its span were used. The owner may move them and hand out
     /// the rest again.
     func holderSettled(_ span: HeldSpan, used: Int64, of bucket: RequestedBucket, _ cluster: SimulatedCluster) {}
-    /// From now on, an owner may hand out again what it had handed out of this bucket.
+    /// From now on, an owner may hand out this bucket's spans a second time.
     func tokensComeBack(to id: BucketID) {}
     /// A caller has heard that the bucket was charged `span` virtual nanoseconds. It had asked at the time `asked`.
     func callerCharged(_ span: Int64, to bucket: RequestedBucket, asked: Int64, _ cluster: SimulatedCluster) {}
@@ -75,7 +75,7 @@ package class Invariant {
     func callerGivesBack(_ span: Int64, to id: BucketID) {}
     /// An owner has taken back tokens that it had admitted.
     func ownerTookBack(_ admission: Owner.Admission, _ cluster: SimulatedCluster) {}
-    /// A caller has got a slot.
+    /// A caller has acquired a slot.
     func tookSlot(_ caller: SimulatedCluster.SlotCaller, _ cluster: SimulatedCluster) {}
     /// A caller was told that it has no slot, although its lease is not over.
     func lostSlot(_ caller: SimulatedCluster.SlotCaller, _ cluster: SimulatedCluster) {}
@@ -102,7 +102,8 @@ package class Invariant {
             ]
         return clocks + [
             LendingDisjointness(), ReturnedTokens(), Answers(), CarriedTokens(), ElectionSafety(), StateMachineSafety(),
-            DurableCommit(), MemberChanges(), Reads(), ReplicaAgreement(), Acknowledged(), Monotony(), QueueLimits(),
+            DurableCommit(), MemberChanges(), Reads(), ReplicaAgreement(), Acknowledged(), Monotonicity(),
+            QueueLimits(),
             Accounting(), LogRecovery(),
         ]
     }

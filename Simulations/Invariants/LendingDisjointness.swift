@@ -2,8 +2,8 @@ import Holders
 import LimiterCore
 import NodeRuntime
 
-/// No two spans that nodes lend to embedded clients overlap. A node takes what it lends out of its own table, and
-/// only this node had that (docs/proof.md, "Two steps").
+/// No two spans that nodes lend to embedded clients overlap. A node takes what it lends out of its own table, and no
+/// other node held those spans (docs/proof.md, "Two steps").
 final class LendingDisjointness: Invariant {
     @exclusivity(unchecked) private var spans: [BucketID: HandedOut] = [:]
     /// The last answer to each client. Repeated answers count once.

@@ -5,11 +5,11 @@ import NodeRuntime
 /// Checks that the cluster is useful again once the faults are over.
 ///
 /// It must have one leader and one owner for each range. Every key must get grants if an ideal bucket would give some.
-/// The limits must be used well, and equal holders must get equal parts. A limiter that refuses everything fails here.
+/// The limits must be used well, and equal holders must get equal shares. A limiter that refuses everything fails here.
 package struct Liveness {
     /// After this long without faults, every range must be served.
     package static let recovery: Int64 = 3_000_000_000
-    /// How long use and fairness are measured after that.
+    /// How long utilisation and fairness are measured after that.
     package static let measured: Int64 = 6_000_000_000
 
     private var problems: [(time: Int64, what: String)] = []
@@ -45,8 +45,8 @@ package struct Liveness {
         return liveness.violations
     }
 
-    /// How long the node that lags most needs to catch up, if entries travel one by one, each through its disk. If
-    /// the majority needs this node, nothing is committed before.
+    /// How long the node furthest behind needs to catch up if entries are sent and synced one at a time. If the
+    /// majority needs this node, nothing is committed until then.
     private static func timeToCatchUp(_ cluster: SimulatedCluster) -> Int64 {
         guard cluster.options.conditions.tinyBatches else { return 0 }
         let last = cluster.living.map { cluster.nodes[$0].process!.runtime.lastIndex }
@@ -54,7 +54,7 @@ package struct Liveness {
         return Int64(highest - lowest) * (cluster.options.timeToSync.upperBound + 2 * cluster.options.delay.upperBound)
     }
 
-    /// How long a node that was removed just before healing needs to leave, to join again, and to get its part of the
+    /// How long a node that was removed just before healing needs to leave, to join again, and to get its share of the
     /// ranges.
     private static func timeToReturn(_ cluster: SimulatedCluster) -> Int64 {
         cluster.marks[.memberLeft] > 0 ? 4_000_000_000 : 0
@@ -76,8 +76,8 @@ package struct Liveness {
         }
     }
 
-    /// No node is left behind: after healing, every living node follows its leader, and a node that lacked entries
-    /// has got some.
+    /// No node is left behind: after healing, every living node follows its leader, and a node that lacked entries has
+    /// received some.
     private mutating func judgeFollowers(
         _ cluster: SimulatedCluster, _ due: [Int: (applied: UInt64, commit: UInt64)]
     ) {
@@ -105,8 +105,8 @@ package struct Liveness {
         problems.map { Invariant.Violation(time: $0.time, invariant: "Liveness", what: $0.what) }
     }
 
-    /// The part of the limit that must be used: 0.95. Drifting clocks, slow disks, commands of two bounds, and tables
-    /// smaller than the number of keys (allowances, buckets or bounds) lower it.
+    /// The fraction of the limit that must be used: 0.95. Drifting clocks, slow disks, commands of two bounds, and
+    /// tables smaller than the number of keys (allowances, buckets or bounds) lower it.
     private static func minimumUse(_ cluster: SimulatedCluster) -> Double {
         let options = cluster.options
         let clocks = 2 * Double(cluster.parameters.rho) / 1e9
@@ -122,27 +122,27 @@ package struct Liveness {
         cluster.options.timeToSync.upperBound > 5_000_000
     }
 
-    /// Whether entries go one by one to a slow disk. A node that has to write much then lags, loses its ranges, and
+    /// Whether entries go one by one to a slow disk. A node that has a lot to write then lags, loses its ranges, and
     /// learns late who owns them.
     private static func crawls(_ cluster: SimulatedCluster) -> Bool {
         isSlow(cluster) && cluster.options.conditions.tinyBatches
     }
 
-    /// Checks that the limit is used, and that nodes with equal demand get equal parts.
+    /// Checks that the limit is used, and that nodes with equal demand get equal shares.
     private mutating func judge(_ load: Workload.Load, _ cluster: SimulatedCluster, from: Int64) {
         guard let ledger = cluster.knownLedger(rule: load.rule, key: load.key(0)) else {
             problems.append((cluster.time, "no node accepted a request for '\(load.rule)'"))
             return
         }
         let used = ledger.comparison(from: from)
-        // Demand is random, and with nodes lost for good it may be below the limit. No more is due than an ideal
-        // bucket would have granted.
+        // Demand is random, and with nodes lost for good it may be below the limit. Expect no more than an ideal bucket
+        // would have granted.
         let ideal = min(ledger.terms.tokensPerNanoseconds(Liveness.measured), Double(used.ideal))
         let granted = used.granted
         if Double(granted) < Liveness.minimumUse(cluster) * ideal - 2 {
             problems.append((cluster.time, "'\(load.rule)' granted \(granted) of \(Int64(ideal)) tokens after healing"))
         }
-        // Parts are not equal if a node also asks for clients, or if a holder without room for its allowances has to
+        // Shares are not equal if a node also asks for clients, or if a holder without room for its allowances has to
         // ask for every request.
         let parameters = cluster.parameters
         guard load.onlyNode == nil, cluster.clients.isEmpty,
@@ -163,9 +163,9 @@ package struct Liveness {
         guard let terms = workload.rules.first(where: { $0.name == load.rule }), load.perSecond * 9 >= 10,
             let ledger = cluster.knownLedger(rule: load.rule, key: load.key(0))
         else { return }
-        // The token itself takes its time. What the log had covered may have been lost, but that ends soon after the
+        // The token itself takes time to refill. The span that the log covered may be lost, but it ends soon after the
         // point where the bucket is empty, except with exact rules.
-        let reserved = ledger.terms.exact ? ledger.terms.tolerance / 25 : 0
+        let reserved = ledger.terms.isExact ? ledger.terms.tolerance / 25 : 0
         let due = ledger.terms.emissionInterval * load.maximumCost + reserved + 2_000_000_000
         guard due < Liveness.recovery + Liveness.measured, terms.tokens > 0 else { return }
         if ledger.firstGrant(after: healed) == nil {

@@ -2,11 +2,11 @@ import NodeRuntime
 import Raft
 
 /// Only voters stand for election and lead, so a removed node falls silent (sections 4.2.2 and 4.2.3 of the thesis). A
-/// node becomes a voter only when its disk has what was committed before it joined (section 4.2.1, and decision 16).
+/// node becomes a voter only when its disk has every entry committed before it joined (section 4.2.1, and decision 16).
 final class MemberChanges: Invariant {
-    /// The latest term that had a leader. What earlier leaders believe changes nothing.
+    /// The latest term that had a leader. Earlier leaders are ignored.
     private var term: Term = 0
-    /// What was committed when each learner became one; 0 if its disk was exchanged since then.
+    /// The commit index when each learner joined; 0 if its disk has been replaced since.
     private var learners: [NodeID: LogIndex] = [:]
     private var isJoint = false
 

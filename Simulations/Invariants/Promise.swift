@@ -56,7 +56,7 @@ final class Promise: Invariant {
             now: cluster.time)
     }
 
-    /// Nobody knows when these tokens were taken. So the promise is about the difference.
+    /// It is unknown when these tokens were taken, so the promise applies to the net amount.
     override func ownerTookBack(_ admission: Owner.Admission, _ cluster: SimulatedCluster) {
         admit(admission.id, admission.terms, isNormal: true, admission.time, at: cluster.time, now: cluster.time)
     }
@@ -85,9 +85,10 @@ final class Promise: Invariant {
     ) {
         let (tolerance, interval) = (terms.tolerance, terms.emissionInterval)
         admit(Name(id: id), tolerance: tolerance, interval: interval, span, at: time, now: now)
-        guard isNormal, terms.reserve > 0 else { return }
+        guard isNormal, terms.criticalReserve > 0 else { return }
         admit(
-            Name(id: id, isNormal: true), tolerance: tolerance - terms.reserve, interval: interval, span, at: time,
+            Name(id: id, isNormal: true), tolerance: tolerance - terms.criticalReserve, interval: interval, span,
+            at: time,
             now: now)
     }
 

@@ -2,9 +2,9 @@ import NodeRuntime
 import Raft
 
 /// When a linearizable read completes, its node has applied everything that was committed anywhere before the read
-/// began (section 6.4 of the thesis). So it knows every rule and every member that somebody was told to be in force.
+/// began (section 6.4 of the thesis). So it knows every rule and every member that has been confirmed to a caller.
 final class Reads: Invariant {
-    /// The last entry that any node has called committed.
+    /// The last entry that any node has reported as committed.
     @exclusivity(unchecked) private var committed: LogIndex = 0
     /// The log index that each pending read must reach, by the read's number.
     private var due: PerNode<[UInt64: LogIndex]> = PerNode()

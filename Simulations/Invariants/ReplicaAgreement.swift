@@ -3,8 +3,8 @@ import LimiterCore
 import NodeRuntime
 import Raft
 
-/// Replicas that have applied the same entries are the same, byte by byte; and a rule that was answered as applied
-/// stays applied until it is deleted.
+/// Replicas that have applied the same entries are identical, byte for byte. A rule that was confirmed as applied stays
+/// applied until it is deleted.
 final class ReplicaAgreement: Invariant {
     private var states: [LogIndex: UInt64] = [:]
     private var turn = 0
@@ -13,7 +13,7 @@ final class ReplicaAgreement: Invariant {
 
     override func looked(_ cluster: SimulatedCluster) {
         turn += 1
-        // Compare every two seconds. A state has some kilobytes, and a difference does not go away.
+        // Compare every two seconds. A state takes a few kilobytes, and a difference does not go away.
         if turn % 100 == 0 { compare(cluster) }
     }
 

@@ -5,7 +5,7 @@ import Owners
 /// No two spans of a bucket that were handed out overlap, whether by one owner or by two (design, section 2).
 ///
 /// It reads the owners' own records of what they lend and spend, which include allowances for their own nodes. Where
-/// tokens come back, spans are handed out again, and ``Promise`` judges alone.
+/// tokens come back, spans are handed out again, and only ``Promise`` checks them.
 final class SpanDisjointness: Invariant {
     @exclusivity(unchecked) private var spans: [BucketID: HandedOut] = [:]
 

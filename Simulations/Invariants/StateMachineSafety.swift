@@ -25,7 +25,7 @@ final class StateMachineSafety: Invariant {
             checked[node] = (process.incarnation, commit)
         }
         // A new leader has every entry that was committed in an earlier term. It may lack those of later terms: a
-        // candidate that stood still may count its votes after another node has led.
+        // candidate that was paused may count its votes after another node has led.
         if process.vitals.role == .leader, wasLeader[node] != process.vitals.term {
             wasLeader[node] = process.vitals.term
             let last = lastOfTerm.filter { $0.key < process.vitals.term }.values.max() ?? 0

@@ -3,12 +3,12 @@ import LimiterCore
 import NodeRuntime
 import Owners
 
-/// Two tenures of one range hand out spans that are apart by the drift of their clocks (design, section 3: `margin =
-/// 2 rho (horizon + grace)`).
+/// Two tenures of one range hand out spans that are separated by the drift of their clocks (design, section 3: `margin
+/// = 2 rho (horizon + grace)`).
 ///
-/// A new tenure hands out nothing that begins less than the margin after what an earlier one handed out ahead of its
-/// axis, unless the earlier one has given the range back. A process that still hands out under an earlier epoch is
-/// behind the new axis by no more than the margin.
+/// If an earlier tenure handed out spans ahead of its axis, a new tenure's spans begin at least one margin after them,
+/// unless the range was given back. A process that still hands out spans under an earlier epoch lags the new axis by at
+/// most the margin.
 final class ZombieMargin: Invariant {
     private struct Bucket {
         var epoch: UInt64
@@ -31,7 +31,7 @@ final class ZombieMargin: Invariant {
     }
 
     @exclusivity(unchecked) private var buckets: [BucketID: Bucket] = [:]
-    /// Buckets to which tokens have come back. What was handed out of them may end earlier by now.
+    /// Buckets to which tokens have come back. The spans handed out from them may now end earlier.
     @exclusivity(unchecked) private var reused: Set<BucketID> = []
 
     @exclusivity(unchecked) private var served: PerNode<UInt64> = PerNode()

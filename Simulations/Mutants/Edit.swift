@@ -4,16 +4,16 @@
 /// If it occurs more often, `within` is a longer text that occurs once and contains it once.
 package struct Edit: Sendable {
     package enum Kind: Sendable {
-        /// An expression takes the place of another one of the same type.
+        /// An expression replaces another one of the same type.
         case expression
-        /// Statements take the place of others, or of none. They declare nothing that later lines need.
+        /// Statements replace zero or more other statements. They declare nothing that later lines need.
         case statements
         /// Statements are added in front of the original text, which stays.
         case insertion
     }
 
     package let kind: Kind
-    /// The path from the top of the repository.
+    /// The path relative to the repository root.
     package let file: String
     package let original: String
     package let replacement: String

@@ -43,5 +43,19 @@ extension Mutant {
             .expression(
                 "max(end - time, bucket.record.spentStart, axis)", becomes: "max(bucket.record.spentStart, axis)",
                 in: returns)),
+        Mutant(
+            "charges.reports-held-as-spent",
+            "A node says that it has spent all of an allowance, so tokens that it still has can be given back.",
+            .expression(
+                "min(gone[i].end, start)", becomes: "gone[i].end",
+                in: "Sources/LimiterCore/AllowanceTable+Returns.swift")),
+        Mutant(
+            "charges.receipt-leaves-the-tat",
+            "The last span of a reservation that has several stays free.",
+            .remove("bucket.tat = last.end", in: returns)),
+        Mutant(
+            "charges.receipt-uses-nothing",
+            "All spans of a receipt are free again, also what was used of them.",
+            .expression("receipt.used", becomes: "Int64(0)", in: "Sources/Owners/Receipts.swift")),
     ]
 }

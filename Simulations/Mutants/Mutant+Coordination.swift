@@ -317,15 +317,15 @@ extension Mutant {
         Mutant(
             "coordination.never-proposes-again",
             "A cover that was lost with its leader is never proposed again (section 3).",
-            .expression("now - inFlight[i].proposedAt > patience", becomes: "false", in: ownerLog)),
+            .expression("now - inFlight[i].proposedAt > timeout", becomes: "false", in: ownerLog)),
         Mutant(
             "coordination.never-repeats-reports",
             "A report that was lost is never sent again (section 5).",
             .expression("now - conversations[i].lastSent > repeatAfter(i)", becomes: "false", in: reports),
-            // Giving up the report would hide the bug: its requests are then asked again.
+            // Giving up the report would hide the bug: its requests are then sent again.
             .remove(
                 """
-                for i in conversations.indices where conversations[i].outstanding != nil && now - conversations[i].firstSent > patience { abandon(i) }
+                for i in conversations.indices where conversations[i].outstanding != nil && now - conversations[i].firstSent > requestTimeout { abandon(i) }
                 """, in: holderTime)),
         Mutant(
             "coordination.never-reassigns",

@@ -18,7 +18,7 @@ extension Mutant {
                     complete(number, .applied(raft.lastIndex))
                     return number
                 }
-                """, before: "changes.append((number, ticks + NodeRuntime.changePatience))", in: runtime)),
+                """, before: "changes.append((number, ticks + NodeRuntime.changeTimeout))", in: runtime)),
         Mutant(
             "node.majority-forms",
             "A new cluster forms when a majority of the listed disks is empty, beside those that are full (decision 16).",

@@ -210,6 +210,11 @@ extension Mutant {
             "A node that was removed, emptied and added again votes because of what its lost disk had (decision 16).",
             .expression("progress[position].match < progress[position].learnerSince", becomes: "false", in: members)),
         Mutant(
+            "raft.promotes-stand-ins",
+            "An empty folder becomes a voter although the volume that it stood in for is back.",
+            .expression("oldDiskIsBack(of: progress[position])", becomes: "false", in: members),
+            regression: "remounted-volume-loses-its-vote.json"),
+        Mutant(
             "raft.overlapping-steps",
             "The next step of a change begins before the one before is committed (paper, section 6).",
             .expression("log.memberships.latest.index <= commitIndex", becomes: "true", in: members)),

@@ -6,7 +6,7 @@ extension Mutant {
         Mutant(
             "slots.one-too-many",
             "A key has one caller more than slots (design, section 9).",
-            .expression("pool.held < slots", becomes: "pool.held <= slots", in: slotTable)),
+            .expression("usage(of: id).held < slots", becomes: "usage(of: id).held <= slots", in: slotTable)),
         Mutant(
             "slots.expires-renewed",
             "A lease ends although the caller has renewed it since (design, section 9).",
@@ -26,7 +26,7 @@ extension Mutant {
             "slots.dead-node-frees",
             "When a node dies, the slots of its callers are free (design, section 9).",
             .expression(
-                "$0.grant == nil && $0.claim.origin == origin", becomes: "$0.claim.origin == origin", in: slotTable)),
+                "$0.isPending && $0.claim.origin == origin", becomes: "$0.claim.origin == origin", in: slotTable)),
         Mutant(
             "slots.same-generation",
             "The generation of a slot does not grow with each caller (design, section 9).",
@@ -45,5 +45,21 @@ extension Mutant {
                 "queue.append(.giveBack(id))",
                 within: "queue.append(.giveBack(id)) return } // The entry was committed",
                 in: slotDesk)),
+        Mutant(
+            "slots.spare-stays",
+            "A node still keeps a slot that it has handed out (proof, \"Slots\").",
+            .expression("spares.remove(at: newest)", becomes: "spares[newest]", in: "Sources/Slots/SpareSlots.swift")),
+        Mutant(
+            "slots.spare-has-whole-lease",
+            "The time for which a node has kept a slot does not count against its lease (proof, \"Slots\").",
+            .expression("max(0, now - spare.askedAt)", becomes: "0", in: slotDesk)),
+        Mutant(
+            "slots.tells-of-offer",
+            "A caller hears of a slot before its node has accepted it (proof, \"Slots\").",
+            .expression("!grant.isOffer", becomes: "true", within: "guard !grant.isOffer, let mark", in: slotDesk)),
+        Mutant(
+            "slots.shelf-keeps-generation",
+            "An embedded client passes a slot on under the same generation (design, section 9).",
+            .remove("lease.generation += 1", in: "Sources/Slots/SlotShelf.swift")),
     ]
 }

@@ -1,6 +1,6 @@
 /// A bug that can be planted on purpose, to see whether the simulator notices it ("mutation testing").
 ///
-/// The sources know nothing of it. It consists of text replacements, which `simulate mutants` applies to a copy of the
+/// The sources do not contain it. It consists of text replacements, which `simulate mutants` applies to a copy of the
 /// sources. There each replacement gets a switch, so that one build has all bugs, and each process turns on one of
 /// them.
 package struct Mutant: Sendable {
@@ -9,11 +9,14 @@ package struct Mutant: Sendable {
     /// What goes wrong, and which section of the design or of Raft's paper rules it out.
     package let summary: String
     package let edits: [Edit]
+    /// A file in `Simulations/Regressions` that the hunt tries first, if hardly any seed provokes the bug.
+    package let regression: String?
 
-    init(_ name: String, _ summary: String, _ edits: Edit...) {
+    init(_ name: String, _ summary: String, _ edits: Edit..., regression: String? = nil) {
         self.name = name
         self.summary = summary
         self.edits = edits
+        self.regression = regression
     }
 
     /// All of them, in the order in which they are hunted.

@@ -13,7 +13,7 @@ package struct Planting {
     private var sources: [String: SourceText] = [:]
     private var changes: [String: [Change]] = [:]
 
-    /// `read` returns the text of a file, given its path from the top of the repository; nil if there is none.
+    /// `read` returns the text of a file, given its path relative to the repository root; nil if there is none.
     package init(_ bugs: [Mutant] = Mutant.all, read: (_ path: String) throws -> String?) rethrows {
         for (number, bug) in bugs.enumerated() {
             for edit in bug.edits {
@@ -58,7 +58,7 @@ package struct Planting {
             "\(bug.name): this text occurs \(count) times in \(file), and should occur once:\n\(text)\n\(advice)")
     }
 
-    /// Two bugs may change the very same text, but not parts of each other's.
+    /// Two bugs may change exactly the same text, but their edits must not partly overlap.
     private mutating func checkOverlaps(in file: String, bugs: [Mutant]) {
         changes[file]!.sort { ($0.place.lowerBound, $0.place.upperBound) < ($1.place.lowerBound, $1.place.upperBound) }
         for (one, next) in zip(changes[file]!, changes[file]!.dropFirst())

@@ -1,4 +1,4 @@
-/// The text of a source file, in which a piece of code is found however it is broken into lines.
+/// The text of a source file. Searches in it ignore line breaks.
 struct SourceText {
     let bytes: [UInt8]
     /// The bytes that are not spaces, and where they are.

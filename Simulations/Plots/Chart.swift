@@ -35,7 +35,8 @@ package struct Chart: Sendable {
     package struct Series: Sendable {
         package var name: String
         package var points: [Point]
-        /// Whether the line is calculated and not measured. It is thin and dashed, in the colour of the series before.
+        /// Whether the line is calculated rather than measured. It is thin and dashed, in the colour of the previous
+        /// series.
         package var isReference: Bool
 
         package init(_ name: String, _ points: [Point], isReference: Bool = false) {
@@ -191,7 +192,7 @@ private func escaped(_ text: String) -> String {
     return out
 }
 
-/// A coordinate with at most one digit after the point.
+/// A coordinate with at most one decimal place.
 private func text(_ value: Double) -> String {
     let tenths = Int((value * 10).rounded())
     let sign = tenths < 0 ? "-" : ""
@@ -199,7 +200,7 @@ private func text(_ value: Double) -> String {
     return size % 10 == 0 ? "\(sign)\(size / 10)" : "\(sign)\(size / 10).\(size % 10)"
 }
 
-/// A tick's number, short: 1500000 is 1.5M.
+/// A short tick label: 1500000 becomes 1.5M.
 private func label(_ value: Double) -> String {
     for (limit, unit) in [(1e9, "G"), (1e6, "M"), (1e3, "k")] where value.magnitude >= limit {
         return short(value / limit) + unit

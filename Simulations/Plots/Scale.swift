@@ -17,8 +17,8 @@ struct Scale {
         ticks = (0...count).map { start + Double($0) * step }
     }
 
-    /// A logarithmic axis from the power of ten below to the one above; over less than two of them with ticks at 2 and
-    /// 5, and over more than eight at every second.
+    /// A logarithmic axis between the enclosing powers of ten. With fewer than two decades, it adds ticks at 2 and 5.
+    /// With more than eight, it has a tick at every other decade.
     init(logarithmicFrom low: Double, to high: Double) {
         isLogarithmic = true
         let first = Scale.power(below: low)
@@ -39,7 +39,7 @@ struct Scale {
         ticks = marks.filter { $0 >= start * (1 - 1e-9) && $0 <= end * (1 + 1e-9) }
     }
 
-    /// The position of a value: 0 at the low end, 1 at the high end. Values outside are moved to the nearer end.
+    /// The position of a value: 0 at the low end, 1 at the high end. Values outside the range are clamped.
     func place(of value: Double) -> Double {
         let share: Double
         if isLogarithmic {

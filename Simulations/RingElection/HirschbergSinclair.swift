@@ -11,7 +11,7 @@ public struct HirschbergSinclair: RingElector {
     public enum Message: Equatable, Sendable {
         /// "Does anyone within this many hops have a greater UID?" `hopsLeft` includes the current hop.
         case probe(UInt64, hopsLeft: UInt64)
-        /// "Nobody in this direction has", on the way back.
+        /// The reply: "Nobody in this direction does."
         case echo(UInt64)
         case stop(leader: UInt64)
     }

@@ -8,7 +8,7 @@
 ///
 /// Messages in a ring of `n`, when all start: at best `2n - 1` (UIDs ascend clockwise: all but one are swallowed at
 /// once), at worst `n(n+1)/2` (they descend), on average over all orders `n * H_n` with `H_n = 1 + 1/2 + … + 1/n`; and
-/// `n` more for the announcement. Links may reorder: only one UID is ever passed by all.
+/// `n` more for the announcement. Links may reorder: only one UID is ever forwarded by every member.
 public struct LCR: RingElector {
     public enum Message: Equatable, Sendable {
         /// "Can anyone beat this UID?"

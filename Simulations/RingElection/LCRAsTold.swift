@@ -25,11 +25,11 @@ public struct LCRAsTold: RingElector {
     public let uid: UInt64
     public let reading: Reading
     public private(set) var leader: UInt64?
-    /// How often this member has declared itself leader. It does so each time its UID returns, until its own
+    /// How many times this member has declared itself leader. It does so each time its UID returns, until its own
     /// announcement stops it.
     public private(set) var declarations = 0
     private var hasStarted = false
-    /// Whether the message to stop has arrived. After that, the member does nothing.
+    /// Whether the stop message has arrived. After that, the member does nothing.
     private var hasStopped = false
 
     public init(uid: UInt64, reading: Reading) {

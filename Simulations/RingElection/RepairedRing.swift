@@ -17,12 +17,12 @@ public struct RepairedRing: Sendable {
     public struct Settings: Sendable {
         /// How long a member waits for a receipt before it repeats a message, in ticks.
         public var receiptTicks: UInt64 = 3
-        /// How often a message is sent before its receiver is suspected.
+        /// How many times a message is sent before its receiver is suspected.
         public var tries = 4
         /// The time between a leader's announcements, in ticks.
         public var announcementTicks: UInt64 = 5
         /// How long a member waits for an announcement before it starts an election, in ticks.
-        public var patienceTicks: UInt64 = 25
+        public var timeoutTicks: UInt64 = 25
         /// The time between questions to a suspected member, in ticks.
         public var questionTicks: UInt64 = 25
 
@@ -98,7 +98,7 @@ public struct RepairedRing: Sendable {
         self.settings = settings
         suspects = Array(repeating: false, count: uids.count)
         taken = Array(repeating: 0, count: uids.count)
-        deadline = settings.patienceTicks
+        deadline = settings.timeoutTicks
         nextQuestion = settings.questionTicks
     }
 
@@ -120,7 +120,7 @@ public struct RepairedRing: Sendable {
     public mutating func start() {
         elections += 1
         leader = nil
-        deadline = now + settings.patienceTicks
+        deadline = now + settings.timeoutTicks
         put(.token(uid))
     }
 
@@ -180,14 +180,14 @@ public struct RepairedRing: Sendable {
             if winner == uid { return }  // it has come home
             if isLeader, winner < uid { return }  // ours will reach it
             leader = winner
-            deadline = now + settings.patienceTicks
+            deadline = now + settings.timeoutTicks
             pass(body, of: winner)
         }
     }
 
     private mutating func resign() {
         leader = nil
-        deadline = now + settings.patienceTicks
+        deadline = now + settings.timeoutTicks
     }
 
     private mutating func announce() {

@@ -10,8 +10,8 @@ package struct Shrink {
 
     /// The smallest schedule that violates the same invariant as `schedule`.
     ///
-    /// It needs each of its faults. If it also fails with better conditions or in a shorter time, it has those. If
-    /// `schedule` does not fail, the result is `schedule` itself.
+    /// Every remaining fault is needed. The result also uses milder conditions or a shorter run if it still fails with
+    /// them. If `schedule` does not fail, the result is `schedule` itself.
     package static func smallest(
         of schedule: Schedule, told: (Progress) -> Void = { _ in }
     ) throws -> (schedule: Schedule, tries: Int) {

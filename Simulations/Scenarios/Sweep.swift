@@ -68,6 +68,6 @@ package struct Sweep: Sendable {
         }
     }
 
-    /// The number of seeds from which the required marks are checked.
+    /// The minimum number of seeds for checking the required marks.
     package static let enoughForMarks = 200
 }

@@ -1,4 +1,4 @@
-/// Events in the order of their times. Of two events at the same time, the one that was pushed first comes first.
+/// Events in time order. Of two events at the same time, the one that was pushed first comes first.
 ///
 /// It is inlinable, so that other modules can specialise it for their own events. Otherwise it would be several times
 /// as slow. The heap sorts the indices of the events and not the events themselves, which are large and expensive to

@@ -1,4 +1,4 @@
-/// One fault, as data. So it can be saved, left out and replayed.
+/// One fault, represented as data so that it can be saved, left out and replayed.
 package struct Fault: Codable, Equatable, Sendable {
     package enum Kind: String, Codable, CaseIterable, Sendable {
         /// The process dies at any moment and restarts after `duration`. The first `amount` parts of its unfinished
@@ -6,11 +6,11 @@ package struct Fault: Codable, Equatable, Sendable {
         case crash
         /// Every process dies, and starts again within `duration`.
         case crashEverybody
-        /// Stops the process for `duration` while its clock goes on.
+        /// Stops the process for `duration` while its clock keeps running.
         case pause
         /// Cuts the node off from all others for `duration`.
         case isolate
-        /// Splits the nodes in two groups for `duration`; `amount` says which are in the first, one bit each.
+        /// Splits the nodes into two groups for `duration`; `amount` says which are in the first, one bit each.
         case split
         /// Nothing passes from the node to node `amount` for `duration`.
         case oneWay
@@ -18,7 +18,7 @@ package struct Fault: Codable, Equatable, Sendable {
         case cutFromLog
         /// All messages between the node and the others take `amount` nanoseconds longer for `duration`.
         case slowLinks
-        /// For `duration`, messages are lost, repeated and delayed, `amount` in a thousand each.
+        /// For `duration`, messages are lost, repeated and delayed, each at a rate of `amount` per thousand.
         case storm
         /// Writes take `amount` nanoseconds longer for `duration`.
         case slowDisk
@@ -29,24 +29,24 @@ package struct Fault: Codable, Equatable, Sendable {
         case fullDisk
         /// One bit on the disk flips, which the next start finds.
         case rot
-        /// The next write goes to a wrong place, which the next start finds.
+        /// The next write goes to the wrong place, which the next start finds.
         case misdirect
         /// The node stops. After `duration`, it starts with an empty disk.
         case wipe
         /// The node is removed from the cluster, and with it the next `amount` nodes. After `duration`, they are added
         /// again with empty disks.
         case leave
-        /// The disks of a majority, beginning with this node, are not there for `duration`, as if nobody had mounted
+        /// The disks of a majority, beginning with this node, are missing for `duration`, as if nobody had mounted
         /// them. Their nodes run with empty folders meanwhile.
         case unmount
         /// The node restarts at another address.
         case move
-        /// Like `wipe`, but with a copy of the disk as it is now. The node goes on for `amount` nanoseconds (0: half
-        /// a second) before it stops.
+        /// Like `wipe`, but with a copy of the disk as it is now. The node keeps running for `amount` nanoseconds (0:
+        /// half a second) before it stops.
         case oldDisk
         /// `amount` of the embedded clients die, and their allowances are lost. New ones replace them after `duration`.
         case clientCrash
-        /// `amount` of the embedded clients stop for `duration` while their clocks go on.
+        /// `amount` of the embedded clients stop for `duration` while their clocks keep running.
         case clientPause
         /// An embedded client lies: it connects and sends `amount` well-formed reports with absurd numbers.
         case forge
@@ -56,13 +56,13 @@ package struct Fault: Codable, Equatable, Sendable {
         case drift
         /// The clock jumps by `amount` nanoseconds, and nobody notices. The promise does not cover this.
         case step
-        /// The machine is suspended for `duration`, and its clock stands still. The driver notices when it goes on.
+        /// The machine is suspended for `duration`, and its clock stops. The driver notices when it resumes.
         case suspend
         /// The driver no longer trusts the node's clock.
         case distrust
         /// The node gives its ranges away, stops, and starts again after `duration`.
         case drain
-        /// The node starts an election without a reason.
+        /// The node starts an election for no reason.
         case campaign
         /// The node starts an election at once, without asking for pre-votes.
         case stand
@@ -71,9 +71,10 @@ package struct Fault: Codable, Equatable, Sendable {
         case lag
         /// The clock jumps ahead by `amount` nanoseconds. The driver notices it before it does anything else.
         case leap
-        /// A rule is applied again with another burst: `amount` in a thousand of the first.
+        /// A rule is applied again with another burst: `amount` thousandths of the original.
         case changeRule
-        /// A rule is deleted, and added again after `duration` with another burst: `amount` in a thousand of the first.
+        /// A rule is deleted, and added again after `duration` with another burst: `amount` thousandths of the
+        /// original.
         case replaceRule
         /// For `duration`, the node's messages leave `amount` nanoseconds after the clock was read.
         case stall
@@ -110,7 +111,7 @@ package struct Fault: Codable, Equatable, Sendable {
         self.amount = amount
     }
 
-    /// The fault as text for people.
+    /// A human-readable description of the fault.
     package var text: String {
         let whom =
             switch target {

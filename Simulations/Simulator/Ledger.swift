@@ -13,7 +13,7 @@ package struct Ledger {
     package let terms: BucketTerms
     /// The key that callers ask for. It is the same for all versions of the rule.
     package var key: String?
-    /// The rule and its version; nil if the caller brought the limit.
+    /// The rule and its version; nil if the caller supplied the limit.
     package var rule: String?
     package var version: UInt64 = 0
     package let range: RangeID?
@@ -104,7 +104,7 @@ package struct Ledger {
         return (grants.reduce(0) { $0 + ($1.time >= from && $1.time < to ? $1.cost : 0) }, ideal)
     }
 
-    /// Granted tokens as a part of what an ideal bucket would have granted.
+    /// Granted tokens as a fraction of what an ideal bucket would have granted.
     package func utilisation(from: Int64 = 0, to: Int64 = .max) -> Double {
         let (granted, ideal) = comparison(from: from, to: to)
         return ideal == 0 ? 1 : Double(granted) / Double(ideal)

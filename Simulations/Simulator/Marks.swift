@@ -23,15 +23,19 @@ package struct Marks: Sendable {
         case memberLeft, memberJoined
         /// Most nodes ran with empty folders for a while.
         case disksUnmounted
-        /// A node was told that a process had ended, truly or because a firewall refused its connections.
+        /// A node was told that a process had ended, either correctly or because a firewall refused its connections.
         case endingNoticed, endingImagined
         case clientCrash
         /// Permits were gathered; tokens were put back.
         case gathering, returned
+        /// A permit consisted of several spans.
+        case receipt
         /// A bucket was charged afterwards, or got tokens back.
         case charged
         /// A caller got a slot.
         case slot
+        /// A caller got a slot without a message.
+        case slotKeptByNode, slotKeptByClient
         /// A node received forged reports from a client and survived.
         case forgedReport
     }

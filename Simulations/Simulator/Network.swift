@@ -24,8 +24,7 @@ package struct Network {
     /// Whether every link carries messages.
     var isWhole: Bool { cuts.allSatisfy { $0 == 0 } }
 
-    /// Cuts one direction of one link, or joins it again. It carries messages once it was joined as often as it was
-    /// cut.
+    /// Cuts one direction of one link, or restores it. It carries messages again once every cut has been undone.
     package mutating func setCut(from i: Int, to j: Int, _ isCut: Bool) {
         let link = link(from: i, to: j)
         cuts[link] = max(0, cuts[link] + (isCut ? 1 : -1))
@@ -40,6 +39,6 @@ package struct Network {
         }
     }
 
-    /// Joins all links.
+    /// Restores all links.
     mutating func join() { cuts = Array(repeating: 0, count: cuts.count) }
 }

@@ -14,7 +14,7 @@ extension Schedule {
         /// How long after its horizon a tenure may hand out what is reserved, in nanoseconds.
         package var grace: Int64 = 10_000_000_000
         /// How many live buckets an owner keeps for each range, and how many bounds the state of the log keeps. They
-        /// forget what exceeds that.
+        /// forget any excess.
         package var bucketsPerRange = 65_536
         package var boundsPerRange = 65_536
         /// Bytes of entries that a node keeps behind its snapshot for followers that lag. With 0, those are sent
@@ -22,9 +22,9 @@ extension Schedule {
         package var retainedBytes = 1 << 20
         /// Whether appends have one entry each, and snapshots come in tiny pieces.
         package var tinyBatches = false
-        /// Whether the production log writes and recovers files on each disk. Otherwise a model stands for it.
+        /// Whether the production log writes and recovers files on each disk. Otherwise a model stands in for it.
         package var logsInFiles = false
-        /// The number of embedded clients, which ask in addition to the callers of the nodes.
+        /// The number of embedded clients, which send requests in addition to the nodes' own callers.
         package var clients = 0
         /// How often each node and client gathers several permits or reserves tokens, per second, until the faults end.
         package var gatheringsPerSecond = 0
@@ -36,14 +36,14 @@ extension Schedule {
         package var lost: [Int] = []
         /// Entries after which a node compacts its log.
         package var compactAfterEntries: UInt64 = 50_000
-        /// The stretch of virtual time that any bucket may run ahead without a log record, in nanoseconds.
+        /// How far any bucket may run ahead in virtual time without a log record, in nanoseconds.
         package var minimumSlack: Int64 = 250_000_000
         /// The maximum number of bounds in one command.
         package var boundsPerCommand = 8_192
         /// Whether Raft uses pre-votes and CheckQuorum.
         package var preVote = true
         package var checkQuorum = true
-        /// Heartbeats, elections, detection, patience and isolation, in percent of their defaults.
+        /// Heartbeats, elections, detection, request timeouts and isolation, in percent of their defaults.
         package var timingPercent: Int64 = 100
 
         package init() {}

@@ -12,11 +12,10 @@ package struct Schedule: Codable, Equatable, Sendable {
     package var faultTime: Int64
     package var conditions: Conditions
     package var workload: Workload
-    package var faults: [Fault]
+    package var faults: [Fault] = []
 
     package init(
-        seed: UInt64, profile: String, nodes: Int, faultTime: Int64, conditions: Conditions, workload: Workload,
-        faults: [Fault]
+        seed: UInt64, profile: String, nodes: Int, faultTime: Int64, conditions: Conditions, workload: Workload
     ) {
         self.seed = seed
         self.profile = profile
@@ -24,10 +23,9 @@ package struct Schedule: Codable, Equatable, Sendable {
         self.faultTime = faultTime
         self.conditions = conditions
         self.workload = workload
-        self.faults = faults
     }
 
-    /// Why the promise does not cover what happens here; nil if it does.
+    /// Why the promise does not cover this schedule; nil if it does.
     package var label: String? {
         if conditions.drift > conditions.rho / 2 { return "clocks beyond rho / 2" }
         if faults.contains(where: { $0.kind == .step }) { return "clocks that jump" }

@@ -4,6 +4,7 @@ package import LimiterCore
 import NodeRuntime
 import Owners
 import Raft
+import Slots
 
 /// An embedded client in a ``SimulatedCluster``.
 ///
@@ -17,12 +18,17 @@ package final class SimulatedClient {
         package var directory: RuleDirectory?
         fileprivate var connection: Connection?
         fileprivate var asked: [UInt64: Asked] = [:]
+        var shelf = SlotShelf()
+        var slotReplies: [UInt64: SlotReply] = [:]
 
         init(runtime: consuming ClientRuntime<TableStore>, store: TableStore) {
             self.runtime = runtime
             self.store = store
         }
     }
+
+    /// What a caller does with the answer to its request about a slot.
+    typealias SlotReply = (SimulatedCluster, Process, SlotAnswer) -> Void
 
     fileprivate struct Asked {
         var id: BucketID
@@ -47,7 +53,7 @@ package final class SimulatedClient {
     package let weight: UInt32
     package fileprivate(set) var process: Process?
     fileprivate(set) var clock: SimulatedClock
-    /// The end of the current pause. Until then, the process gets no events, but its clock goes on.
+    /// The end of the current pause. Until then, the process gets no events, but its clock keeps running.
     package fileprivate(set) var pausedUntil: Int64 = 0
     fileprivate var starts: UInt64 = 0
     package fileprivate(set) var messagesSent = 0
@@ -101,16 +107,17 @@ extension SimulatedCluster {
 
     /// Kills the process. Its allowances are lost.
     package func killClient(_ i: Int) {
+        if let process = clients[i].process { hangUp(i, process) }
         clients[i].process = nil
         trace.note("client-crash", at: time, [("client", .int(Int64(i)))])
     }
 
-    /// Pauses the process for `duration`. Its clock goes on.
+    /// Pauses the process for `duration`. Its clock keeps running.
     package func pauseClient(_ i: Int, for duration: Int64) {
         clients[i].pausedUntil = max(clients[i].pausedUntil, time + duration)
     }
 
-    private func onClient(_ i: Int, _ process: SimulatedClient.Process, _ body: @escaping (SimulatedCluster) -> Void) {
+    func onClient(_ i: Int, _ process: SimulatedClient.Process, _ body: @escaping (SimulatedCluster) -> Void) {
         guard clients[i].process === process else { return }
         guard clients[i].pausedUntil <= time else {
             after(clients[i].pausedUntil - time) { $0.onClient(i, process, body) }
@@ -144,6 +151,8 @@ extension SimulatedCluster {
                     id: id, node: node, incarnation: there.incarnation, lastArrivalUp: cluster.time,
                     lastArrivalDown: cluster.time)
                 process.runtime.connected(entropy: cluster.draws.next(.process, 1_000 + i))
+                let now = cluster.clients[i].clock.reading(at: cluster.time)
+                for slot in process.shelf.takeAll() { process.runtime.giveBack(slot, now: now) }
                 cluster.deliver(to: node, of: process, i) { runtime, _ in runtime.clientConnected(id) }
             }
         }
@@ -152,9 +161,16 @@ extension SimulatedCluster {
     /// Closes the client's connection, or notes that it was lost.
     private func disconnect(_ i: Int, _ process: SimulatedClient.Process) {
         guard process.connection != nil else { return }
+        hangUp(i, process)
         process.connection = nil
         process.runtime.disconnected()
         connect(i, process)
+    }
+
+    /// Lets the node notice that the connection is closed. That matters only for slots.
+    private func hangUp(_ i: Int, _ process: SimulatedClient.Process) {
+        guard options.slotRule != nil, let connection = process.connection else { return }
+        deliver(to: connection.node, of: process, i) { runtime, _ in runtime.clientDisconnected(connection.id) }
     }
 
     /// Delivers something to the client's node, in order, if both ends are still connected by then.
@@ -230,7 +246,7 @@ extension SimulatedCluster {
         }
     }
 
-    private func finishClient(_ i: Int, _ process: SimulatedClient.Process) {
+    func finishClient(_ i: Int, _ process: SimulatedClient.Process) {
         let now = clients[i].clock.reading(at: time)
         let outputs = process.runtime.finish(now: now)
         if let directory = outputs.directory { process.directory = directory }
@@ -244,6 +260,7 @@ extension SimulatedCluster {
                 }
             }
         }
+        if carryOutSlots(outputs, of: process, now: now) { finishClient(i, process) }
         if outputs.isToldToGo { disconnect(i, process) }
     }
 
@@ -276,7 +293,7 @@ extension SimulatedCluster {
             }
             trace.note(
                 "admit", at: time, [("key", .text(key)), ("cost", .int(cost)), ("client", .int(Int64(i)))],
-                told: [("at", .int(time)), ("version", .int(Int64(bucket.ruleVersion)))])
+                details: [("at", .int(time)), ("version", .int(Int64(bucket.ruleVersion)))])
             return true
         }
         clients[i].forwarded += 1
@@ -312,8 +329,8 @@ extension SimulatedCluster {
         if decision.isAllowed {
             trace.note(
                 "admit", at: time, [("cost", .int(request.cost)), ("client", .int(Int64(i)))],
-                told: [("key", .text(request.key))]
-                    + told(decision, request.id, version: request.version, cost: request.cost))
+                details: [("key", .text(request.key))]
+                    + admissionFields(decision, request.id, version: request.version, cost: request.cost))
         }
     }
 
@@ -324,7 +341,7 @@ extension SimulatedCluster {
         clientLoad(i, perSecond: perSecond, until: end) { $0.clientRequest(i, rule: rule, key: key, cost: cost) }
     }
 
-    /// Calls `ask` until `end`, at random intervals with the given mean. Its randomness is that of client `i`.
+    /// Calls `ask` until `end`, at random intervals with the given mean. It uses the random stream of client `i`.
     package func clientLoad(
         _ i: Int, perSecond: Double, until end: Int64, _ ask: @escaping (SimulatedCluster) -> Void
     ) {

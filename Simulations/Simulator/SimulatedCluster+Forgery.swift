@@ -43,17 +43,18 @@ extension SimulatedCluster {
             key: key.map { Array($0.key.utf8) } ?? [UInt8(draws.below(256, .forgery))])
         let (range, id) = bucket.map { ($0.range, $0.id) } ?? directory.bucket(terms: terms, key: name.key)
         let units = min(2, terms.tolerance / terms.emissionInterval)
-        let waiting = WaitingGroup(
+        var waiting = WaitingGroup(
             firstTicket: extreme() >> 1, count: UInt32(1 + draws.below(20, .forgery)),
             time: terms.emissionInterval * draws.within(0...units, .forgery),
-            maximumWait: isReal ? 0 : draws.within(0...Rule.maximumDelay, .forgery),
-            gathers: draws.chance(permille: 300, .forgery))
-        return ReportItem(
-            range: range, id: id, terms: terms, used: Int64(extreme() >> 1),
-            refused: UInt32(truncatingIfNeeded: extreme()), want: Int64(extreme() >> 1),
-            weight: UInt32(1 + draws.below(Int(Report.maximumClientWeight), .forgery)),
-            waiting: draws.chance(permille: 500, .forgery) ? [waiting] : [],
-            name: name)
+            maximumWait: isReal ? 0 : draws.within(0...Rule.maximumDelay, .forgery))
+        waiting.gathers = draws.chance(permille: 300, .forgery)
+        var item = ReportItem(range: range, id: id, terms: terms, used: Int64(extreme() >> 1))
+        item.refused = UInt32(truncatingIfNeeded: extreme())
+        item.want = Int64(extreme() >> 1)
+        item.weight = UInt32(1 + draws.below(Int(Report.maximumClientWeight), .forgery))
+        item.waiting = draws.chance(permille: 500, .forgery) ? [waiting] : []
+        item.name = name
+        return item
     }
 
     /// Terms of a bucket that does not exist. Its times are between 100 ns and 36 years.
@@ -62,7 +63,7 @@ extension SimulatedCluster {
         let interval = min(Limit.maximumTolerance / units, max(1, Int64(extreme() >> 4)))
         return BucketTerms(
             emissionInterval: interval, tolerance: interval * units, unit: 1,
-            exact: draws.chance(permille: 200, .forgery))
+            isExact: draws.chance(permille: 200, .forgery))
     }
 
     /// A number of any size: small, large, or next to a power of two.

@@ -31,7 +31,7 @@ extension SimulatedCluster {
         let places: [Int]
         @exclusivity(unchecked) var gathering: Gathering
         /// What the trace will say of each admitted permit, if it is not returned.
-        @exclusivity(unchecked) var told: [Int: [(String, Trace.Value)]] = [:]
+        @exclusivity(unchecked) var details: [Int: [(String, Trace.Value)]] = [:]
 
         init(_ gathering: Gathering, _ use: Use, at caller: Caller, places: [Int]) {
             self.gathering = gathering
@@ -45,24 +45,24 @@ extension SimulatedCluster {
     private static let firstGathered: UInt64 = 1 << 62
 
     /// Gathers permits at a node. Does nothing if the node is down or paused, or does not know the rules.
-    package func gather(node i: Int, _ wishes: [(rule: String, key: String, cost: Int64)], _ use: Use) {
+    package func gather(node i: Int, _ demands: [(rule: String, key: String, cost: Int64)], _ use: Use) {
         guard let process = nodes[i].process, let directory = process.directory, nodes[i].pausedUntil <= time else {
             return
         }
-        gather(Caller(node: i, process: process, store: process.store, directory: directory), wishes, use)
+        gather(Caller(node: i, process: process, store: process.store, directory: directory), demands, use)
     }
 
     /// Gathers permits at an embedded client.
-    package func gather(client i: Int, _ wishes: [(rule: String, key: String, cost: Int64)], _ use: Use) {
+    package func gather(client i: Int, _ demands: [(rule: String, key: String, cost: Int64)], _ use: Use) {
         guard let process = clients[i].process, let directory = process.directory, clients[i].pausedUntil <= time else {
             return
         }
-        gather(Caller(client: i, process: process, store: process.store, directory: directory), wishes, use)
+        gather(Caller(client: i, process: process, store: process.store, directory: directory), demands, use)
     }
 
-    private func gather(_ caller: Caller, _ wishes: [(rule: String, key: String, cost: Int64)], _ use: Use) {
+    private func gather(_ caller: Caller, _ demands: [(rule: String, key: String, cost: Int64)], _ use: Use) {
         var permits: [Gathering.Permit] = []
-        for (rule, key, cost) in wishes {
+        for (rule, key, cost) in demands {
             let (name, bytes) = (Array(rule.utf8), Array(key.utf8))
             guard let bucket = caller.directory.bucket(rule: name.span.bytes, key: bytes.span.bytes),
                 bucket.time(of: cost) != nil
@@ -78,12 +78,12 @@ extension SimulatedCluster {
             books.ledgers[places[i]].offer(cost: permits[i].cost, at: time)
             guard !missing.contains(i) else { continue }
             guard let decision = gathering.decisions[i], decision.isAllowed else {
-                // Its bucket has refused the request, or that of another permit has.
+                // Either this permit's bucket or another permit's bucket refused the request.
                 books.ledgers[places[i]].refusedLocally()
                 continue
             }
             taken(permits[i], by: gatherer, place: places[i])
-            gatherer.told[i] = [("at", .int(time)), ("version", .int(Int64(permits[i].bucket.ruleVersion)))]
+            gatherer.details[i] = [("at", .int(time)), ("version", .int(Int64(permits[i].bucket.ruleVersion)))]
         }
         for (id, span) in gathering.spans { hold(span, of: id) }
         guard !missing.isEmpty else { return finish(gatherer) }
@@ -108,7 +108,7 @@ extension SimulatedCluster {
             marks.reach(.charged)
             trace.note(
                 "charged", at: time, [("debt", .int(decided.decision.dueIn))],
-                told: [("key", .text(known.key)), ("cost", .int(decided.decision.isAllowed ? cost : 0))])
+                details: chargeFields(known, cost: decided.decision.isAllowed ? cost : 0, asked: asked))
             if decided.decision.isAllowed, !decided.decision.isShadowed { charged(cost, to: known, asked: asked) }
             return true
         }
@@ -122,8 +122,9 @@ extension SimulatedCluster {
         if decided.decision.isAllowed {
             if let span = decided.span { hold(span, of: permit.bucket.id) }
             if trace.keeps {
-                gatherer.told[i] = told(
-                    decided.decision, permit.bucket.id, version: permit.bucket.ruleVersion, cost: permit.cost)
+                gatherer.details[i] = admissionFields(
+                    decided.decision, permit.bucket.id, version: permit.bucket.ruleVersion, cost: permit.cost,
+                    span: decided.span)
             }
         }
         gatherer.gathering.answer(i, decided.decision, decided.span)
@@ -149,7 +150,7 @@ extension SimulatedCluster {
             trace.note(decision.isAllowed ? "permits" : "no-permits", at: time)
             guard !decision.isAllowed else {
                 for (i, permit) in gatherer.gathering.permits.enumerated() {
-                    tell(permit, cost: permit.cost, told: gatherer.told[i])
+                    traceAdmission(permit, cost: permit.cost, details: gatherer.details[i])
                 }
                 return
             }
@@ -176,9 +177,9 @@ extension SimulatedCluster {
         trace.note("commit", at: time, [("cost", .int(reservation.cost)), ("actual", .int(actual))])
         let permit = gatherer.gathering.permits[0]
         guard case .returned(let tokens) = end, tokens > 0, let span = spans.first?.span else {
-            return tell(permit, cost: reservation.cost, told: gatherer.told[0])
+            return traceAdmission(permit, cost: reservation.cost, details: gatherer.details[0])
         }
-        tell(permit, cost: reservation.cost - tokens, told: gatherer.told[0])
+        traceAdmission(permit, cost: reservation.cost - tokens, details: gatherer.details[0])
         marks.reach(.returned)
         let used = permit.bucket.time(of: actual)!
         books.ledgers[gatherer.places[0]].returned(span.time - used, at: time, number: books.nextAdmission())
@@ -198,10 +199,10 @@ extension SimulatedCluster {
 
     package func charge(node i: Int, _ known: KnownKey, cost: Int64) {
         guard let process = nodes[i].process, nodes[i].pausedUntil <= time else { return }
-        let key = known.key
         let now = nodes[i].clock(at: time)
         var request: PendingRequest
         if cost < 0 {
+            if trace.keeps { trace.annotate("give-back", at: time, chargeFields(known, cost: cost, asked: time)) }
             let question = Question(of: cost, from: known.bucket)
             request = question.request(for: cost, from: known.bucket, key: known.bytes, maximumWait: 0, number: 0)
             for invariant in ofAdmissions {
@@ -212,7 +213,8 @@ extension SimulatedCluster {
             let charge = process.store.charge(
                 cost, to: known.bucket, key: known.bytes, drift: parameters.drift, now: now)
             guard case .owed(let owed) = charge else {
-                trace.note("charged", at: time, [("debt", .int(0))], told: [("key", .text(key)), ("cost", .int(cost))])
+                trace.note(
+                    "charged", at: time, [("debt", .int(0))], details: chargeFields(known, cost: cost, asked: time))
                 books.ledgers[known.ledger].spentLocally(
                     cost: cost, priority: .critical, node: i, at: time, number: books.nextAdmission())
                 for invariant in ofAdmissions {
@@ -246,6 +248,7 @@ extension SimulatedCluster {
     }
 
     private func hold(_ span: HeldSpan, of id: BucketID) {
+        if span.end.isReceipt { marks.reach(.receipt) }
         for invariant in ofAdmissions { invariant.holderKeeps(span, of: id, self) }
     }
 

@@ -19,9 +19,9 @@ extension SimulatedCluster {
         let incarnation = nextIncarnation
         nextIncarnation += 1
         var configuration = NodeConfiguration(
-            node: NodeID(UInt32(i + 1)), address: address(of: i),
-            founders: (0..<options.nodes).map { NodeID(UInt32($0 + 1)) },
-            incarnation: incarnation, seed: draws.next(.process, i), genesis: genesis, timing: timing)
+            node: NodeID(UInt32(i + 1)), address: address(of: i), incarnation: incarnation,
+            seed: draws.next(.process, i), genesis: genesis, timing: timing)
+        configuration.founders = (0..<options.nodes).map { NodeID(UInt32($0 + 1)) }
         options.configure(&configuration)
         let store = TableStore(capacity: options.conditions.tableCapacity)
         do {
@@ -103,7 +103,7 @@ extension SimulatedCluster {
     }
 
     /// Whether all other nodes are up, connected, and have the whole log on their disks. Only then may a node get an
-    /// older copy of its disk, since nothing tells such a copy from the disk.
+    /// older copy of its disk, since nothing distinguishes such a copy from the current disk.
     package func isWell(without i: Int) -> Bool {
         guard let leader, leader != i, network.isWhole else { return false }
         let (term, last) = (nodes[leader].process!.vitals.term, nodes[leader].process!.vitals.lastIndex)
@@ -156,7 +156,7 @@ extension SimulatedCluster {
         after(delay) { if $0.nodes[i].process == nil, !$0.nodes[i].refusesToStart { $0.start(i) } }
     }
 
-    /// Pauses the process for `duration`. Its clock goes on.
+    /// Pauses the process for `duration`. Its clock keeps running.
     package func pause(_ i: Int, for duration: Int64) {
         nodes[i].pausedUntil = max(nodes[i].pausedUntil, time + duration)
         trace.note("pause", at: time, node: i, [("for", .int(duration))])

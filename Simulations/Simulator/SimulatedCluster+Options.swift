@@ -39,8 +39,8 @@ extension SimulatedCluster {
         func configure(_ configuration: inout NodeConfiguration) {
             configuration.compactAfterEntries = conditions.compactAfterEntries
             configuration.raft.maximumRetainedBytes = conditions.retainedBytes
-            configuration.raft.preVote = conditions.preVote
-            configuration.raft.checkQuorum = conditions.checkQuorum
+            configuration.raft.usesPreVote = conditions.preVote
+            configuration.raft.checksQuorum = conditions.checkQuorum
             if conditions.tinyBatches {
                 configuration.raft.maximumBytesPerAppend = 1
                 configuration.raft.maximumInflightAppends = 2

@@ -1,13 +1,13 @@
 import NodeRuntime
 
-/// Linearizable reads, as those who look at rules and members make them.
+/// Linearizable reads, as used to list rules and members.
 extension SimulatedCluster {
     /// Asks a node for everything that is committed by now. Does nothing if the node is down or paused.
     package func read(_ i: Int) {
         guard nodes[i].process != nil, nodes[i].pausedUntil <= time else { return }
         act(i) { runtime, _ in
             let number = runtime.read()
-            // Now, since the answer may come with this very event.
+            // Do this first, because the answer may arrive in the same event.
             for invariant in self.invariants { invariant.beganRead(number, at: i) }
         }
     }

@@ -40,7 +40,7 @@ extension SimulatedCluster {
         return nodes[i].process?.directory?.bucket(rule: name.span.bytes, key: key.span.bytes)
     }
 
-    /// A bucket whose limit the caller brings.
+    /// A bucket whose limit the caller supplies.
     package func bucket(_ i: Int, limit: Limit, key: String) -> RequestedBucket? {
         let key = Array(key.utf8)
         return nodes[i].process?.directory?.bucket(limit: limit, key: key.span.bytes)
@@ -95,7 +95,7 @@ extension SimulatedCluster {
         return known(bucket, key, directory)
     }
 
-    /// Looks a key up whose callers bring the limit.
+    /// Looks up a key whose callers supply the limit.
     package func known(_ i: Int, limit: Limit, key: String) -> KnownKey? {
         guard let directory = nodes[i].process?.directory, let bucket = bucket(i, limit: limit, key: key) else {
             return nil
@@ -141,7 +141,8 @@ extension SimulatedCluster {
             }
             trace.note(
                 admission(of: known.key), at: time, node: i, [("key", .text(known.key)), ("cost", .int(cost))],
-                told: [("at", .int(time)), ("version", .int(Int64(bucket.ruleVersion)))])
+                details: [("at", .int(time)), ("version", .int(Int64(bucket.ruleVersion)))]
+                    + owedFields(known.key, ledger: known.ledger))
             return
         }
         let question = Question(of: cost, from: bucket)
@@ -174,7 +175,8 @@ extension SimulatedCluster {
             if decision.dueIn > 0 { marks.reach(.delayed) }
             trace.note(
                 admission(of: request.key), at: time, node: i, [key, ("cost", .int(request.cost))],
-                told: told(decision, request.bucket, version: request.version, cost: request.cost))
+                details: admissionFields(decision, request.bucket, version: request.version, cost: request.cost)
+                    + owedFields(request.key, ledger: request.ledger))
         case .limited: trace.note("refuse", at: time, node: i, [key])
         case .unavailable:
             marks.reach(.denied)
@@ -182,8 +184,8 @@ extension SimulatedCluster {
         }
     }
 
-    /// The beginning of keys that are charged, or get tokens back. What was admitted for these says nothing without
-    /// that.
+    /// The prefix of keys that are charged or get tokens back. Their admissions are meaningless without those
+    /// adjustments.
     static let owedPrefix = "owed-"
 
     /// What the trace calls an admission. Readers add up only those called `admit`.
@@ -213,7 +215,7 @@ extension SimulatedCluster {
         again(in: 0...2 * Int64(1e9 / perSecond), entity: loads, until: end, ask)
     }
 
-    /// Calls `ask` after random times in `interval` until `end`.
+    /// Calls `ask` at random intervals drawn from `interval` until `end`.
     func again(
         in interval: ClosedRange<Int64>, entity: Int, until end: Int64, _ ask: @escaping (SimulatedCluster) -> Void
     ) {

@@ -3,17 +3,19 @@ import NodeRuntime
 import Raft
 package import Slots
 
-/// Callers that work while they have a slot. Each runs on the machine of a node and counts its lease by that machine's
+/// Callers that work while they have a slot. Each runs on the machine of a node and times its lease by that machine's
 /// clock, but it asks any node, and lives on if that node dies.
 extension SimulatedCluster {
     /// What a caller does once it has its slot.
     package struct SlotWork: Sendable {
         /// How long it works, in true time.
         var duration: Int64
-        /// Whether it gives the slot back afterwards. Otherwise it has died at work.
+        /// Whether it gives the slot back afterwards. Otherwise it dies while working.
         var ends = true
         /// Whether it renews only at the end of its lease, when the leader is about to end it.
         var isLate = false
+        /// Whether it gives the slot back once more, a little later and at any node.
+        var givesBackTwice = false
 
         package init(duration: Int64, ends: Bool = true) {
             self.duration = duration
@@ -23,8 +25,8 @@ extension SimulatedCluster {
 
     /// A caller that has a slot, or waits for one.
     package struct SlotCaller: Sendable {
-        package let id: SlotID
-        /// The machine on which it runs.
+        package var id: SlotID
+        /// The machine on which it runs. Embedded clients' machines are numbered after the nodes'.
         package let machine: Int
         package let client: String
         package let work: SlotWork
@@ -39,12 +41,12 @@ extension SimulatedCluster {
         package internal(set) var all: [SlotID: SlotCaller] = [:]
         /// Requests that have no answer yet, with the time at which their callers sent them, by their own clocks.
         var asked: [UInt64: (request: SlotRequest, sentAt: ClockTime)] = [:]
-        /// The callers that were told that they get no slot.
+        /// The callers that were refused a slot.
         var turnedAway: Set<SlotID> = []
         /// How many slots were granted, and how many requests were refused.
         package internal(set) var granted = 0
         package internal(set) var refused = 0
-        /// How many slots each key has had, with the time from which some node knew it.
+        /// How many slots each key has had, with the time when a node first learned each number.
         fileprivate var limits: [(since: Int64, slots: Int)] = []
         fileprivate var limitsSetBy: LogIndex = 0
     }
@@ -74,10 +76,11 @@ extension SimulatedCluster {
     package func takeSlot(
         _ i: Int, rule: String, key: String, client: String = "", wait: Int64 = 0, _ work: SlotWork
     ) {
-        let id = SlotID(high: draws.next(.slots, i), low: draws.next(.slots, i))
+        let id = drawSlotID(i)
         let request = SlotRequest.take(id, rule: rule, key: Array(key.utf8), client: client, wait: wait)
-        guard ask(request, at: i, from: i) else { return }
+        // The answer may come at once.
         slotCallers.all[id] = SlotCaller(id: id, machine: i, client: client, work: work)
+        if !ask(request, at: i, from: i) { slotCallers.all[id] = nil }
     }
 
     /// The machine's clock may have stopped or jumped, and everybody on it has noticed. Callers stop their work.
@@ -90,8 +93,27 @@ extension SimulatedCluster {
 
     /// The callers that believe that they have a slot now.
     package var slotsInUse: [SlotCaller] {
-        slotCallers.all.values.filter { $0.slot != nil && nodes[$0.machine].clock(at: time) < $0.until }
-            .sorted { $0.id < $1.id }
+        slotCallers.all.values.filter { hasSlot($0) }.sorted { $0.id < $1.id }
+    }
+
+    /// Whether the lease is still valid by the caller's own clock.
+    func hasSlot(_ caller: SlotCaller) -> Bool {
+        let client = caller.machine - nodes.count
+        return (client < 0 ? nodes[caller.machine].clock(at: time) : clients[client].clock.reading(at: time))
+            < caller.until
+    }
+
+    func drawSlotID(_ entity: Int) -> SlotID {
+        SlotID(high: draws.next(.slots, entity), low: draws.next(.slots, entity))
+    }
+
+    /// Records that a caller has heard of its slot.
+    func began(_ caller: SlotCaller) {
+        slotCallers.all[caller.id] = caller
+        slotCallers.granted += 1
+        marks.reach(.slot)
+        // A caller does no work if the answer comes after the end of its lease.
+        if hasSlot(caller) { for invariant in invariants { invariant.tookSlot(caller, self) } }
     }
 
     private func ask(_ request: SlotRequest, at i: Int, from machine: Int) -> Bool {
@@ -99,7 +121,8 @@ extension SimulatedCluster {
         let number = nextNumber
         nextNumber += 1
         slotCallers.asked[number] = (request, nodes[machine].clock(at: time))
-        act(i) { runtime, now in runtime.submit(request, number: number, now: now) }
+        let spare = drawSlotID(i)
+        act(i) { runtime, now in runtime.submit(request, number: number, spare: spare, now: now) }
         return true
     }
 
@@ -116,23 +139,26 @@ extension SimulatedCluster {
         guard var caller = slotCallers.all[id] else { return }  // it has finished
         trace.note("slot", at: time, node: i, [("id", .text("\(id)")), ("answer", .text("\(answer)"))])
         switch (request, answer) {
-        case (.renew, .granted(_, let generation, _))
+        case (.renew, .granted(_, let generation, _, _))
         where generation != caller.generation && nodes[caller.machine].clock(at: time) >= caller.until:
             // The lease is over, and a repeated proposal has taken another slot under the same name.
             slotCallers.all[id] = nil
-        case (.take, .granted(let slot, let generation, let lease)),
-            (.renew, .granted(let slot, let generation, let lease)):
+        case (.take, .granted(let slot, let generation, let lease, let kept)),
+            (.renew, .granted(let slot, let generation, let lease, let kept)):
             let isNew = caller.slot == nil
             caller.slot = slot
             caller.generation = generation
-            // An answer may come later than that to a newer request.
+            // This answer may arrive after the answer to a newer request.
             caller.until = max(caller.until, sentAt + lease)
-            slotCallers.all[id] = caller
+            if let kept {
+                marks.reach(.slotKeptByNode)
+                slotCallers.all[id] = nil
+                caller.id = kept
+            }
+            slotCallers.all[caller.id] = caller
             if isNew {
-                slotCallers.granted += 1
-                marks.reach(.slot)
-                for invariant in invariants { invariant.tookSlot(caller, self) }
-                after(caller.work.duration) { $0.endWork(id) }
+                began(caller)
+                after(caller.work.duration) { $0.endWork(kept ?? id) }
             }
             renewLater(caller)
         case (.take, _):
@@ -148,7 +174,7 @@ extension SimulatedCluster {
         }
     }
 
-    /// A caller that works for long renews its lease after a third of it.
+    /// A long-running caller renews a third of the way through its lease.
     private func renewLater(_ caller: SlotCaller) {
         let left = caller.until - nodes[caller.machine].clock(at: time)
         guard caller.work.ends, left > 0 else { return }
@@ -164,6 +190,12 @@ extension SimulatedCluster {
     private func endWork(_ id: SlotID) {
         guard let caller = slotCallers.all[id], caller.work.ends else { return }
         slotCallers.all[id] = nil
+        if caller.work.givesBackTwice {
+            after(draws.within(0...200_000_000, .slots, caller.machine)) { cluster in
+                let target = cluster.draws.below(cluster.nodes.count, .slots, caller.machine)
+                _ = cluster.ask(.giveBack(id), at: target, from: caller.machine)
+            }
+        }
         for k in nodes.indices where ask(.giveBack(id), at: (caller.machine + k) % nodes.count, from: caller.machine) {
             return
         }

@@ -28,7 +28,7 @@ extension SimulatedCluster {
             trace.note("compacted", at: time, node: i, [("index", .int(Int64(index)))])
         case .rulesChanged(let count, let index):
             trace.note("rules", at: time, node: i, [("count", .int(Int64(count))), ("index", .int(Int64(index)))])
-            tellLimits(setBy: index, at: i)
+            traceLimits(setBy: index, at: i)
             noteSlots(setBy: index, at: i)
         case .membersChanged(let members):
             let nodes = members.map { "\($0.node)" }.joined(separator: " ")
@@ -42,33 +42,50 @@ extension SimulatedCluster {
 
     /// The trace's fields for an admission that a caller hears of now: the time when it was decided or is due, if that
     /// is known, and the version of the rule.
-    func told(
-        _ decision: Decision, _ id: BucketID, version: UInt64, cost: Int64
+    func admissionFields(
+        _ decision: Decision, _ id: BucketID, version: UInt64, cost: Int64, span: HeldSpan? = nil
     ) -> [(String, Trace.Value)] {
         let version = ("version", Trace.Value.int(Int64(version)))
         if decision.isIsolated { return [("at", .int(time)), version, ("isolated", .bool(true))] }
         let at = books.place(of: id).flatMap { books.ledgers[$0].terms.time(of: cost, for: .critical) }
-            .flatMap { decisionTimes.heard(id, span: $0, resetAfter: decision.resetAfter) }
+            .flatMap { decisionTimes.heard(id, span: $0, resetAfter: decision.resetAfter, end: span?.end) }
         return (at.map { [("at", .int($0))] } ?? []) + [version]
+    }
+
+    /// The identity and the limit of an owed key's bucket; nothing for other keys. The header cannot list these
+    /// buckets, because one key occurs under several rules and under limits that callers supply.
+    func owedFields(_ key: String, ledger: Int) -> [(String, Trace.Value)] {
+        guard key.hasPrefix(SimulatedCluster.owedPrefix) else { return [] }
+        let terms = books.ledgers[ledger].terms
+        return [
+            ("bucket", .int(Int64(ledger))), ("burst", .int(terms.tokens(in: terms.tolerance))),
+            ("tokens", .int(terms.unit)), ("periodNs", .int(terms.emissionInterval)),
+        ]
+    }
+
+    /// The trace's fields for a charge, or for tokens that are given back, whose caller asked at the time `asked`.
+    func chargeFields(_ known: KnownKey, cost: Int64, asked: Int64) -> [(String, Trace.Value)] {
+        let fields: [(String, Trace.Value)] = [("key", .text(known.key)), ("cost", .int(cost)), ("asked", .int(asked))]
+        return fields + owedFields(known.key, ledger: known.ledger)
     }
 
     /// Writes an admitted permit or the used part of a reservation to the trace. Only the time of its decision counts
     /// for the promise; a permit that was returned is not there at all.
-    func tell(_ permit: Gathering.Permit, cost: Int64, told: [(String, Trace.Value)]?) {
-        guard trace.keeps, cost > 0, let told else { return }
+    func traceAdmission(_ permit: Gathering.Permit, cost: Int64, details: [(String, Trace.Value)]?) {
+        guard trace.keeps, cost > 0, let details else { return }
         let key = String(decoding: permit.key, as: UTF8.self)
-        trace.tell("admit", at: time, [("key", .text(key)), ("cost", .int(cost))] + told)
+        trace.annotate("admit", at: time, [("key", .text(key)), ("cost", .int(cost))] + details)
     }
 
     /// Writes the limits of a log entry to the trace, once the first node has applied it.
-    private func tellLimits(setBy index: LogIndex, at i: Int) {
-        guard trace.keeps, index > toldRules else { return }
-        toldRules = index
+    private func traceLimits(setBy index: LogIndex, at i: Int) {
+        guard trace.keeps, index > tracedRules else { return }
+        tracedRules = index
         for known in view(i).rules {
             // Later entries may have been applied in the same event and have changed the rule again.
             let earlier = known.previous.first { $0.version == index }?.limit
             guard let limit = known.version == index ? known.rule.limit : earlier else { continue }
-            trace.tell(
+            trace.annotate(
                 "limit", at: time,
                 [
                     ("rule", .text(known.rule.name)), ("version", .int(Int64(index))), ("burst", .int(limit.burst)),

@@ -72,7 +72,7 @@ package final class SimulatedCluster {
     /// Disks that were replaced by empty ones, by their numbers.
     package internal(set) var lostDisks: [UInt64: SimulatedDisk] = [:]
     /// The newest log entry whose rules are in the trace.
-    var toldRules: LogIndex = 0
+    var tracedRules: LogIndex = 0
     /// The invariants to check. They see every event.
     package var invariants: [Invariant] = [] {
         didSet {
@@ -84,7 +84,7 @@ package final class SimulatedCluster {
     @exclusivity(unchecked) private(set) var ofActions: [Invariant] = []
     @exclusivity(unchecked) private(set) var ofMessages: [Invariant] = []
     @exclusivity(unchecked) private(set) var ofAdmissions: [Invariant] = []
-    /// Embedded clients, in the order in which they came.
+    /// Embedded clients, in the order in which they were added.
     @exclusivity(unchecked) package internal(set) var clients: [SimulatedClient] = []
     var nextConnection: UInt64 = 1
     @exclusivity(unchecked) package var marks = Marks()
@@ -107,7 +107,7 @@ package final class SimulatedCluster {
     @exclusivity(unchecked) package internal(set) var slotCallers = SlotCallers()
     var nextIncarnation: UInt64 = 1
     var loads = 0
-    /// When members were asked to leave last.
+    /// When members were last asked to leave.
     var lastRemoval = -Int64.max / 2
     let genesis: Genesis
 
@@ -138,7 +138,7 @@ package final class SimulatedCluster {
         for i in 0..<options.nodes { start(i) }
     }
 
-    /// The maximum number of events in flight, and of those at one moment. A few hundred are usual.
+    /// The maximum number of events in flight, and of events at a single instant. A few hundred is typical.
     package static let maximumEvents = 200_000
 
     // MARK: Running
@@ -307,7 +307,8 @@ package final class SimulatedCluster {
                 }
                 decisionTimes.decided(
                     admission.id, span: admission.time,
-                    resetAfter: axis.map { admission.start + admission.time - $0 }, at: time + due)
+                    resetAfter: axis.map { admission.start + admission.time - $0 },
+                    end: admission.start + admission.time, at: time + due)
             }
         }
         trace.fold(UInt64(bitPattern: admission.time))

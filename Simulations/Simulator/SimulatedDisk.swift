@@ -59,8 +59,8 @@ package struct SimulatedDisk {
         return restored
     }
 
-    /// The first entry that the writes in flight at the last crash replaced. Those entries may be of any term of
-    /// which the new leader had entries.
+    /// The first entry that the writes in flight at the last crash replaced. Those entries may belong to any term in
+    /// the new leader's log.
     private var replacedFrom: UInt64?
 
     /// Descriptions of synced data that the log has lost.
@@ -172,7 +172,7 @@ package struct SimulatedDisk {
         files?.liesAboutSyncs = true
     }
 
-    /// Sends the next write of a record to a wrong place. Only for disks with files.
+    /// Sends the next write of a record to the wrong place. Only for disks with files.
     func misdirectNextWrite() { files?.misdirectsNextWrite = true }
 
     /// Flips one bit. Only for disks with files.

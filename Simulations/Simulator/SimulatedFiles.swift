@@ -24,7 +24,7 @@ final class SimulatedFiles: Disk, @unchecked Sendable {  // one thread runs ever
     var isFull = false
     /// Whether syncs report success but do nothing. The promise does not cover this.
     var liesAboutSyncs = false
-    /// Whether the next write of a record goes to a wrong place.
+    /// Whether the next write of a record goes to the wrong place.
     var misdirectsNextWrite = false
     /// The misdirected write, until a later record proves that it is missing.
     private var astray: (file: String, offset: Int, bytes: [UInt8], wrong: Int, overwritten: [UInt8])?

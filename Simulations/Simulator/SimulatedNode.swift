@@ -34,7 +34,7 @@ package final class SimulatedNode {
     /// Whether its log has refused to start, so that it waits for an operator.
     package var refusesToStart = false
     @exclusivity(unchecked) private var clock: SimulatedClock
-    /// The end of the current pause. Until then, the process gets no events, but its clock goes on.
+    /// The end of the current pause. Until then, the process gets no events, but its clock keeps running.
     @exclusivity(unchecked) package var pausedUntil: Int64 = 0
     /// Whether it is cut off from the log, and from nothing else.
     @exclusivity(unchecked) package var isCutFromLog = false
@@ -62,13 +62,13 @@ package final class SimulatedNode {
     /// How much true time passes while the clock counts `ns`.
     func trueTime(of ns: Int64) -> Int64 { clock.trueTime(of: ns) }
 
-    /// From `time` on the clock runs at another rate, in parts in 10^9 faster than true time.
+    /// Changes the clock's rate from `time` on. The drift is relative to true time, in parts in 10^9.
     func setDrift(_ drift: Int64, at time: Int64) { clock.setDrift(drift, at: time) }
 
     /// The clock jumps.
     func step(by ns: Int64) { clock.step(by: ns) }
 
-    /// How often the machine has got another address.
+    /// How many times the machine's address has changed.
     package var moves = 0
 
     /// Writes to the disk that had to be synced, since the start.

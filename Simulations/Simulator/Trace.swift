@@ -29,10 +29,10 @@ package struct Trace: Sendable {
     /// The maximum number of kept events. The others are only counted and hashed.
     package static let maximumKept = 5_000_000
 
-    /// Adds an event. The fields in `told` are kept but not hashed.
+    /// Adds an event. The fields in `details` are kept but not hashed.
     mutating func note(
         _ kind: StaticString, at time: Int64, node: Int? = nil, _ fields: [(String, Value)] = [],
-        told: @autoclosure () -> [(String, Value)] = []
+        details: @autoclosure () -> [(String, Value)] = []
     ) {
         count += 1
         fold(UInt64(bitPattern: time))
@@ -46,11 +46,11 @@ package struct Trace: Sendable {
             }
         }
         guard keeps, events.count < Trace.maximumKept else { return }
-        events.append(Event(time: time, kind: "\(kind)", node: node, fields: fields + told()))
+        events.append(Event(time: time, kind: "\(kind)", node: node, fields: fields + details()))
     }
 
     /// Adds an event only for readers. It is neither hashed nor counted, because it follows from others.
-    mutating func tell(_ kind: StaticString, at time: Int64, _ fields: [(String, Value)]) {
+    mutating func annotate(_ kind: StaticString, at time: Int64, _ fields: [(String, Value)]) {
         guard keeps, events.count < Trace.maximumKept else { return }
         events.append(Event(time: time, kind: "\(kind)", node: nil, fields: fields))
     }

@@ -60,7 +60,7 @@ struct LocalBucket {
         return true
     }
 
-    /// Subtracts tokens that others have spent, even if the bucket then has fewer than none.
+    /// Subtracts tokens that others have spent, even if the bucket goes negative.
     mutating func charge(_ tokens: Int64, now: ClockTime) { tat = max(tat, now.ns) + tokens * limit.emissionInterval }
 
     /// The used part of the bucket, in nanoseconds of virtual time. A machine with another clock can continue from it.

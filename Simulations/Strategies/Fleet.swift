@@ -53,7 +53,7 @@ package struct FleetConditions: Sendable {
     /// The time after which TCP sends a lost packet again: Linux's minimum, doubled each time (RFC 6298). If a later
     /// packet arrives, TCP needs only a round trip (RFC 8985).
     static let retransmission: Int64 = 200_000_000
-    /// How many of a thousand UDP packets take up to ten times as long, and are overtaken.
+    /// How many in a thousand UDP packets take up to ten times as long, and are overtaken.
     static let latePermille = 20
 }
 

@@ -12,7 +12,7 @@ package final class Gossip: Coordinator {
     package struct Message: Sendable {
         var counts: [Int64]
 
-        /// The bucket's identity; a machine's number and its count for each that has spent anything.
+        /// The bucket's identity, plus a number and a count for each machine that has spent tokens.
         var bytes: Int { 16 + counts.count { $0 > 0 } * (4 + 8) }
     }
 

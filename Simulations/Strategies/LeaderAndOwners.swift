@@ -81,14 +81,14 @@ package final class LeaderAndOwners: Coordinator {
             part = .holder(
                 Outside(
                     Holder(
-                        .node(ofCluster: machines), seed: own, patience: timing.patience,
+                        .node(ofCluster: machines), seed: own, requestTimeout: timing.requestTimeout,
                         isolationAfter: timing.isolation)))
             return
         }
-        let configuration = NodeConfiguration(
+        var configuration = NodeConfiguration(
             node: NodeID(UInt32(place + 1)), address: Address(host: "machine-\(place + 1)", port: 7100),
-            founders: (1...members).map { NodeID(UInt32($0)) },
             incarnation: UInt64(place + 1), seed: own, genesis: genesis, timing: timing)
+        configuration.founders = (1...members).map { NodeID(UInt32($0)) }
         do {
             var runtime = try NodeRuntime(configuration, restored: PersistedState(), store: store, now: now)
             runtime.traceAdmissions()

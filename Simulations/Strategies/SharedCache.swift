@@ -17,7 +17,7 @@ package final class SharedCache: Coordinator {
         /// "I am the server now."
         case serving(epoch: Int)
 
-        /// A request's number, and the bucket's identity, limit and verdict as they apply.
+        /// A request's number, and the bucket's identity, limit and verdict where applicable.
         var bytes: Int {
             switch self {
             case .ask: 8 + 16 + 24
@@ -29,7 +29,7 @@ package final class SharedCache: Coordinator {
     }
 
     /// How long a request waits for its answer.
-    static let patience: Int64 = 1_000_000_000
+    static let timeout: Int64 = 1_000_000_000
     /// How long a machine waits before it repeats a question, if the links lose messages.
     static let repeatAfter: Int64 = 50_000_000
     /// The time between the server's heartbeats.
@@ -63,11 +63,11 @@ package final class SharedCache: Coordinator {
     private var lastSaid: ClockTime?
     private var pending: [Pending] = []
     /// Answers by machine and request, and the order in which to forget them.
-    private var answered: [Question: Bool] = [:]
-    private var order: [Question] = []
+    private var answered: [CacheRequest: Bool] = [:]
+    private var order: [CacheRequest] = []
     private var oldest = 0
 
-    private struct Question: Hashable {
+    private struct CacheRequest: Hashable {
         var from: Int
         var request: Int
     }
@@ -86,14 +86,14 @@ package final class SharedCache: Coordinator {
 
     package func request(_ request: Int, now: ClockTime, _ orders: inout Orders<Message>) {
         guard case .client(let server) = role else { preconditionFailure("servers take no requests") }
-        pending.append(Pending(request: request, deadline: now + SharedCache.patience, askedAt: now))
+        pending.append(Pending(request: request, deadline: now + SharedCache.timeout, askedAt: now))
         send(.ask(request), to: server, &orders)
     }
 
     package func receive(_ message: Message, from: Int, now: ClockTime, _ orders: inout Orders<Message>) {
         switch (message, role) {
         case (.ask(let request), .server):
-            let question = Question(from: from, request: request)
+            let question = CacheRequest(from: from, request: request)
             let isAllowed: Bool
             if let known = answered[question] {
                 isAllowed = known
@@ -167,7 +167,7 @@ package final class SharedCache: Coordinator {
         send(.state(used: bucket.used(now: now), epoch: epoch), to: partner, &orders)
     }
 
-    private func remember(_ question: Question, _ isAllowed: Bool) {
+    private func remember(_ question: CacheRequest, _ isAllowed: Bool) {
         answered[question] = isAllowed
         order.append(question)
         guard order.count - oldest > SharedCache.maximumAnswers else { return }

@@ -13,8 +13,8 @@ package enum Strategy: String, CaseIterable, Sendable {
     /// The default period of gossip: 100 ms.
     package static let gossipPeriod: Int64 = 100_000_000
 
-    /// Runs the strategy once. `conditions.perSecond` has one rate for each machine that takes requests. Servers come
-    /// in addition.
+    /// Runs the strategy once. `conditions.perSecond` has one rate for each machine that takes requests. Servers are
+    /// not included.
     func run(
         _ conditions: FleetConditions, seed: UInt64, gossipPeriod: Int64 = Strategy.gossipPeriod
     ) throws(LimitError) -> FleetOutcome {
@@ -55,7 +55,7 @@ package enum Strategy: String, CaseIterable, Sendable {
 /// How a load balancer spreads the same requests over the machines.
 package enum Spread: String, CaseIterable, Sendable {
     case even = "even"
-    /// The k-th machine gets a part in proportion to 1/k (Zipf).
+    /// The k-th machine gets a share proportional to 1/k (Zipf).
     case skewed = "skewed (1/k)"
     case one = "all on one"
 

@@ -24,7 +24,7 @@ package struct StrategyPages {
 
     // MARK: Tables
 
-    /// By the names in the document's marks.
+    /// Keyed by the names in the document's markers.
     package var excerpts: [(name: String, markdown: String)] {
         [
             ("one-table", oneTable), ("growth-messages", growthPivot("messages per s")),
@@ -42,9 +42,9 @@ package struct StrategyPages {
         return number
     }
 
-    /// The one to remember.
+    /// The summary table.
     private var oneTable: String {
-        // Ten machines, as in the tables that are not about their number.
+        // Ten machines, as in the tables that do not vary the fleet size.
         let ten = growth.values(of: "machines").last { Int($0)! <= StrategyPages.fleet }!
         let largest = growth.values(of: "machines").last!
         let (dies, split) = (FleetTrouble.loss.rawValue, FleetTrouble.partition.rawValue)
@@ -171,7 +171,7 @@ package struct StrategyPages {
 
     // MARK: Plots
 
-    /// By file name, without the ending.
+    /// By file name, without the extension.
     package var plots: [(name: String, chart: Chart)] {
         [
             ("strategy-messages", growthPlot("messages per s", "Messages of the whole fleet", "messages per second")),
@@ -183,7 +183,7 @@ package struct StrategyPages {
     private func growthPlot(_ column: String, _ title: String, _ unit: String) -> Chart {
         Chart(
             title, x: .init("machines, n", isLogarithmic: true), y: .init(unit, isLogarithmic: true),
-            // A strategy without messages has no place on a logarithmic axis.
+            // A strategy without messages cannot be shown on a logarithmic axis.
             series: strategies.filter { $0 != Strategy.localShare.rawValue }.map { name in
                 .init(
                     name,

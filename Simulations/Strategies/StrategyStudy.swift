@@ -74,7 +74,7 @@ package struct StrategyStudy: Sendable {
         "worst excess %", "used %", "used low", "used high", "ms mean", "ms p99", "unanswered %",
     ]
 
-    /// One cell after the other of ``columns``.
+    /// Returns one cell for each of ``columns``, in order.
     private func measure(
         _ strategy: Strategy, _ conditions: FleetConditions, seeds: Int, period: Int64 = Strategy.gossipPeriod
     ) -> [String] {
@@ -134,7 +134,7 @@ package struct StrategyStudy: Sendable {
             for spread in Spread.allCases {
                 for demand in [90, 200] {
                     var conditions = conditions(size.fleet, spread)
-                    // 200 % of the limit is what the other tables have.
+                    // The other tables use 200 % of the limit.
                     conditions.perSecond = conditions.perSecond.map { $0 * Double(demand) / 200 }
                     table.add(
                         [strategy.rawValue, spread.rawValue, "\(demand)"]

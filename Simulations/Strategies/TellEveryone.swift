@@ -1,7 +1,7 @@
 package import LimiterCore
 
-/// **Tell everyone everything**: every machine has a copy of the bucket, decides by it, and tells all others about each
-/// admission.
+/// **Tell everyone everything**: every machine has a copy of the bucket, decides from that copy, and tells all others
+/// about each admission.
 ///
 /// Decisions are immediate. The number of messages grows with the square of the number of machines. If a message is
 /// late, lost or blocked by a partition, its tokens may be spent twice.

@@ -14,7 +14,7 @@ package struct Estimate: Equatable, Sendable {
     private static let z = 1.959963984540054
 
     /// The probability of an event that was seen `hits` times in `runs` runs. It has Wilson's score interval (Wilson
-    /// 1927), which is also valid if the event was seen never or always.
+    /// 1927), which is also valid if the event never or always occurred.
     package static func chance(_ hits: Int, of runs: Int) -> Estimate {
         precondition(runs > 0 && (0...runs).contains(hits), "\(hits) hits in \(runs) runs")
         let (n, p, zz) = (Double(runs), Double(hits) / Double(runs), z * z)
@@ -45,7 +45,7 @@ extension [Double] {
     }
 }
 
-/// A number with this many digits after the point. It does not depend on the system, so every machine writes the same
+/// A number with this many decimal places. It does not depend on the system, so every machine writes the same
 /// characters.
 package func fixed(_ value: Double, _ digits: Int) -> String {
     guard value.isFinite else { return "" }

@@ -1,5 +1,5 @@
 extension StudyTable {
-    /// A smaller table for people.
+    /// A smaller, more readable table.
     ///
     /// It has one line for each different value of `row`, and one column for each value of `column`. `cell` makes the
     /// text of a cell from the row with both values. If there is no such row, the cell is empty.
@@ -22,7 +22,7 @@ extension StudyTable {
         return text
     }
 
-    /// A chance as a percentage with its interval.
+    /// A probability as a percentage with its interval.
     package func percent(_ row: [String], _ value: String, _ low: String, _ high: String) -> String {
         guard let value = number(row, value), let low = number(row, low), let high = number(row, high) else {
             return ""
@@ -31,7 +31,7 @@ extension StudyTable {
     }
 }
 
-/// A number for people, without needless digits and with separators between thousands.
+/// A human-readable number, with thousands separators and no unnecessary digits.
 package func grouped(_ value: Double, digits: Int = 0) -> String {
     let text = fixed(value, value.magnitude >= 1_000 ? 0 : digits)
     guard value.magnitude >= 10_000, let whole = Int(text) else { return text }

@@ -1,6 +1,6 @@
 /// One result of a study, as rows of text. It is written to a CSV file and to the documents.
 package struct StudyTable: Equatable, Sendable {
-    /// The file's name without its ending.
+    /// The file's name without its extension.
     package let name: String
     package let columns: [String]
     package private(set) var rows: [[String]] = []
@@ -32,7 +32,7 @@ package struct StudyTable: Equatable, Sendable {
     package func cell(_ row: [String], _ column: String) -> String { row[place(of: column)] }
     package func number(_ row: [String], _ column: String) -> Double? { Double(row[place(of: column)]) }
 
-    /// The different cells of a column, in the order in which they first appear.
+    /// The distinct values of a column, in the order in which they first appear.
     package func values(of column: String) -> [String] {
         var seen: [String] = []
         for row in rows where !seen.contains(row[place(of: column)]) { seen.append(row[place(of: column)]) }
@@ -41,7 +41,7 @@ package struct StudyTable: Equatable, Sendable {
 
     // MARK: Files
 
-    /// Comma-separated values, the columns' names first. No cell holds a comma, so that nothing is quoted.
+    /// Comma-separated values, with a header row. No cell holds a comma, so nothing is quoted.
     package var csv: String {
         ([columns] + rows).map { $0.joined(separator: ",") + "\n" }.joined()
     }
@@ -61,7 +61,7 @@ package struct StudyTable: Equatable, Sendable {
         let shown = shown.isEmpty ? columns : shown
         let places = shown.map { place(of: $0) }
         func line(_ cells: [String]) -> String { "| " + cells.joined(separator: " | ") + " |\n" }
-        // Numbers to the right.
+        // Right-align numbers.
         let marks = places.map { place in
             let isNumeric = rows.allSatisfy { row in
                 let cell = row[place]
@@ -75,7 +75,7 @@ package struct StudyTable: Equatable, Sendable {
 
 /// Puts tables into a document, between the lines `<!-- table: NAME -->` and `<!-- end -->`.
 package enum DocumentTables {
-    /// The document with each table between its marks. Tables without marks are left out.
+    /// The document with each table between its markers. Tables without markers are left out.
     package static func fill(_ document: String, with tables: [(name: String, markdown: String)]) -> String {
         var lines: [Substring] = []
         var isInside = false

@@ -1,7 +1,7 @@
 /// An SVG that grows downwards, with time from left to right.
 ///
-/// Shapes go into the group `stretch`, whose x the page's script stretches; marks and labels are pins that keep their
-/// shape and are put to their new place. All x in the plot are from its left edge.
+/// Shapes go into the group `stretch`, which the page's script scales horizontally. Marks and labels are pins: they
+/// move but keep their shape. All x coordinates are relative to the plot's left edge.
 struct Drawing {
     /// Widths in the SVG's units, which are pixels on a wide screen.
     static let left = 124.0
@@ -19,12 +19,12 @@ struct Drawing {
     private(set) var shapes = ""
     private(set) var pins = ""
 
-    /// Marks nearer than this are drawn as one.
+    /// Marks closer than this are drawn as one.
     let nearest: Double
-    /// Beyond ``maximumStretches`` of a kind in a lane, narrower bars than this are left out.
+    /// If a lane has more than ``maximumStretches`` bars of one kind, bars narrower than this are left out.
     let narrowest: Double
     static let maximumStretches = 100
-    /// The number of events from which marks and bars are drawn further apart, so that the page stays small enough to
+    /// The number of events at which marks and bars are drawn further apart, so that the page stays small enough to
     /// open.
     static let crowd = 2000
 
@@ -45,7 +45,7 @@ struct Drawing {
 
     mutating func gutterShape(_ markup: String) { gutter += markup + "\n" }
 
-    /// A bar from one time to another, with what it says when pointed at.
+    /// A bar from one time to another, with a tooltip.
     mutating func bar(from: Int64, to: Int64, y: Double, height: Double, style: String, title: String) {
         shapes += rectangle(from: from, to: to, y: y, height: height, style: style, title: title)
     }
@@ -65,8 +65,8 @@ struct Drawing {
 
     mutating func shape(_ markup: String) { shapes += markup + "\n" }
 
-    /// Markup that is put at a place and keeps its shape. `needs` is the width of a label and of the stretch it is
-    /// about: it is shown when the stretch is zoomed wide enough.
+    /// Markup that is pinned to a position and keeps its shape. `needs` gives the widths of a label and of the interval
+    /// that it describes. The label appears once zooming makes the interval wide enough.
     mutating func pin(_ markup: String, at time: Int64, y: Double, needs: (label: Double, stretch: Double)? = nil) {
         let x = Drawing.n(x(time))
         let y = Drawing.n(y)
@@ -83,14 +83,14 @@ struct Drawing {
 
     // MARK: Marks
 
-    /// Things of one kind in one place of the plot, drawn as one mark.
+    /// Events of one kind at one position in the plot, drawn as one mark.
     struct Mark {
         var time: Int64
         var texts: [String]
         var count: Int
     }
 
-    /// The moments put together where they are too near to be told apart.
+    /// Merges moments that are too close to tell apart.
     func marks(_ moments: [Moment]) -> [Mark] {
         var marks: [Mark] = []
         for moment in moments {
@@ -116,7 +116,7 @@ struct Drawing {
         var unit: Int64 = 1
         while true {
             for factor: Int64 in [1, 2, 5] where end / (unit * factor) <= 12 { return unit * factor }
-            // The longest run is far below where this overflows: 2^63 / 12 is below 5 * 10^18.
+            // Even the longest run is far too short to overflow this: 2^63 / 12 is below 5 * 10^18.
             unit *= 10
         }
     }

@@ -1,8 +1,8 @@
-/// Numbers as people read them.
+/// Formats numbers for display.
 package enum Figures {
-    /// With `places` digits behind the point, rounded; the same on every machine.
+    /// Rounds to `places` decimal places. The result is the same on every machine.
     package static func fixed(_ value: Double, _ places: Int) -> String {
-        // Far outside of what a page shows, where the scaled number would not fit into 64 bits.
+        // The scaled number would not fit in 64 bits. Pages never show values that large.
         guard value.isFinite, abs(value) < 1e12 else { return "\(value)" }
         var scale: Int64 = 1
         for _ in 0..<places { scale *= 10 }
@@ -14,13 +14,13 @@ package enum Figures {
         return "\(sign)\(whole)." + String(repeating: "0", count: places - rest.utf8.count) + rest
     }
 
-    /// A coordinate: one digit behind the point, and none where it is zero.
+    /// A coordinate with one decimal place, which is omitted if it is zero.
     package static func coordinate(_ value: Double) -> String {
         let text = fixed(value, 1)
         return text.hasSuffix(".0") ? String(text.dropLast(2)) : text
     }
 
-    /// A number of tokens: whole where it is, else with one or two digits behind the point.
+    /// A number of tokens, with one or two decimal places unless it is an integer.
     static func tokens(_ value: Double) -> String {
         if value == value.rounded(), abs(value) < 1e12 { return grouped(Int64(value)) }
         return fixed(value, abs(value) < 10 ? 2 : 1)
@@ -42,10 +42,10 @@ package enum Figures {
         "\(grouped(Int64(value))) \(noun)\(value == 1 ? "" : "s")"
     }
 
-    /// Milliseconds with microseconds behind the point.
+    /// Milliseconds with three decimal places.
     static func ms(_ ns: Int64) -> String { fixed(Double(ns) / 1e6, 3) }
 
-    /// A length of time in the unit that suits it.
+    /// A duration in a suitable unit.
     package static func span(_ ns: Int64) -> String {
         let units: [(String, Double)] = [("s", 1e9), ("ms", 1e6), ("µs", 1e3)]
         for (name, size) in units where Double(ns.magnitude) >= size {

@@ -1,6 +1,7 @@
-/// The lower part of the picture: for each key what was left of its promise, and who admitted.
+/// The lower part of the picture. For each key, it shows how much of the limit was left and which nodes admitted
+/// requests.
 extension Drawing {
-    /// How many steps of the run a chart tells apart: more than its pixels, so that zooming shows more.
+    /// The number of time steps in a chart. It exceeds the width in pixels, so that zooming reveals more detail.
     static let columns = 1560
     static let maximumCharts = 6
     private static let chart = 96.0

@@ -24,7 +24,7 @@ extension Drawing {
         for mark in marks {
             let at = x(mark.time)
             let row = free[0] <= at ? 0 : 1
-            // The row's next label must not begin before this one ends: look how far that is.
+            // The row's next label must not begin before this one ends, so measure the space available.
             let text = Markup.short(shorten(moments.first { $0.time == mark.time }?.text ?? ""), 34)
             let full = mark.count > 1 ? "\(text) +\(mark.count - 1)" : text
             let label = free[row] <= at ? Drawing.fit(full, room: Drawing.plot - at - 8) : ""
@@ -38,7 +38,7 @@ extension Drawing {
         y += free[1] > 0 ? 38 : 21
     }
 
-    /// The text, its beginning, or nothing, as there is room.
+    /// As much of the text as fits, which may be nothing.
     private static func fit(_ text: String, room: Double) -> String {
         if width(of: text) <= room { return text }
         let maximumLength = Int(room / 6.1)
@@ -48,7 +48,7 @@ extension Drawing {
     private mutating func network(_ bands: [NetworkBand]) {
         guard !bands.isEmpty else { return }
         gutterText("network", y: y + 14, style: "name")
-        // Bands at the same time lie below each other, in at most four rows.
+        // Bands that overlap in time are stacked in at most four rows.
         var rows: [Int64] = []
         var drawn = 0
         for band in bands.sorted(by: { ($0.from, $0.to, $0.text) < ($1.from, $1.to, $1.text) }) {
@@ -139,7 +139,7 @@ extension Drawing {
         y += 46
     }
 
-    /// Which events have which mark, and how far below the lane's top it stands.
+    /// The mark for each kind of event, and its offset from the top of the lane.
     private static let glyphs: [(events: [String], markup: String, offset: Double)] = [
         (["takeover"], "<path d=\"M0 -5L5 4H-5Z\" class=\"takeover\"/>", 9),
         (["gave-up"], "<path d=\"M0 4L5 -5H-5Z\" class=\"gave-up\"/>", 9),

@@ -6,12 +6,12 @@ struct Moment {
     var text: String
 }
 
-/// The events of a run that are worth telling, and the words for them.
+/// The notable events of a run and their descriptions.
 enum Moments {
     /// Whether there are too many events of this kind to list them. Requests are drawn and counted instead.
     static func isMinor(_ event: String) -> Bool {
         switch event {
-        case "admit", "refuse", "unavailable", "proposal", "commit": true
+        case "admit", "admit-owed", "charged", "give-back", "refuse", "unavailable", "proposal", "commit": true
         default: false
         }
     }

@@ -49,13 +49,13 @@ extension Story {
         return count == 0 ? "no violation" : Figures.count(count, "violation")
     }
 
-    /// The time of the last thing that happened, in nanoseconds; 1 at least.
+    /// The time of the last thing that happened, in nanoseconds; at least 1.
     var end: Int64 {
         max(1, lines.map(\.time).max() ?? 0, violations.map(\.time).max() ?? 0)
     }
 }
 
-/// How many requests ended how.
+/// The number of requests with each outcome.
 struct Tally {
     var admitted = 0
     var refused = 0

@@ -15,7 +15,7 @@ struct NodeLane {
     }
 
     let node: Int
-    /// In the order of their ends.
+    /// Sorted by end time.
     private(set) var stretches: [Stretch] = []
 
     private var upSince: Int64?
@@ -27,7 +27,7 @@ struct NodeLane {
 
     private init(node: Int) { self.node = node }
 
-    /// The lanes of all nodes. A state that has not ended before ends with the run.
+    /// The lanes of all nodes. A state that is still open ends with the run.
     static func lanes(of story: Story) -> [NodeLane] {
         var lanes = (0..<max(0, story.nodes)).map { NodeLane(node: $0 + 1) }
         for line in story.ordered {
@@ -99,7 +99,7 @@ struct NodeLane {
     }
 }
 
-/// A time in which some links were cut.
+/// A period in which some links were cut.
 struct NetworkBand: Equatable {
     enum Kind: Equatable {
         case partition
@@ -111,7 +111,7 @@ struct NetworkBand: Equatable {
     var to: Int64
     var text: String
 
-    /// A partition ends with the next one or when the network heals, a cut when it heals.
+    /// A partition ends with the next one or when the network heals. A cut ends when the network heals.
     static func bands(of story: Story) -> [NetworkBand] {
         var done: [NetworkBand] = []
         var partition: NetworkBand?

@@ -77,7 +77,7 @@ struct KeyStory {
     }
 
     var isBroken: Bool { lowest.level < KeyStory.zero }
-    /// How much of the limit was used at most: 0 for nothing, 1 for everything. Above 1, the promise was broken.
+    /// The peak use of the limit: 0 for nothing, 1 for everything. Above 1, the promise was broken.
     var strain: Double { 1 - lowest.level / bucket.burst }
     var requests: Int { admittedCount + refusedCount + unavailableCount }
 

@@ -19,7 +19,7 @@ extension Story {
     /// The maximum number of keys that are drawn for one load.
     private static let maximumKeys = 100
 
-    /// A run as it is told.
+    /// Builds the story of a run.
     package init(_ result: Run.Result) {
         let schedule = result.schedule
         let keys = schedule.workload.loads.flatMap { load -> [Story.Key] in
@@ -30,8 +30,9 @@ extension Story {
         }
         self.init(
             title: "Seed \(schedule.seed): \(result.isFine ? "ok" : "failed")", seed: schedule.seed,
-            profile: schedule.profile, nodes: schedule.nodes, rho: Double(schedule.conditions.rho) / 1e9, keys: keys,
-            lines: result.trace.events.map { TraceLine($0) },
-            violations: result.violations.map { (time: $0.time, what: "\($0.invariant): \($0.what)") })
+            profile: schedule.profile, nodes: schedule.nodes, keys: keys,
+            lines: result.trace.events.map { TraceLine($0) })
+        rho = Double(schedule.conditions.rho) / 1e9
+        violations = result.violations.map { (time: $0.time, what: "\($0.invariant): \($0.what)") }
     }
 }

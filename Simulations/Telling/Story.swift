@@ -1,33 +1,29 @@
-/// A run as it is told: what was simulated, what happened, and what went wrong.
+/// The story of a run: what was simulated, what happened, and what went wrong.
 package struct Story: Sendable {
-    /// The limit that the run's promise is about: `tokens` come back per `periodNs` nanoseconds, and `burst` fit.
+    /// The limit that the promise applies to: the bucket holds `burst` tokens and regains `tokens` every `periodNs`
+    /// nanoseconds.
     package typealias Key = (key: String, tokens: Int64, periodNs: Int64, burst: Int64)
     package typealias Violation = (time: Int64, what: String)
 
     package var title: String
     package var seed: UInt64
     package var profile: String
-    /// How many nodes, from 1.
+    /// The number of nodes. They are numbered from 1.
     package var nodes: Int
     /// How much the rate may be exceeded because of the drift of clocks, as a fraction: 0.0005 for 500 ppm.
-    package var rho: Double
+    package var rho: Double = 0
     package var keys: [Key]
     /// The events, in any order.
     package var lines: [TraceLine]
-    package var violations: [Violation]
+    package var violations: [Violation] = []
 
-    package init(
-        title: String, seed: UInt64, profile: String, nodes: Int, rho: Double = 0, keys: [Key],
-        lines: [TraceLine], violations: [Violation]
-    ) {
+    package init(title: String, seed: UInt64, profile: String, nodes: Int, keys: [Key], lines: [TraceLine]) {
         self.title = title
         self.seed = seed
         self.profile = profile
         self.nodes = nodes
-        self.rho = rho
         self.keys = keys
         self.lines = lines
-        self.violations = violations
     }
 
     /// All violations of the result and of the trace, without duplicates, in order of time.

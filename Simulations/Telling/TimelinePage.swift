@@ -1,6 +1,6 @@
-/// The run as one HTML page without other files: a timeline of the nodes and of the keys' buckets, a legend, and a
-/// table of the important events. It is well-formed XML and has a light and a dark style. Without its script, only
-/// zooming is missing.
+/// The run as a self-contained HTML page: a timeline of the nodes and of the keys' buckets, a legend, and a table of
+/// the important events. It is well-formed XML and has a light and a dark style. Without its script, only zooming is
+/// missing.
 ///
 /// The page stays below about 2 MB for a trace of any size. Marks that would touch become one, invisible bars are left
 /// out, and a bucket's curve has only the corners that a screen can show.

@@ -84,13 +84,13 @@ package struct TraceLine: Sendable {
     func int(_ name: String) -> Int64? {
         switch value(name) {
         case .int(let number): number
-        // Beyond 2^62 there is nothing that a run counts.
+        // No count in a run exceeds 2^62.
         case .number(let number) where abs(number) < 0x1p62: Int64(number)
         default: nil
         }
     }
 
-    /// The field as text, whatever it is.
+    /// The field as text, whatever its type.
     func text(_ name: String) -> String? {
         switch value(name) {
         case .text(let text): text

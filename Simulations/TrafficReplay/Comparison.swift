@@ -5,7 +5,7 @@ import Telling
 package struct Comparison: Sendable {
     /// One of the two runs.
     package struct Side: Sendable {
-        /// Its name for people, such as the name of the file with the rules.
+        /// Its display name, such as the name of the rules file.
         package var name: String
         package var replay: Replay
         package var outcomes: [Recording.Outcome]
@@ -29,7 +29,7 @@ package struct Comparison: Sendable {
     package let before: Side
     package let after: Side
     package private(set) var all = Tallies()
-    /// By name. Limits that callers brought come last.
+    /// By name. Caller-supplied limits come last.
     package private(set) var rules: [(name: String, tallies: Tallies)] = []
     /// The recording in equal steps.
     package private(set) var steps: [Tallies]
@@ -41,7 +41,7 @@ package struct Comparison: Sendable {
     /// The maximum number of steps, and of keys in ``keys``.
     package static let maximumSteps = 120
     package static let maximumKeys = 50
-    /// The name for limits that callers brought.
+    /// The name for caller-supplied limits.
     static let callersLimit = "(callers' own limits)"
 
     /// Compares two replays of the same recording.
@@ -74,7 +74,7 @@ package struct Comparison: Sendable {
         }
     }
 
-    /// What people should know before they decide by this, one sentence each.
+    /// Caveats to read before acting on the comparison, one sentence each.
     package var remarks: [String] {
         var remarks: [String] = []
         if recording.part < 1 {
@@ -104,7 +104,7 @@ package struct Comparison: Sendable {
 }
 
 extension Recording {
-    /// What was recorded, for people.
+    /// A human-readable summary of the recording.
     var summary: String {
         "\(Figures.span(duration))\(started.isEmpty ? "" : " from \(started)"): \(Figures.count(requests.count, "request")) for "
             + "\(Figures.count(keys.count, "key")) at \(Figures.count(nodes, "node"))"

@@ -4,7 +4,7 @@ import Telling
 import TerminalOutput
 
 extension Comparison {
-    /// The comparison as one HTML page without other files and without a script.
+    /// The comparison as a self-contained HTML page with no scripts.
     package var html: String { ComparisonPage(self).html }
 }
 
@@ -52,7 +52,7 @@ struct ComparisonPage {
         """
     }
 
-    /// Text of strangers: characters that cannot be seen are shown by their numbers, and nothing is HTML.
+    /// Escapes untrusted text for HTML, and shows invisible characters as code points.
     private func text(_ text: String) -> String { Markup.escaped(text.visible) }
 
     // MARK: One run
@@ -167,7 +167,7 @@ struct ComparisonPage {
 }
 
 extension Comparison.Side {
-    /// The limit of a rule in this run, for people.
+    /// The limit of a rule in this run, formatted for display.
     fileprivate func limit(of name: String) -> String {
         guard let rule = replay.rules.first(where: { $0.name == name }) else { return "given by the caller" }
         let limit = "\(Figures.grouped(rule.limit.tokens)) per \(DurationText.render(rule.limit.period))"

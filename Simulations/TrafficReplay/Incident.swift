@@ -6,7 +6,7 @@ package struct Incident: Equatable, Sendable {
     package static let profiles: [Profile] = [.calm, .lossy, .split, .disk, .clock, .all]
 
     package let profile: Profile
-    /// When it begins and how long it takes, in nanoseconds.
+    /// When it begins and how long it lasts, in nanoseconds.
     package let start: Int64
     package let duration: Int64
 
@@ -18,7 +18,7 @@ package struct Incident: Equatable, Sendable {
         self.duration = duration
     }
 
-    /// The leader always owns key ranges, too, so losing it is the worst that one node can do.
+    /// The leader always owns key ranges, too, so losing it is the worst single-node failure.
     package var faults: [Fault] {
         func fault(_ kind: Fault.Kind, part: Int64 = 0, of parts: Int64 = 1, amount: Int64 = 0) -> Fault {
             Fault(
@@ -35,7 +35,7 @@ package struct Incident: Equatable, Sendable {
         }
     }
 
-    /// What happens, for people.
+    /// A human-readable description of the incident.
     package var text: String {
         switch profile {
         case .lossy: "a fifth of all messages between nodes gets lost, a fifth comes twice and a fifth comes late"

@@ -2,7 +2,7 @@ package import RuleFiles
 
 /// The names of a recording's keys, which are in a private file of their own.
 package struct KeyNames: Equatable, Sendable {
-    /// By the keys' numbers.
+    /// Indexed by key number.
     private let names: [String]
     /// Whether these are the real names.
     package let areKnown: Bool
@@ -12,7 +12,7 @@ package struct KeyNames: Equatable, Sendable {
     /// The maximum length of a line. Each byte of a key may need an escape of six characters.
     package static let maximumLineBytes = 32_768
 
-    /// Names to go by as long as nobody has the file.
+    /// Placeholder names for when the file is not available.
     package init(numbersOf recording: Recording) {
         names = recording.keys.indices.map { "key \($0)" }
         areKnown = false
@@ -50,7 +50,7 @@ package struct KeyNames: Equatable, Sendable {
         for entry in entries {
             switch (entry.key, entry.value.content) {
             case ("name", .text(let name)): return (number, name)
-            // No rule can name a key that is not text. Its number tells it from others that look the same.
+            // No rule can name a key that is not text. Its number distinguishes it from others that look the same.
             case ("base64", .text(let code)): return (number, "key \(number), in base64 \(code)")
             default: continue
             }

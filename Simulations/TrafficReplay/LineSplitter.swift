@@ -1,6 +1,6 @@
 import RuleFiles
 
-/// Cuts a file of JSON lines into its lines, however its bytes arrive, and parses each of them.
+/// Splits a file of JSON lines into its lines, however its bytes arrive, and parses each of them.
 struct LineSplitter {
     let file: String
     /// The number of the next line, from 1.
@@ -10,7 +10,7 @@ struct LineSplitter {
 
     init(file: String) { self.file = file }
 
-    /// The lines that are complete with these bytes. `limit` says how many bytes the line with this number may have.
+    /// Returns the lines that these bytes complete. `limit` says how many bytes the line with this number may have.
     mutating func take(_ bytes: [UInt8], limit: (_ line: Int) -> Int) throws(RuleFileError) -> [Document] {
         var documents: [Document] = []
         var start = 0
@@ -55,7 +55,7 @@ struct LineSplitter {
 }
 
 extension RuleFileError {
-    /// One problem of a file that cannot be used at all.
+    /// A problem that makes the whole file unusable.
     static func malformed(_ file: String, _ position: Position, _ message: String) -> RuleFileError {
         RuleFileError(
             problems: [.init(file: file, line: position.line, column: position.column, message: message)],

@@ -2,13 +2,13 @@ package import LimiterCore
 
 /// Requests that a real cluster has decided.
 package struct Recording: Equatable, Sendable {
-    /// A key under one limit. Its number is its place in ``Recording/keys``.
+    /// A key under one limit. Its number is its index in ``Recording/keys``.
     package struct Key: Equatable, Sendable {
-        /// The rule's place in ``Recording/rules``; nil if the callers brought the limit.
+        /// The rule's index in ``Recording/rules``; nil if the callers supplied the limit.
         package var rule: Int?
         /// The limit of this key: the rule's, that of an override, or the callers' own.
         package var limit: Limit
-        /// The tokens in its bucket before the first request. A bucket in debt has less than none.
+        /// The tokens in its bucket before the first request. Negative if the bucket is in debt.
         package var tokens: Double
 
         package init(rule: Int?, limit: Limit, tokens: Double) {
@@ -26,20 +26,17 @@ package struct Recording: Equatable, Sendable {
         /// The number of the node that decided it, or that lent to the client that did.
         package var node: Int
         package var isCritical: Bool
-        /// Whether it told what had been used already. Then it always counts, and may take the bucket into debt.
-        package var isCharge: Bool
+        /// Whether it reported tokens that were already used. Such a request always counts, and may take the bucket
+        /// into debt.
+        package var isCharge = false
         package var outcome: Outcome
 
-        package init(
-            at: Int64, key: Int, cost: Int64, node: Int, isCritical: Bool = false, isCharge: Bool = false,
-            outcome: Outcome
-        ) {
+        package init(at: Int64, key: Int, cost: Int64, node: Int, isCritical: Bool = false, outcome: Outcome) {
             self.at = at
             self.key = key
             self.cost = cost
             self.node = node
             self.isCritical = isCritical
-            self.isCharge = isCharge
             self.outcome = outcome
         }
     }
@@ -63,14 +60,14 @@ package struct Recording: Equatable, Sendable {
     package var duration: Int64
     /// The number of nodes of the cluster.
     package var nodes: Int
-    /// The part of the keys that was recorded, up to 1.
+    /// The fraction of the keys that was recorded, up to 1.
     package var part: Double
     /// Requests that the recorder missed.
     package var lost: Int64
     /// The rules that were in force, without overrides.
     package var rules: [Rule]
     package var keys: [Key]
-    /// By time.
+    /// Sorted by time.
     package var requests: [Request]
 
     /// The maximum length of a recording, in seconds.

@@ -144,7 +144,8 @@ struct RecordingHead {
 }
 
 extension Rule {
-    /// The same rule with these overrides. It stands for itself, even if it was tried beside another one.
+    /// The same rule with these overrides. The result is a standalone rule, even if the original was a trial of
+    /// another.
     func with(_ overrides: [Override]) throws(RuleError) -> Rule {
         try Rule(
             name: name, limit: limit, onLimit: onLimit, onIsolation: onIsolation, exact: exact, shadow: shadow,

@@ -30,7 +30,7 @@ package struct RecordingReader {
         for document in documents { try add(document) }
     }
 
-    /// The whole recording, once all bytes were taken.
+    /// The whole recording, once all bytes have been read.
     package mutating func finish() throws(RuleFileError) -> Recording {
         if let last = try lines.last() { try add(last) }
         guard var recording else { throw .malformed(file, .start, "the file is empty: expected a recording") }
@@ -99,8 +99,10 @@ package struct RecordingReader {
         guard let at, let key, let cost, let node, let outcome else {
             throw .malformed(file, document.position, "a request needs the fields at, node, key, cost and outcome")
         }
-        return Recording.Request(
-            at: at, key: key, cost: cost, node: node, isCritical: isCritical, isCharge: isCharge, outcome: outcome)
+        var request = Recording.Request(
+            at: at, key: key, cost: cost, node: node, isCritical: isCritical, outcome: outcome)
+        request.isCharge = isCharge
+        return request
     }
 
     private func integer(_ entry: Document.Entry, _ range: ClosedRange<Int64>) throws(RuleFileError) -> Int64 {

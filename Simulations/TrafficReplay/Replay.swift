@@ -12,7 +12,7 @@ package struct ReplayError: Error, Equatable, CustomStringConvertible {
 package struct Replay: Sendable {
     let recording: Recording
     let names: KeyNames
-    /// The rules that the recorded keys are under.
+    /// The rules that apply to the recorded keys.
     package let rules: [Rule]
     let incident: Incident?
     let seed: UInt64
@@ -27,6 +27,15 @@ package struct Replay: Sendable {
         self.names = names
         self.incident = incident
         self.seed = seed
+        for change in changes
+        where recording.rules.contains(where: {
+            $0.name == change.name && $0.concurrency?.slots != change.concurrency?.slots
+        }) {
+            throw ReplayError(
+                description:
+                    "rule '\(change.name)' has a different concurrency, but recordings have no requests for slots: "
+                    + "leave that change out")
+        }
         var rules: [Rule] = []
         let used = Set(recording.keys.compactMap(\.rule))
         for (place, recorded) in recording.rules.enumerated() where used.contains(place) {
@@ -58,12 +67,12 @@ package struct Replay: Sendable {
         }
     }
 
-    /// Runs to the end, and returns what became of each request. `told` hears how many requests have been made.
+    /// Runs to the end, and returns what became of each request. `told` receives the number of requests made so far.
     package func run(told: @escaping (Int) -> Void = { _ in }) throws(ReplayError) -> [Recording.Outcome] {
         var options = SimulatedCluster.Options()
         options.nodes = recording.nodes
         options.conditions.tableCapacity = 262_144
-        // How far clocks are apart would only blur the comparison of two runs.
+        // Clock drift would only add noise to the comparison of two runs.
         options.conditions.drift = 0
         let cluster = SimulatedCluster(seed: seed, options: options)
         cluster.keepsDecisions = true
@@ -83,7 +92,7 @@ package struct Replay: Sendable {
             for fault in incident.faults { cluster.after(fault.at) { $0.inject(fault) } }
         }
         cluster.run(for: recording.duration)
-        _ = cluster.run(atMost: ReplayDriver.patience) { _ in driver.isSettled(cluster) }
+        _ = cluster.run(atMost: ReplayDriver.timeout) { _ in driver.isSettled(cluster) }
         return driver.outcomes
     }
 }

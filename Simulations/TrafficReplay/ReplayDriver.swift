@@ -4,14 +4,14 @@ import Simulator
 /// Makes the requests of a recording at the nodes and times at which they were made.
 final class ReplayDriver {
     /// How long the last requests may wait for their decisions, in nanoseconds.
-    static let patience: Int64 = 20_000_000_000
+    static let timeout: Int64 = 20_000_000_000
     /// How long buckets are charged before the first request: a second, and 50 µs for each key.
     private var preparation: Int64 { 1_000_000_000 + 50_000 * Int64(recording.keys.count) }
 
     private let recording: Recording
     private let replay: Replay
     private let told: (Int) -> Void
-    /// By the number of a recorded node, the place of the simulated one.
+    /// Maps the number of a recorded node to the index of the simulated one.
     private let places: [Int: Int]
     private(set) var outcomes: [Recording.Outcome]
     /// Requests whose decisions have not been read, by the cluster's number.
@@ -25,7 +25,7 @@ final class ReplayDriver {
         self.replay = replay
         self.told = told
         recording = replay.recording
-        // Nodes may have left and joined while it was recorded.
+        // Nodes may have left and joined during the recording.
         let nodes = Set(recording.requests.map(\.node)).sorted()
         places = Dictionary(uniqueKeysWithValues: nodes.enumerated().map { ($1, $0 % replay.recording.nodes) })
         outcomes = Array(repeating: .unanswered, count: recording.requests.count)
@@ -35,7 +35,7 @@ final class ReplayDriver {
 
     // MARK: Requests
 
-    /// From now on, the recorded requests are made.
+    /// Starts replaying the recorded requests.
     func start(_ cluster: SimulatedCluster) {
         start = cluster.time
         cluster.after(recording.requests[0].at) { self.ask($0) }
@@ -55,7 +55,7 @@ final class ReplayDriver {
         cluster.after(start + recording.requests[next].at - cluster.time) { self.ask($0) }
     }
 
-    /// Makes a request, and returns the cluster's number for it. It is nil if nobody decides about the request.
+    /// Makes a request, and returns the cluster's number for it. It is nil if nobody decides the request.
     private func make(_ request: Recording.Request, at node: Int, _ cluster: SimulatedCluster) -> UInt64? {
         guard let key = key(request.key, at: node, cluster) else { return nil }
         guard request.isCharge else {
@@ -105,7 +105,8 @@ final class ReplayDriver {
 
     /// Charges the buckets so that each has its recorded tokens when its first request comes.
     ///
-    /// What a bucket gets back until then is charged too, as a debt. So all buckets can be charged in advance.
+    /// The tokens that a bucket regains before then are charged too, as a debt. So all buckets can be charged in
+    /// advance.
     func spendWhatWasSpent(_ cluster: SimulatedCluster) {
         let (begin, start) = (cluster.time, cluster.time + preparation)
         var first: [Int64?] = Array(repeating: nil, count: recording.keys.count)
@@ -147,7 +148,7 @@ extension BucketTerms {
         let tokens = (behind + emissionInterval - 1) / emissionInterval
         let time = soon - (tokens * emissionInterval - behind)
         guard time < earliest else { return (time, self.tokens(inUnits: tokens)) }
-        // A token takes seconds, so half of one is all that can be wrong.
+        // A token takes seconds to refill, so the error is at most half a token.
         return (soon, self.tokens(inUnits: (behind + emissionInterval / 2) / emissionInterval))
     }
 

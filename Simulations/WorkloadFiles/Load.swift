@@ -30,11 +30,11 @@ package struct Load: Sendable, Equatable {
     package var pattern: Pattern
     package var at: Arrival
     /// The percentage of critical requests.
-    package var criticalPercent: Int
+    package var criticalPercent = 0
 
     package init(
         rule: String, keys: Int = 1, perSecond: Int64, cost: ClosedRange<Int64> = 1...1, pattern: Pattern = .steady,
-        at: Arrival = .all, criticalPercent: Int = 0
+        at: Arrival = .all
     ) {
         self.rule = rule
         self.keys = keys
@@ -42,7 +42,6 @@ package struct Load: Sendable, Equatable {
         self.cost = cost
         self.pattern = pattern
         self.at = at
-        self.criticalPercent = criticalPercent
     }
 
     /// The maximum number of requests in this many seconds.

@@ -1,7 +1,7 @@
 package import LimiterCore
 package import RuleFiles
 
-/// All problems of a workload file with file, line and column: at most 20, and the number of the others.
+/// The problems in a workload file, each with file, line and column. It lists up to 20 and counts the rest.
 package typealias WorkloadProblems = RuleFileError
 
 /// The load of a simulated cluster, as written by a user: its size, its rules and its requests.
@@ -26,9 +26,9 @@ package struct Workload: Sendable, Equatable {
     package var seconds: Int
     /// The faults' profile, one of ``profiles``, or nil if the file leaves it to the command line.
     package var profile: String?
-    /// In the order of the file, at least one.
+    /// At least one rule, in file order.
     package var rules: [Rule]
-    /// In the order of the file, at least one; each names one of the rules.
+    /// At least one load, in file order. Each names one of the rules.
     package var loads: [Load]
 
     package init(nodes: Int = 3, seconds: Int = 20, profile: String? = nil, rules: [Rule], loads: [Load]) {
@@ -55,12 +55,12 @@ package struct Workload: Sendable, Equatable {
     package static let maximumOfBurst: Int64 = 100_000
     /// The shortest and the longest time from burst to burst, in nanoseconds: a millisecond and an hour.
     package static let burstEvery: ClosedRange<Int64> = 1_000_000...3_600_000_000_000
-    /// The names that `profile` may have.
+    /// The valid values of `profile`.
     package static let profiles = ["calm", "lossy", "split", "disk", "clock", "all"]
 
     /// Reads the text of a workload file. `file` is its name in error messages.
     ///
-    /// Throws all problems and not only the first.
+    /// The error lists all problems, not just the first.
     package static func read(_ text: String, file: String) throws(WorkloadProblems) -> Workload {
         func malformed(_ position: Position, _ message: String) -> WorkloadProblems {
             WorkloadProblems(

@@ -123,9 +123,9 @@ struct WorkloadReader {
         }
         let critical = fields["critical"].map { self.critical($0, rule: rule, path: path) } ?? 0
         guard let rule, let keys, let pattern, let perSecond, let cost, let at, let critical else { return nil }
-        return Load(
-            rule: rule, keys: Int(keys), perSecond: perSecond, cost: cost, pattern: pattern, at: at,
-            criticalPercent: critical)
+        var load = Load(rule: rule, keys: Int(keys), perSecond: perSecond, cost: cost, pattern: pattern, at: at)
+        load.criticalPercent = critical
+        return load
     }
 
     /// How many of the requests are critical.
@@ -168,7 +168,7 @@ struct WorkloadReader {
         if let node {
             return reader.integer(node, path: path, name: "perSecond", range: 1...Workload.maximumPerSecond)
         }
-        // Bursts are load enough; a pattern with mistakes may have been meant as bursts.
+        // Bursts need no steady load. An invalid pattern may have been meant as bursts.
         if case .bursts = pattern { return 0 }
         if pattern == nil { return nil }
         reader.report(load.position, "\(path): field 'perSecond' is missing: write perSecond: 300")
@@ -259,7 +259,7 @@ struct WorkloadReader {
 
     // MARK: All loads together
 
-    /// Each load may be possible and all of them together not.
+    /// Loads that are valid on their own may exceed the limits together.
     private mutating func check(_ loads: [(load: Load, position: Position)], seconds: Int) {
         var keys: Int64 = 0
         var requests: Int64 = 0
@@ -267,7 +267,7 @@ struct WorkloadReader {
             let (oldKeys, oldRequests) = (keys, requests)
             keys += Int64(load.keys)
             requests += load.requests(in: seconds)
-            // Only the load that goes beyond is named.
+            // Report only the load that crosses the limit.
             if oldKeys <= Workload.maximumKeys, keys > Workload.maximumKeys {
                 reader.report(
                     position,

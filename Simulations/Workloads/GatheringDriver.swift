@@ -2,7 +2,7 @@ import LimiterCore
 
 /// Sends requests for several permits, and reservations, to each node and embedded client. They use a workload's keys.
 ///
-/// Some keys of its own are also charged afterwards, and get tokens back. Nobody expects a share of these.
+/// Some keys of its own are also charged afterwards, and get tokens back. No check expects a fair share for these keys.
 final class GatheringDriver {
     private let workload: Workload
     private let perSecond: Int
@@ -30,38 +30,57 @@ final class GatheringDriver {
 
     private func gather(_ i: Int, _ cluster: SimulatedCluster) {
         func below(_ bound: Int) -> Int { cluster.draws.below(bound, .gathering, i) }
-        func wish(_ maximum: Int) -> (rule: String, key: String, cost: Int64) {
+        func demand(_ maximum: Int) -> (rule: String, key: String, cost: Int64) {
             let load = workload.loads[below(workload.loads.count)]
             return (load.rule, load.key(below(load.keys)), Int64(1 + below(maximum)))
         }
         if i < cluster.nodes.count, below(4) == 0 {
             let load = workload.loads[below(workload.loads.count)]
             let key = "\(SimulatedCluster.owedPrefix)\(below(2))"
-            switch below(5) {
+            switch below(6) {
             case 0: cluster.charge(node: i, rule: load.rule, key: key, cost: Int64(1 + below(60)))
             case 1: cluster.charge(node: i, rule: load.rule, key: key, cost: -Int64(1 + below(10)))
             case 2:
-                // So many requests get an allowance, and that pays for the charges among them.
+                // This many requests earn an allowance, which pays for the charges among them.
                 for step in 0..<Int64(12) {
                     cluster.after(step * 5_000_000) { cluster in
                         cluster.request(i, rule: load.rule, key: key)
                         cluster.charge(node: i, rule: load.rule, key: key, cost: 1)
                     }
                 }
+            case 3: giveBackSeries(i, key: key, cost: Int64(1 + below(4)), cluster)
             default: cluster.request(i, rule: load.rule, key: key, cost: Int64(1 + below(5)))
             }
             return
         }
         let isReservation = below(2) == 0
-        let wishes = isReservation ? [wish(8)] : (0..<2 + below(2)).map { _ in wish(3) }
+        let demands = isReservation ? [demand(8)] : (0..<2 + below(2)).map { _ in demand(3) }
         var use = SimulatedCluster.Use.spend
         if isReservation {
             // Sometimes the caller uses more than it reserved, or ends the reservation too late.
-            let actual = Int64(below(Int(wishes[0].cost) + 2))
+            let actual = Int64(below(Int(demands[0].cost) + 2))
             let maximum = 5 * SimulatedCluster.reservationTime / 2
             use = .reserve(actual: actual, after: cluster.draws.within(0...maximum, .gathering, i))
         }
         let nodes = cluster.nodes.count
-        if i < nodes { cluster.gather(node: i, wishes, use) } else { cluster.gather(client: i - nodes, wishes, use) }
+        if i < nodes { cluster.gather(node: i, demands, use) } else { cluster.gather(client: i - nodes, demands, use) }
+    }
+
+    /// Takes tokens of a caller's own limit so quickly that the node gets an allowance, and gives back a whole burst
+    /// at the next node. Both nodes then take what they can.
+    private func giveBackSeries(_ i: Int, key: String, cost: Int64, _ cluster: SimulatedCluster) {
+        guard let limit = try? Limit(tokens: 40, per: 1_000_000_000, burst: 100) else { return }
+        // A bucket that gets tokens back stops lending, so the key changes.
+        let key = "\(key)-\(cluster.time / 1_000_000_000 % 5)"
+        let next = (i + 1) % cluster.nodes.count
+        let steps: [(node: Int, cost: Int64)] =
+            Array(repeating: (i, cost), count: 6) + [(next, -100), (next, 70), (next, 20), (next, 8), (i, 8)]
+        for (number, step) in steps.enumerated() {
+            cluster.after(Int64(number) * 5_000_000 + (number > 6 ? 80_000_000 : 0)) { cluster in
+                guard let known = cluster.known(step.node, limit: limit, key: key) else { return }
+                guard step.cost > 0 else { return cluster.charge(node: step.node, known, cost: step.cost) }
+                _ = cluster.request(step.node, known, cost: step.cost)
+            }
+        }
     }
 }

@@ -1,8 +1,9 @@
 import ClusterState
 import LimiterCore
 import NodeRuntime
+import Slots
 
-/// Callers that take slots at all nodes: short and long work, and callers that die at work.
+/// Callers that take slots at nodes and embedded clients: short and long work, and callers that die while working.
 final class SlotDriver {
     private let perSecond: Int
     private let end: Int64
@@ -23,11 +24,17 @@ final class SlotDriver {
 
     func start(_ cluster: SimulatedCluster) {
         guard perSecond > 0 else { return }
-        for i in cluster.nodes.indices { again(i, cluster) }
+        // Slots are kept only while nobody waits, so some runs have few other callers.
+        let isCalm = cluster.draws.below(3, .slots) == 0
+        let gap = 2_000_000_000 / Int64(perSecond) * (isCalm ? 40 : 1)
+        for i in 0..<cluster.nodes.count + min(3, cluster.clients.count) {
+            again(i, gap: gap, cluster)
+            if isCalm, i == 0 || i == cluster.nodes.count { steadily(i, cluster) }
+        }
         if cluster.draws.below(2, .slots) == 0 { changeRule(cluster) }
     }
 
-    /// Changes the number of slots now and then, or deletes the rule. At last it is what it was.
+    /// Changes the number of slots now and then, or deletes the rule. Restores the original rule at the end.
     private func changeRule(_ cluster: SimulatedCluster) {
         cluster.after(cluster.draws.within(100_000_000...1_500_000_000, .slots)) { [self] cluster in
             let slots = cluster.time < end ? [0, 1, 2, 4, 6][cluster.draws.below(5, .slots)] : 4
@@ -40,8 +47,9 @@ final class SlotDriver {
         }
     }
 
-    private func again(_ i: Int, _ cluster: SimulatedCluster) {
-        cluster.after(cluster.draws.within(0...2_000_000_000 / Int64(perSecond), .slots, i)) { [self] cluster in
+    /// Starts callers on a machine, at most `gap` nanoseconds apart.
+    private func again(_ i: Int, gap: Int64, _ cluster: SimulatedCluster) {
+        cluster.after(cluster.draws.within(0...gap, .slots, i)) { [self] cluster in
             guard cluster.time < end else { return }
             let short = cluster.draws.below(4, .slots, i) > 0
             var work = SimulatedCluster.SlotWork(
@@ -49,9 +57,30 @@ final class SlotDriver {
                 ends: cluster.draws.below(8, .slots, i) > 0)
             work.isLate = work.duration % 3 == 0
             let wait = cluster.draws.below(2, .slots, i) == 0 ? 0 : cluster.draws.within(0...2_000_000_000, .slots, i)
-            cluster.takeSlot(
-                i, rule: rule.name, key: "k", client: ["a", "b"][cluster.draws.below(2, .slots, i)], wait: wait, work)
-            again(i, cluster)
+            take(on: i, client: ["a", "b"][cluster.draws.below(2, .slots, i)], wait: wait, work, cluster)
+            again(i, gap: gap, cluster)
         }
+    }
+
+    /// Starts callers that follow each other so closely that their machine keeps a slot for them.
+    private func steadily(_ i: Int, _ cluster: SimulatedCluster) {
+        cluster.after(cluster.draws.within(20_000_000...120_000_000, .slots, i)) { [self] cluster in
+            guard cluster.time < end else { return }
+            let kind = cluster.draws.below(40, .slots, i)
+            var work = SimulatedCluster.SlotWork(duration: kind == 0 ? 700_000_000 : 10_000_000, ends: kind != 1)
+            work.givesBackTwice = kind % 4 == 2
+            take(on: i, client: "a", wait: 0, work, cluster)
+            steadily(i, cluster)
+        }
+    }
+
+    private func take(
+        on machine: Int, client: String, wait: Int64, _ work: SimulatedCluster.SlotWork, _ cluster: SimulatedCluster
+    ) {
+        guard machine >= cluster.nodes.count else {
+            return cluster.takeSlot(machine, rule: rule.name, key: "k", client: client, wait: wait, work)
+        }
+        let place = SlotShelf.Place(rule: rule.name, key: "k", client: client)
+        cluster.takeSlot(embedded: machine - cluster.nodes.count, place, wait: wait, work)
     }
 }

@@ -15,7 +15,7 @@ extension Workload {
             RuleTerms("delayed", 30, burst: 10, delay: 300_000_000),
             RuleTerms("hoard", 50, burst: 500),
             RuleTerms("cold", 5, burst: 5),
-            RuleTerms("open", 20, burst: 20, onIsolation: "allow"),
+            RuleTerms("open", 20, burst: 20).with(onIsolation: "allow"),
         ],
         loads: [
             Load("fast", perSecond: 20, isOverDemand: true),
@@ -36,9 +36,9 @@ extension Workload {
     /// burst is reserved for them.
     package static let hotKey = Workload(
         name: "hot",
-        rules: [RuleTerms("hot", 200, burst: 200, reserveForCritical: 20), RuleTerms("warm", 100, burst: 50)],
+        rules: [RuleTerms("hot", 200, burst: 200).with(reserveForCritical: 20), RuleTerms("warm", 100, burst: 50)],
         loads: [
-            Load("hot", perSecond: 90, isOverDemand: true, criticalPercent: 10),
+            Load("hot", perSecond: 90, isOverDemand: true).with(criticalPercent: 10),
             Load("warm", perSecond: 30, cost: 1...3),
         ])
 
@@ -92,7 +92,7 @@ extension Workload {
         ])
 
     /// Buckets that hold seconds' worth of tokens and are drained and then left alone, and others that are never
-    /// drained, so that nodes always hold allowances of them.
+    /// drained, so that nodes always hold allowances for them.
     package static let tides = Workload(
         name: "tides",
         rules: [
@@ -111,7 +111,7 @@ extension Workload {
         rules: [RuleTerms("swing", 5, burst: 20), RuleTerms("stream", 400, burst: 200)],
         loads: [Load("swing", keys: 2, perSecond: 100), Load("stream", keys: 3, perSecond: 60)])
 
-    /// Limits close to the largest numbers that we can count with, and an ordinary one beside them.
+    /// Limits close to the largest numbers that we can represent, plus an ordinary limit.
     package static let extreme = Workload(
         name: "extreme",
         rules: [
@@ -119,7 +119,7 @@ extension Workload {
             // One token in 36 years, and one a year.
             RuleTerms("lifetime", 1, per: 1 << 60, burst: 1),
             RuleTerms("yearly", 1, per: 31_536_000_000_000_000, burst: 30),
-            // A thousand million tokens a second, and a bucket that takes 30 years to fill.
+            // A billion tokens a second, and a bucket that takes 30 years to fill.
             RuleTerms("flood", 1_000_000_000, burst: 950_000_000_000_000_000),
             // The highest rate at which single tokens are counted, and almost no burst.
             RuleTerms("sharp", 10_000_000, burst: 1),

@@ -13,13 +13,13 @@ package struct Workload: Codable, Equatable, Sendable {
         package var delay: Int64
         package var isExact: Bool
         /// `deny`, `share` or `allow`.
-        package var onIsolation: String
+        package var onIsolation = "deny"
         /// In percent of the burst. It is nil if nothing is reserved, and in old schedules.
         package var reserveForCritical: Int?
 
         package init(
             _ name: String, _ tokens: Int64, per period: Int64 = 1_000_000_000, burst: Int64, delay: Int64 = 0,
-            isExact: Bool = false, onIsolation: String = "deny", reserveForCritical: Int? = nil
+            isExact: Bool = false
         ) {
             self.name = name
             self.tokens = tokens
@@ -27,8 +27,18 @@ package struct Workload: Codable, Equatable, Sendable {
             self.burst = burst
             self.delay = delay
             self.isExact = isExact
-            self.onIsolation = onIsolation
-            self.reserveForCritical = reserveForCritical
+        }
+
+        package func with(onIsolation: String) -> Self {
+            var copy = self
+            copy.onIsolation = onIsolation
+            return copy
+        }
+
+        package func with(reserveForCritical: Int?) -> Self {
+            var copy = self
+            copy.reserveForCritical = reserveForCritical
+            return copy
         }
 
         package func rule(burst: Int64? = nil) throws -> Rule {
@@ -72,8 +82,7 @@ package struct Workload: Codable, Equatable, Sendable {
 
         package init(
             _ rule: String, keys: Int = 1, perSecond: Double, cost: ClosedRange<Int64> = 1...1,
-            pattern: Pattern = .steady, onlyNode: Int? = nil, isOverDemand: Bool = false,
-            criticalPercent: Int? = nil
+            pattern: Pattern = .steady, isOverDemand: Bool = false
         ) {
             self.rule = rule
             self.keys = keys
@@ -81,9 +90,19 @@ package struct Workload: Codable, Equatable, Sendable {
             minimumCost = cost.lowerBound
             maximumCost = cost.upperBound
             self.pattern = pattern
-            self.onlyNode = onlyNode
             self.isOverDemand = isOverDemand
-            self.criticalPercent = criticalPercent
+        }
+
+        package func with(onlyNode: Int?) -> Self {
+            var copy = self
+            copy.onlyNode = onlyNode
+            return copy
+        }
+
+        package func with(criticalPercent: Int?) -> Self {
+            var copy = self
+            copy.criticalPercent = criticalPercent
+            return copy
         }
     }
 

@@ -100,7 +100,7 @@ enum WorkloadFile {
 }
 
 extension Simulator.Workload {
-    /// The workload of a file, in the simulator's words.
+    /// Converts a workload file to the simulator's representation.
     init(_ file: WorkloadFiles.Workload, name: String) throws {
         var rules: [RuleTerms] = []
         for rule in file.rules {
@@ -114,7 +114,8 @@ extension Simulator.Workload {
             rules.append(
                 RuleTerms(
                     rule.name, rule.limit.tokens, per: rule.limit.period, burst: rule.limit.burst, delay: delay,
-                    isExact: rule.exact, onIsolation: "\(rule.onIsolation)",
+                    isExact: rule.exact
+                ).with(onIsolation: "\(rule.onIsolation)").with(
                     reserveForCritical: rule.reserveForCritical == 0 ? nil : rule.reserveForCritical))
         }
         var loads: [Load] = []
@@ -122,10 +123,9 @@ extension Simulator.Workload {
             let arrivals = load.at == .one || load.pattern == .hot ? 1 : file.nodes
             let perNode = Double(load.perSecond) / Double(arrivals)
             func entry(_ perSecond: Double, _ pattern: Load.Pattern) -> Load {
-                Load(
-                    load.rule, keys: load.keys, perSecond: perSecond, cost: load.cost, pattern: pattern,
-                    onlyNode: arrivals == 1 ? 0 : nil,
-                    criticalPercent: load.criticalPercent == 0 ? nil : load.criticalPercent)
+                Load(load.rule, keys: load.keys, perSecond: perSecond, cost: load.cost, pattern: pattern).with(
+                    onlyNode: arrivals == 1 ? 0 : nil
+                ).with(criticalPercent: load.criticalPercent == 0 ? nil : load.criticalPercent)
             }
             if load.perSecond > 0 { loads.append(entry(perNode, .steady)) }
             if case .bursts(let every, let count) = load.pattern {

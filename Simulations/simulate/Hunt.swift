@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import Mutants
 import Simulator
 
 /// Hunts one planted bug in a process of its own, because many of them end in a trap.
@@ -41,7 +42,7 @@ enum Hunt {
     }
 }
 
-/// The command that ``Hunt`` starts in the build with the bugs. It is not for people.
+/// The command that ``Hunt`` starts in the build with the bugs. Users do not run it directly.
 struct HuntCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "hunt", abstract: "One planted bug, until it is found.", shouldDisplay: false)
@@ -50,15 +51,22 @@ struct HuntCommand: AsyncParsableCommand {
     @Option var seeds: UInt64
 
     func run() async throws {
+        if let file = Mutant.all.first(where: { $0.name == bug })?.regression {
+            let path = try MutantBuild.repository().appending(path: "Simulations/Regressions/\(file)").path
+            try attempt(ScheduleFile.read(path), named: file)
+        }
         for number in 1...seeds {
             let schedule = Hunt.schedule(try: number, of: bug)
-            // Print this first, because after a trap it is too late.
-            say("seed \(number), profile \(schedule.profile)")
-            let result = try Run.run(schedule)
-            if let first = result.violations.first {
-                say("seed \(number), profile \(schedule.profile): \(first.invariant)")
-                throw ExitCode(1)
-            }
+            try attempt(schedule, named: "seed \(number), profile \(schedule.profile)")
         }
+    }
+
+    /// Exits with code 1 if the run violates an invariant.
+    private func attempt(_ schedule: Schedule, named name: String) throws {
+        // Print this first, because after a trap it is too late.
+        say(name)
+        guard let first = try Run.run(schedule).violations.first else { return }
+        say("\(name): \(first.invariant)")
+        throw ExitCode(1)
     }
 }

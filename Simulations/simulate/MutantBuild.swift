@@ -43,7 +43,7 @@ struct MutantBuild: Sendable {
         return MutantBuild(executable: scratch.appending(path: "release/simulate"))
     }
 
-    /// Runs this very command again in the build with the bugs, with one of them turned on, and ends with its exit
+    /// Runs the same command again in the build with the bugs, with one of them turned on, and exits with its exit
     /// code.
     ///
     /// Does nothing if this is that process already.
@@ -66,8 +66,8 @@ struct MutantBuild: Sendable {
 
     // MARK: - Parts
 
-    /// The top of the repository, from this folder upwards.
-    private static func repository() throws -> URL {
+    /// Finds the repository root by searching upwards from this folder.
+    static func repository() throws -> URL {
         var folder = URL(filePath: FileManager.default.currentDirectoryPath)
         while !FileManager.default.fileExists(atPath: folder.appending(path: "Simulations/Mutants").path) {
             guard folder.pathComponents.count > 1 else {

@@ -138,7 +138,7 @@ enum RecordingFile {
         } catch { throw stop("\(error)", code: 78) }
     }
 
-    /// The names in `path`, or in the file that lies beside the recording. Without any, keys go by their numbers.
+    /// The names in `path`, or in the file next to the recording. If there are none, keys are identified by number.
     static func names(_ path: String?, of recording: Recording, in file: String) throws -> KeyNames {
         let defaultPath = file + ".names"
         guard let path = path ?? (FileManager.default.fileExists(atPath: defaultPath) ? defaultPath : nil) else {

@@ -1,7 +1,7 @@
 import ArgumentParser
 import Foundation
 
-/// The simulator's command line: `simulate help` teaches it.
+/// The simulator's command line. See `simulate help` for usage.
 @main
 struct Simulate: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

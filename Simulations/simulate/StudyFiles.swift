@@ -43,7 +43,7 @@ struct StudyChoice: ParsableArguments {
     }
 
     private static let command = CommandProgress("study")
-    /// Says what the study works on, since it takes minutes.
+    /// Reports progress, since the study takes minutes.
     static let progress: @Sendable (String) -> Void = { command.begin($0) }
 
     /// Prints the tables, and writes the files that the options ask for.

@@ -92,7 +92,7 @@ struct SweepCommand: AsyncParsableCommand {
     }
 }
 
-/// Reports the progress of a sweep, and failures at once.
+/// Reports the progress of a sweep. Failures are reported immediately.
 private actor SweepProgress {
     private let progress: CommandProgress
     private var failed = 0

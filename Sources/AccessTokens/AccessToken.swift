@@ -6,7 +6,7 @@ import Crypto
 /// The secret is a random number of 256 bits, and not a password that a person has chosen. Nobody can guess it, so one
 /// round of SHA-256 is enough: a slow hash would only protect short passwords.
 public struct AccessToken: Hashable, Sendable {
-    /// Whose token it is. The history of the rules shows this name.
+    /// The token's name, as shown in the rule history.
     public let name: String
     public let scopes: [Scope]
     let hash: [UInt8]
@@ -27,7 +27,7 @@ public struct AccessToken: Hashable, Sendable {
         self.init(name: name, hash: AccessToken.hash(secret.utf8), scopes: scopes)
     }
 
-    /// Makes a token with a new secret. Nothing but the returned text can prove that somebody has it.
+    /// Creates a token with a new secret. The returned text is the only copy of the secret.
     public static func random(name: String, scopes: [Scope]) -> (token: AccessToken, secret: String) {
         var generator = SystemRandomNumberGenerator()
         let bytes = (0..<secretBytes).map { _ in UInt8.random(in: 0...255, using: &generator) }
@@ -35,7 +35,7 @@ public struct AccessToken: Hashable, Sendable {
         return (AccessToken(name: name, secret: secret, scopes: scopes), secret)
     }
 
-    /// Whether the token may do what needs this scope.
+    /// Whether the token grants this scope.
     public func allows(_ scope: Scope) -> Bool { scopes.contains { $0.includes(scope) } }
 
     static func hash(_ secret: some Collection<UInt8>) -> [UInt8] { Array(SHA256.hash(data: Array(secret))) }

@@ -3,7 +3,7 @@ import Basics
 /// Who may use a port: holders of a token from the token file, those who know the port's own password, or everybody.
 public struct PortAccess: Sendable {
     private let tokens: ValidTokens?
-    /// `--token` or `--resp-password`, which all applications share. It is only for deciding.
+    /// `--token` or `--resp-password`, which all applications share. It has only the scope `decide`.
     private let shared: AccessToken?
 
     /// Lets everybody in, and lets them do everything.

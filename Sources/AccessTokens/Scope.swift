@@ -38,8 +38,7 @@ public enum Scope: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// Whether a token with this scope may do what needs `other`. To change one rule, `rules:` with its full name is
-    /// needed.
+    /// Whether this scope includes `other`. Changing one rule requires `rules:` with the rule's full name.
     func includes(_ other: Scope) -> Bool {
         switch (self, other) {
         case (.admin, _): true

@@ -1,7 +1,7 @@
 import Basics
 import LimiterCore
 
-/// The tokens of a file: one a line, as `NAME sha256:HASH SCOPE…`. Empty lines and lines that begin with `#` are
+/// The tokens of a file: one per line, as `NAME sha256:HASH SCOPE…`. Empty lines and lines that begin with `#` are
 /// ignored.
 ///
 /// Two tokens may have the same name. So a token can be replaced while both are valid.
@@ -34,7 +34,7 @@ public struct TokenList: Equatable, Sendable {
         }
     }
 
-    /// Reads one line. Errors do not repeat what it says: somebody may have written the secret itself.
+    /// Parses one line. Errors never quote it, because it may contain the secret by mistake.
     private static func token(_ words: [Substring]) throws(InvalidTokenFile) -> AccessToken {
         guard Rule.isName(String(words[0])) else {
             throw InvalidTokenFile(
@@ -44,7 +44,7 @@ public struct TokenList: Equatable, Sendable {
             let hash = [UInt8](hexadecimal: words[1].dropFirst(hashPrefix.count)), hash.count == hashBytes
         else {
             throw InvalidTokenFile(
-                "after the name comes '\(hashPrefix)' with \(2 * hashBytes) hexadecimal digits: 'millrace token new' "
+                "after the name, write '\(hashPrefix)' with \(2 * hashBytes) hexadecimal digits: 'millrace token new' "
                     + "prints such a line")
         }
         guard (1...maximumScopes).contains(words.count - 2) else {
@@ -67,7 +67,7 @@ public struct TokenList: Equatable, Sendable {
 
     /// The token with this hash, and with this name if one is given.
     ///
-    /// It always compares all tokens, so the time that it takes does not reveal which of them nearly fits.
+    /// It always compares all tokens, so its timing does not reveal a near match.
     func token(hash: [UInt8], name: String?) -> AccessToken? {
         var found: AccessToken?
         for token in tokens where token.hash.isSameSecret(as: hash) && (name == nil || name == token.name) {

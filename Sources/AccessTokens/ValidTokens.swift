@@ -7,7 +7,7 @@ public final class ValidTokens: Sendable {
 
     public init(_ list: TokenList) { self.list = Mutex(list) }
 
-    /// How often the tokens were replaced. A connection checks its token again when this number changes.
+    /// How many times the tokens were replaced. A connection checks its token again when this number changes.
     public var generation: Int { replacements.load(ordering: .acquiring) }
 
     public var current: TokenList { list.withLock { $0 } }

@@ -6,7 +6,7 @@ extension ByteWriter {
 }
 
 extension ByteReader {
-    /// Reads the address of something that listens. Throws if nothing can listen there.
+    /// Reads a listening address. Throws if nothing could listen there.
     public mutating func readAddress() throws(DecodingFailure) -> Address {
         let address = Address(
             host: try readString(limit: Address.maximumHostBytes), port: Int(try read(UInt16.self)))

@@ -1,8 +1,8 @@
-/// Where something listens: a host and a port.
+/// A network address: a host and a port.
 public struct Address: Hashable, Sendable, CustomStringConvertible {
     /// A host name or a literal IPv4 or IPv6 address, without brackets.
     public var host: String
-    /// 1 to 65535; 0 only to listen, and then the system picks a free port.
+    /// 1 to 65535. A listener may use 0 to let the system pick a free port.
     public var port: Int
 
     public init(host: String, port: Int) {
@@ -10,7 +10,7 @@ public struct Address: Hashable, Sendable, CustomStringConvertible {
         self.port = port
     }
 
-    /// The maximum length of a host, in bytes; DNS allows no longer names.
+    /// The maximum length of a host, in bytes; DNS does not allow longer names.
     public static let maximumHostBytes = 255
 
     /// Reads `HOST:PORT` or `[IPV6]:PORT`.

@@ -18,8 +18,8 @@ public struct DecodingFailure: Error, Equatable, CustomStringConvertible {
 
 /// Reads the values that ``ByteWriter`` wrote, and trusts nothing.
 ///
-/// It checks every length against the rest of the input. So hostile bytes cause an error and never a trap, and never a
-/// large allocation.
+/// It checks every length against the rest of the input. So hostile bytes cause an error, never a trap or a large
+/// allocation.
 public struct ByteReader: Sendable {
     @usableFromInline let bytes: ArraySlice<UInt8>
     @usableFromInline var position: Int

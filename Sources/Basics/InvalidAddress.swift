@@ -1,4 +1,4 @@
-/// A text that should be an address but is not. The description says what to write instead.
+/// A string that is not a valid address. The description says what to write instead.
 public struct InvalidAddress: Error, Hashable, CustomStringConvertible {
     public var description: String
 

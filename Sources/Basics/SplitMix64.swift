@@ -1,8 +1,8 @@
 /// A small generator whose whole state is one integer, so that it can be part of a value (Steele, Lea and Flood,
 /// "Fast splittable pseudorandom number generators", 2014).
 ///
-/// A run must replay from its seed with every version of Swift. So code that decides draws with ``next(below:)`` and
-/// not with the standard library's functions, which may change how they map a generator to a range.
+/// A run must replay from its seed with every version of Swift. So decision logic uses ``next(below:)`` rather than the
+/// standard library's functions, which may change how they map a generator to a range.
 package struct SplitMix64: RandomNumberGenerator, Sendable {
     private var state: UInt64
 

@@ -1,4 +1,4 @@
-/// The process that owns a range. A restarted node is another process.
+/// The process that owns a range. A restarted node is a different process.
 public struct Tenant: Hashable, Sendable {
     public var node: NodeID
     public var incarnation: UInt64

@@ -1,5 +1,5 @@
 extension UInt64 {
-    /// The number in hexadecimal digits, with zeros before it if it has fewer than these.
+    /// The number in hexadecimal, padded with leading zeros to `digits` digits.
     package func hexadecimal(digits: Int = 16) -> String {
         let text = String(self, radix: 16)
         return String(repeating: "0", count: Swift.max(0, digits - text.count)) + text

@@ -36,10 +36,10 @@ public struct Backup: Equatable, Sendable {
         _ = try ReplicatedState(snapshot: state)
     }
 
-    /// What the disk of a new cluster's first member holds.
+    /// The initial disk contents for the first member of a new cluster.
     ///
     /// - Parameters:
-    ///   - cluster: the new cluster's random number. The old one may still exist, and must not meet it.
+    ///   - cluster: the new cluster's random number. The old one may still exist, and the two must not mix.
     ///   - disk: the random number of the disk.
     public func newCluster(_ cluster: UInt64, of member: ClusterMember, disk: UInt64) -> PersistedState {
         // Checked when this backup was read.

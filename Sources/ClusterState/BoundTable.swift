@@ -1,8 +1,8 @@
 package import LimiterCore
 
-/// The bounds of a range's buckets: up to where each may have been handed out. The table has a limited size.
+/// The bounds of a range's buckets: how far each may have been handed out. The table has a limited size.
 ///
-/// A full table forgets the buckets whose bounds are the smallest part of their burst ahead. It raises the floor of
+/// A full table forgets the buckets whose bounds are least far ahead, relative to their burst. It raises the floor of
 /// their tolerance class to their bounds: from then on, each bucket of that class that is not in the table counts as
 /// handed out up to the floor. So forgetting never refills a bucket. What is forgotten depends only on the contents,
 /// not on the table's layout, so all replicas agree.

@@ -11,7 +11,7 @@ public struct ClusterMember: Hashable, Sendable {
     }
 }
 
-/// A change of who belongs to the cluster.
+/// A membership change.
 public enum MemberChange: Hashable, Sendable {
     case add(ClusterMember)
     /// The node has a new address. This is ignored if it was removed in the meantime.
@@ -20,7 +20,7 @@ public enum MemberChange: Hashable, Sendable {
 }
 
 /// The nodes that should form the cluster. Raft gets there step by step: it copies the log to a new member before that
-/// one votes.
+/// member can vote.
 public struct ClusterMembers: Hashable, Sendable {
     /// The maximum number of members. Each commit needs a majority of them, so more members only make it slower.
     public static let maximumCount = 7
@@ -32,7 +32,7 @@ public struct ClusterMembers: Hashable, Sendable {
 
     public subscript(node: NodeID) -> ClusterMember? { all.first { $0.node == node } }
 
-    /// Makes all these changes, or none of them and returns the reason.
+    /// Applies all of the changes or none. Returns the reason if it refuses them.
     public mutating func apply(_ changes: [MemberChange]) -> String? {
         var next = all
         for change in changes {

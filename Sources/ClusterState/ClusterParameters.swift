@@ -44,7 +44,7 @@ public struct ClusterParameters: Hashable, Sendable {
         }
         if !(0...600_000_000_000).contains(grace) { throw InvalidValue("the grace must be from 0 to 600 s") }
         if minimumSlack < 0 || slackDivisor < 1 {
-            throw InvalidValue("slack must not be negative, its divisor at least 1")
+            throw InvalidValue("slack must not be negative, and its divisor must be at least 1")
         }
         if !(16...16_777_216).contains(boundsPerRange) {
             throw InvalidValue("boundsPerRange must be from 16 to 16,777,216")

@@ -102,10 +102,9 @@ extension Command {
         case 5:
             self = .release(
                 ReleaseChunk(
-                    range: try reader.readRange(), epoch: try reader.read(), chunk: try reader.read(),
-                    count: try reader.read(), stamp: try reader.readPoint(),
-                    tats: try reader.readBounds(limit: Command.maximumBounds),
-                    floors: try reader.readFloors()))
+                    range: try reader.readRange(), epoch: try reader.read(),
+                    chunk: (try reader.read(), of: try reader.read()), stamp: try reader.readPoint(),
+                    tats: try reader.readBounds(limit: Command.maximumBounds), floors: try reader.readFloors()))
         case 6:
             let request = try reader.readRequestID()
             let changes = try reader.readEach(limit: Command.maximumMemberChanges, bytesEach: 5) {
@@ -221,7 +220,7 @@ extension ByteReader {
         return format
     }
 
-    /// The number of a node. 0 stands for none.
+    /// The number of a node. 0 is invalid.
     mutating func readNode() throws(DecodingFailure) -> NodeID {
         let node = NodeID(try read())
         guard node != NodeID(0) else { throw DecodingFailure("node 0 at offset \(consumed - 4)") }
@@ -300,7 +299,7 @@ extension ByteReader {
         for kind in 0..<BucketID.classes where mask & 1 << UInt64(kind) != 0 {
             floors[kind] = try readPoint()
             guard floors[kind] != .never else {
-                throw DecodingFailure("the floor at offset \(consumed - 8) is not a floor")
+                throw DecodingFailure("the floor at offset \(consumed - 8) is invalid")
             }
         }
         return floors

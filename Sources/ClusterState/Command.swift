@@ -3,7 +3,7 @@ public import Descriptors
 public import LimiterCore
 public import Slots
 
-/// The identity of a process's request, by which the process recognises its own when they are applied.
+/// The identity of a request. A process uses it to recognise its own requests when they are applied.
 public struct RequestID: Hashable, Sendable {
     public var incarnation: UInt64
     public var number: UInt64
@@ -35,7 +35,7 @@ public struct Genesis: Hashable, Sendable {
 public enum RuleChange: Hashable, Sendable {
     case put(Rule)
     case delete(String)
-    /// Takes the rules whose names begin with `prefix` back to what they were at an earlier version.
+    /// Rolls the rules whose names begin with `prefix` back to an earlier version.
     case rollBack(to: UInt64, prefix: String)
     /// Adds or replaces a domain of Envoy's rate limit service, with the rules for its limits. Rules that only the old
     /// domain had are deleted.
@@ -115,12 +115,13 @@ public struct ReleaseChunk: Hashable, Sendable {
     public var floors: [AxisTime]
 
     public init(
-        range: RangeID, epoch: UInt64, chunk: UInt32, count: UInt32, stamp: AxisTime, tats: [Bound], floors: [AxisTime]
+        range: RangeID, epoch: UInt64, chunk: (number: UInt32, of: UInt32), stamp: AxisTime, tats: [Bound],
+        floors: [AxisTime]
     ) {
         self.range = range
         self.epoch = epoch
-        self.chunk = chunk
-        self.count = count
+        self.chunk = chunk.number
+        count = chunk.of
         self.stamp = stamp
         self.tats = tats
         self.floors = floors.contains { $0 != .never } ? floors : []
@@ -136,14 +137,14 @@ public enum Command: Hashable, Sendable {
     case covers([Cover], RequestID)
     case release(ReleaseChunk)
     case members([MemberChange], RequestID)
-    /// A batch of one node's callers, or of the leader.
+    /// A batch of slot operations from one node's callers or from the leader.
     case slots([SlotOperation], RequestID)
     /// Switches on a format. All members know it.
     case upgrade(to: Format)
 
     /// The maximum number of bounds in a batch of covers, and of `tat`s in one part of a release.
     public static let maximumBounds = 8_192
-    /// The maximum number of changes of members in one entry: enough to replace all.
+    /// The maximum number of membership changes in one entry: enough to replace every member.
     public static let maximumMemberChanges = 2 * ClusterMembers.maximumCount
     /// The maximum number of rule changes in one entry.
     public static let maximumRuleChanges = RuleDirectory.maximumRules

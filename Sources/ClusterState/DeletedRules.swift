@@ -1,11 +1,11 @@
 import LimiterCore
 
-/// The rules that were deleted. One that is added again continues with its old buckets, or takes over what was used of
-/// them. Without this memory, deleting a rule and adding it again would refill them (design, section 7).
+/// The rules that were deleted. One that is added again continues with its old buckets, or inherits their usage.
+/// Without this memory, deleting a rule and adding it again would refill them (design, section 7).
 struct DeletedRules: Hashable, Sendable {
     struct Entry: Hashable, Sendable {
         var rule: VersionedRule
-        /// When an axis reads this, all buckets of the rule have refilled.
+        /// The axis time by which all of the rule's buckets have refilled.
         var refilled: AxisTime
     }
 
@@ -22,7 +22,7 @@ struct DeletedRules: Hashable, Sendable {
         entries.append(Entry(rule: rule, refilled: rule.refilled(after: axis)))
     }
 
-    /// Notes when the earlier versions of the rules will have refilled.
+    /// Records when the earlier versions of the rules will have refilled.
     mutating func noteRefilling(after axis: AxisTime) {
         for i in entries.indices { entries[i].rule.noteRefilling(after: axis) }
     }
@@ -33,8 +33,8 @@ struct DeletedRules: Hashable, Sendable {
         return entries.remove(at: at).rule
     }
 
-    /// Forgets the rules whose buckets have refilled, if there are more than the maximum. Returns false if there still
-    /// are.
+    /// Forgets the rules whose buckets have refilled, if there are more than the maximum. Returns false if too many
+    /// remain.
     mutating func makeRoom(axis: AxisTime) -> Bool {
         guard entries.count > DeletedRules.maximumCount else { return true }
         entries.removeAll { $0.refilled <= axis }

@@ -1,8 +1,8 @@
 import Basics
 import Descriptors
 
-/// The domains of Envoy's rate limit service, and what they were before their last changes. The rules for their limits
-/// are among the others.
+/// The domains of Envoy's rate limit service, and their recent history. The rules for their limits are stored with all
+/// other rules.
 struct Domains: Hashable, Sendable {
     struct Change: Hashable, Sendable {
         var version: UInt64
@@ -49,8 +49,8 @@ struct Domains: Hashable, Sendable {
         }
     }
 
-    /// Takes the domains back to what they were at `version`, if the names of all their rules begin with `prefix`. The
-    /// version must not be forgotten.
+    /// Rolls a domain back to `version` if all its rule names begin with `prefix`. The version must still be in the
+    /// history.
     mutating func rollBack(to wanted: UInt64, prefix: String, version: UInt64) {
         var then: [(name: String, before: Domain?)] = []
         for change in changes.reversed() where change.version > wanted {
@@ -76,7 +76,7 @@ extension Domain {
     /// Names are compared by their bytes: two strings may be equal and yet be different names.
     fileprivate func hasName(_ other: String) -> Bool { name.utf8.elementsEqual(other.utf8) }
 
-    /// About how much memory it needs.
+    /// Its approximate size in memory.
     var byteCount: Int {
         descriptors.reduce(name.utf8.count) { bytes, descriptor in
             let limit = descriptor.limit

@@ -1,7 +1,7 @@
 /// The format of the log's entries and of snapshots.
 ///
 /// Nodes of different versions share one log during a rolling upgrade. So a format is used only after all members have
-/// said that they know it, and an entry of the log has switched it on (design, section 3).
+/// reported that they support it, and an entry of the log has switched it on (design, section 3).
 public enum Format: UInt8, CaseIterable, Comparable, Sendable {
     /// The format of version 0.1, in which members never change.
     case fixedMembers = 4
@@ -10,15 +10,20 @@ public enum Format: UInt8, CaseIterable, Comparable, Sendable {
     case members = 5
     /// Rules can limit how many requests are in progress, and the log says who has a slot.
     case slots = 6
-    /// Rules can be tried beside others.
+    /// Trial rules can run alongside active ones.
     case trials = 7
     /// Clients take turns with the slots that remain when their shares are rounded down.
     case turns = 8
+    /// A slot that another node's entry grants is only an offer, until the node of its caller accepts it.
+    /// The turns of clients follow their weights.
+    /// Nodes with this format also know receipts, and settlements of spans that were used up.
+    case offers = 9
 
     /// The newest format that this program knows.
     public static let newest = Format.allCases.last!
 
-    /// The number at the beginning of a snapshot. Snapshots had two more formats than entries before both shared these.
+    /// The number at the beginning of a snapshot. It is two higher, because snapshots went through two extra formats
+    /// before they shared this type with entries.
     var snapshotNumber: UInt8 { rawValue + 2 }
 
     public static func < (a: Format, b: Format) -> Bool { a.rawValue < b.rawValue }

@@ -28,9 +28,9 @@ package struct RangeState: ~Copyable {
         var floors: [AxisTime] = []
     }
 
-    /// Bounds that the axis has passed are dropped whenever it enters a new stretch of 2^36 ns, about 69 s. That
-    /// happens at the same entry on every node: the contents of the table decide when it is full, and so which floors
-    /// are raised.
+    /// Bounds that the axis has passed are dropped whenever it enters a new period of 2^36 ns, about 69 s. That happens
+    /// at the same entry on every node: the contents of the table decide when it is full, and so which floors are
+    /// raised.
     private static let sweepShift: Int64 = 36
 
     init(capacity: Int) { bounds = BoundTable(capacity: capacity) }
@@ -41,7 +41,7 @@ package struct RangeState: ~Copyable {
             boundFloors: bounds.floors, release: release)
     }
 
-    /// Begins a new tenure, unless another assignment was faster. Returns whether it did.
+    /// Begins a new tenure, unless another assignment came first. Returns whether it did.
     mutating func assign(_ assignment: Assignment, index: LogIndex) -> Bool {
         guard assignment.replaces == epoch else { return false }
         floor = max(floor, horizon)

@@ -79,8 +79,12 @@ public struct ReplicatedState: ~Copyable {
     /// How long a bound counts after the axis has reached it. The first format forgot bounds at once.
     private var margin: Int64 { format >= .members ? parameters.margin : 0 }
 
+    private var slotRemainder: SlotTable.Remainder {
+        format >= .offers ? .weightedTurns : format >= .turns ? .longestWaiting : .heaviest
+    }
+
     /// The latest time up to which any owner may have handed out slack.
-    private var latestAxis: AxisTime {
+    var latestAxis: AxisTime {
         RangeID.all.reduce(AxisTime.never) { max($0, ranges[$1].stamp, ranges[$1].horizon) }
     }
 
@@ -108,8 +112,10 @@ public struct ReplicatedState: ~Copyable {
         case .rules(let changes, let request, let origin):
             let effects = apply(changes, request, by: origin, at: index)
             guard effects.contains(.rulesChanged), slots.count > 0 else { return effects }
-            slots.rotatesRemainder = format >= .turns
-            return effects + [.slots(slots.rulesChanged(at: index, slots: { [rules] in rules.slots($0) }), nil)]
+            slots.remainder = slotRemainder
+            let events = slots.rulesChanged(at: index) { [rules] in rules.slots($0) }
+            if format >= .offers { slots.makeOffers(of: events, proposedBy: request.incarnation) }
+            return effects + [.slots(events, nil)]
         case .assign(let assignments):
             return assignments.filter { ranges[$0.range].assign($0, index: index) }.map { .assigned($0.range) }
         case .covers(let covers, let request):
@@ -127,10 +133,12 @@ public struct ReplicatedState: ~Copyable {
         case .slots(let operations, let request):
             // A snapshot in an earlier format would not have them.
             guard format >= .slots else { return [] }
-            slots.rotatesRemainder = format >= .turns
+            slots.remainder = slotRemainder
             var events: [SlotEvent] = []
             for operation in operations {
-                events += slots.apply(operation, at: index) { [rules] in rules.slots($0) }
+                let new = slots.apply(operation, at: index) { [rules] in rules.slots($0) }
+                if format >= .offers { slots.makeOffers(of: new, proposedBy: request.incarnation) }
+                events += new
             }
             return [.slots(events, request)]
         case .upgrade(let format):

@@ -1,6 +1,6 @@
 import LimiterCore
 
-/// The last changes of the rules. It tells people who changed what, and can take the rules back to an earlier version.
+/// The recent rule changes. The history shows who changed what, and can roll the rules back to an earlier version.
 ///
 /// Each entry has the rule as it was before the change. What came after it is in the next entry, or still in force.
 struct RuleHistory: Hashable, Sendable {
@@ -10,18 +10,18 @@ struct RuleHistory: Hashable, Sendable {
         var origin: ChangeOrigin
         var before: Rule?
 
-        /// About how much memory the entry needs.
+        /// Its approximate size in memory.
         var bytes: Int { 256 + (before?.overrides.reduce(0) { $0 + 64 + $1.key.utf8.count } ?? 0) }
     }
 
-    /// The maximum number of changes. One entry of the log that changes all rules fits.
+    /// The maximum number of changes. It is enough for a log entry that changes every rule.
     static let maximumChanges = RuleDirectory.maximumRules
     /// The maximum memory for all changes, in bytes.
     static let maximumBytes = 4 << 20
 
     /// Oldest first.
     private(set) var entries: [Entry]
-    /// The version of the newest change that is forgotten; 0 if none is. The rules can be taken back to this version
+    /// The version of the newest change that is forgotten; 0 if none is. The rules can be rolled back to this version
     /// and to later ones.
     private(set) var forgotten: UInt64
     private var bytes: Int
@@ -57,7 +57,8 @@ struct RuleHistory: Hashable, Sendable {
         entries.removeFirst(count)
     }
 
-    /// The changes that make the rules with this prefix what they were at `version`. Nil if that is forgotten.
+    /// The changes that roll the rules with this prefix back to `version`. Nil if that version is no longer in the
+    /// history.
     func changes(of rules: [VersionedRule], backTo version: UInt64, prefix: String) -> [RuleChange]? {
         guard version >= forgotten else { return nil }
         var then: [String: Rule?] = [:]

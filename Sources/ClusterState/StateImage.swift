@@ -4,8 +4,8 @@ import Slots
 
 /// A copy of the whole state after one entry, for a snapshot.
 ///
-/// Sorting and encoding it can take most of a second, so a node does that on another thread. Making the copy takes a
-/// few hundredths.
+/// Sorting and encoding it can take most of a second, so a node does that on another thread. Making the copy takes tens
+/// of milliseconds.
 public struct StateImage: Sendable {
     struct Range: Sendable {
         var epoch: UInt64

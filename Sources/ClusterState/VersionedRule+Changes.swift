@@ -43,14 +43,14 @@ extension VersionedRule {
         previous.count >= VersionedRule.maximumPrevious && previous.allSatisfy { $0.refilled > axis }
     }
 
-    /// Notes when the earlier versions will have refilled, if nobody has done so before.
+    /// Records when the earlier versions will have refilled, unless that is already known.
     mutating func noteRefilling(after axis: AxisTime) {
         for i in previous.indices where previous[i].refilled == Earlier.unknown {
             previous[i].refilled = previous[i].refilled(after: axis)
         }
     }
 
-    /// When an axis reads this, all buckets of the rule have refilled, under every version that it remembers.
+    /// The axis time by which all of the rule's buckets have refilled, under every version that it remembers.
     func refilled(after axis: AxisTime) -> AxisTime {
         ([current] + previous).reduce(.never) { max($0, $1.refilled(after: axis)) }
     }

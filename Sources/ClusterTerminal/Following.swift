@@ -1,7 +1,7 @@
 public import LimiterCore
 import TerminalOutput
 
-/// The key that `millrace top` follows, and the last news of it.
+/// The key that `millrace top` follows, and its latest state.
 public struct Following: Sendable {
     /// The `unknown` event of `GET /v1/events`.
     public struct Unknown: Decodable, Sendable {
@@ -11,6 +11,8 @@ public struct Following: Sendable {
     let rule: String
     let key: String
     private(set) var news = "waiting for the nodes …"
+    /// The range and its owner; empty while they are not known.
+    private(set) var place = ""
 
     init(rule: String, key: String) {
         self.rule = rule
@@ -28,9 +30,10 @@ public struct Following: Sendable {
             "\(Screen.count(Double(state.tokens))) of \(Screen.count(Double(state.limit))) tokens left, "
             + "\(Screen.count(state.admittedPerSecond)) admitted/s; "
             + "\(Screen.count(state.refusedPerSecond)) requests refused/s; holders: \(state.holders)"
+        place = " (range \(state.range), \(state.owner.map { "node \($0)" } ?? "no owner"))"
     }
 
-    public mutating func take(_ unknown: Unknown) { news = unknown.reason.visible }
+    public mutating func take(_ unknown: Unknown) { (news, place) = (unknown.reason.visible, "") }
 
     var title: String { "following \(rule) \(key)".visible }
 

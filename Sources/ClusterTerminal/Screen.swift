@@ -24,7 +24,7 @@ public struct Screen: Sendable {
 
     public var cluster: ClusterStatus?
     public var traffic: TrafficReport?
-    /// Why there is nothing new; nil if there is.
+    /// Why updates have stopped; nil while they arrive.
     public var problem: String?
     public private(set) var order = Order.busiest
     /// Only keys and rules that contain this text are shown.
@@ -32,7 +32,7 @@ public struct Screen: Sendable {
     /// Whether keys on the keyboard change the filter.
     private var isTyping = false
     public var following: Following?
-    /// What has been typed of a rule and a key to follow; nil if the screen does not ask for them.
+    /// The rule and key to follow, as typed so far; nil if the prompt is closed.
     private var typedKey: [UInt8]?
 
     /// The maximum length of the filter, in bytes.
@@ -42,7 +42,7 @@ public struct Screen: Sendable {
 
     public init() {}
 
-    /// The query of `GET /v1/events` that brings what this screen shows.
+    /// The query of `GET /v1/events` for this screen.
     public var query: String { following?.query ?? "" }
 
     // MARK: The keyboard
@@ -80,7 +80,7 @@ public struct Screen: Sendable {
         case 10, 13:
             let first = keys.first.map { Following(rule: $0.rule, key: $0.key) }
             guard let chosen = text.isEmpty ? first : Following(text) else { return }
-            // The node repeats nothing about a key that is followed already.
+            // The node does not resend the state of a key that is already being followed.
             if chosen.query != query { following = chosen }
             typedKey = nil
         case 8, 127: typedKey = Array(text.dropLast().utf8.prefix(typed.count))
@@ -94,7 +94,7 @@ public struct Screen: Sendable {
     /// At most `rows` lines, each at most `columns` wide.
     public func lines(columns: Int, rows: Int) -> [String] {
         var lines = head
-        if let following { lines += [following.title, "  " + following.news] }
+        if let following { lines += [following.title + following.place, "  " + following.news] }
         if let traffic { lines += tables(traffic, rows: rows - lines.count - 1) }
         lines = Array(lines.prefix(max(0, rows - 1))) + [foot]
         return lines.suffix(rows).map { $0.columns > columns ? $0.fitted(to: columns) : $0 }
@@ -111,8 +111,9 @@ public struct Screen: Sendable {
         let events = traffic.timeline.suffix(min(free / 4, free - ruleLines.count - keyLines.count))
         var lines = [Screen.row("", "requests", "requests", "requests")]
         lines += [Screen.row("RULE", "ALLOWED/S", "REFUSED/S", "UNDECIDED/S", "IN PLACE")] + ruleLines
-        lines += [Screen.row("", "tokens", "tokens", "requests")]
-        lines += [Screen.row("KEY (\(order.rawValue) first)", "LEFT", "ADMITTED/S", "REFUSED/S", "HOLDERS")] + keyLines
+        lines += [Screen.keyRow("", "tokens", "tokens", "requests")]
+        let title = "KEY (\(order.rawValue) first)"
+        lines += [Screen.keyRow(title, "LEFT", "ADMITTED/S", "REFUSED/S", "HOLDERS", "RANGE", "OWNER")] + keyLines
         return lines + events.map { "\(Screen.time($0.atMs))  \($0.text.visible)" }
     }
 
@@ -178,7 +179,7 @@ public struct Screen: Sendable {
         if !missing.isEmpty { text += ", not reachable: \(missing.joined(separator: " "))" }
         if ownerless > 0 { text += ", \(ownerless) ranges without an owner" }
         if let key = traffic.keys.first { text += ", busiest: \(key.rule) \(key.key.visible)" }
-        if let following { text += ", \(following.title): \(following.news)" }
+        if let following { text += ", \(following.title): \(following.news)\(following.place)" }
         return text
     }
 
@@ -188,10 +189,15 @@ public struct Screen: Sendable {
         name.fitted(to: 31) + figures.map { " " + $0.fitted(to: 11, right: true) }.joined()
     }
 
+    private static func keyRow(_ name: String, _ figures: String...) -> String {
+        let cells = zip(figures, [9, 10, 9, 7, 5, 5]).map { " " + $0.fitted(to: $1, right: true) }
+        return name.fitted(to: 28) + cells.joined()
+    }
+
     /// The lines of each rule. Rules that refuse the largest part of their requests come first, then the busiest.
     ///
-    /// One that is tried stands below the rule in force, with the keys that it would refuse. Somebody is waiting to see
-    /// that, so the two rank at least as high as a rule that refuses half.
+    /// A trial rule is listed below the active one, with the keys that it would refuse. The operator wants to see
+    /// these, so the pair ranks at least as high as a rule that refuses half of its requests.
     private static func entries(of rules: [TrafficReport.Rule], trialKeys: [HotKey]) -> [[String]] {
         let names = Set(rules.map(\.rule))
         let groups = rules.filter { $0.tries.map { !names.contains($0) } ?? true }.map { rule in
@@ -209,16 +215,18 @@ public struct Screen: Sendable {
     }
 
     private static func row(_ rule: TrafficReport.Rule) -> String {
-        row(
-            (rule.tries == nil ? "" : "  tried: ") + rule.rule.visible, count(rule.allowedPerSecond),
+        let mark = rule.tries != nil ? "  tried: " : rule.shadowedPerSecond > 0 ? "shadow: " : ""
+        return row(
+            mark + rule.rule.visible, count(rule.allowedPerSecond),
             count(rule.limitedPerSecond + rule.shadowedPerSecond),
             count(rule.unavailablePerSecond), part(rule.inPlacePerSecond, rule.requests))
     }
 
     private static func row(_ key: HotKey) -> String {
-        row(
+        keyRow(
             "\(key.rule) \(key.key)".visible, "\(count(Double(max(0, key.tokens))))/\(count(Double(key.limit)))",
-            count(key.admittedPerSecond), count(key.refusedPerSecond), "\(key.holders)")
+            count(key.admittedPerSecond), count(key.refusedPerSecond), "\(key.holders)", "\(key.range)",
+            key.owner.map { "\($0)" } ?? "?")
     }
 
     /// A number in a few characters.
@@ -253,6 +261,6 @@ public struct Screen: Sendable {
 }
 
 extension HotKey {
-    /// The part of its tokens that is left.
+    /// The fraction of its tokens that is left.
     fileprivate var share: Double { Double(tokens) / Double(max(1, limit)) }
 }

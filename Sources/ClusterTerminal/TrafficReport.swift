@@ -4,7 +4,7 @@ public import LimiterCore
 public struct TrafficReport: Decodable, Equatable, Sendable {
     public struct Rule: Decodable, Equatable, Sendable {
         public var rule: String
-        /// The rule beside which this one is tried; nil if it is in force.
+        /// The active rule for which this is a trial; nil if this rule is active.
         public var tries: String?
         public var allowedPerSecond: Double
         public var limitedPerSecond: Double
@@ -13,7 +13,7 @@ public struct TrafficReport: Decodable, Equatable, Sendable {
         public var inPlacePerSecond: Double
 
         var requests: Double { allowedPerSecond + limitedPerSecond + shadowedPerSecond + unavailablePerSecond }
-        /// The part of the requests that were over the limit or not decided.
+        /// The fraction of the requests that were over the limit or not decided.
         var troubledShare: Double { requests > 0 ? 1 - allowedPerSecond / requests : 0 }
     }
 
@@ -26,7 +26,7 @@ public struct TrafficReport: Decodable, Equatable, Sendable {
     public var medianMs: Double?
     public var p99Ms: Double?
     public var keys: [HotKey]
-    /// The keys that the rules being tried would refuse most often.
+    /// The keys that trial rules would refuse most often.
     public var trialKeys: [HotKey] = []
     public var timeline: [Event]
 

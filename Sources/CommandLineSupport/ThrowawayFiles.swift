@@ -2,7 +2,7 @@ public import Foundation
 public import NodeTLS
 import ThrowawayCertificates
 
-/// A certificate for this machine, in files that go with the folder.
+/// A certificate for this machine, in files that are removed with the folder.
 public struct ThrowawayFiles {
     public let files: TLSFiles
 
@@ -10,7 +10,7 @@ public struct ThrowawayFiles {
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
         func write(_ name: String, _ text: String) throws -> String {
             let file = folder.appendingPathComponent(name).path
-            // Only we may read the key, from the start.
+            // Create the key file so that only its owner can ever read it.
             guard
                 FileManager.default.createFile(
                     atPath: file, contents: Data(text.utf8), attributes: [.posixPermissions: 0o600])

@@ -1,6 +1,6 @@
-/// The key of a bucket that is made of several texts. Different lists of texts give different keys.
+/// A bucket key built from several strings. Different lists of strings give different keys.
 ///
-/// A single text is its own key. Several are joined with `/`. Inside them, `/` is written as `%2F` and `%` as `%25`.
+/// A single string is its own key. Several are joined with `/`. Inside them, `/` is written as `%2F` and `%` as `%25`.
 public struct BucketKey: Hashable, Sendable {
     private var first = ""
     private var joined: [UInt8] = []

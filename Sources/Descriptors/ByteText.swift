@@ -1,4 +1,4 @@
-/// A text that is compared by its bytes, as keys are. Two strings may be equal in Unicode's sense and yet be different
+/// A string that is compared byte by byte, as keys are. Two canonically equivalent Unicode strings can be different
 /// keys.
 struct ByteText: Hashable, Sendable {
     let text: String

@@ -1,8 +1,8 @@
 /// The descriptors of a ``Domain`` in a form that finds the limit of a request with a few look-ups.
 ///
 /// It follows the rules of envoyproxy/ratelimit. Each entry of the request goes one level down. It takes the descriptor
-/// with its exact value, or else the first pattern that fits, or else the descriptor without a value. Only a limit at
-/// the last entry counts.
+/// with its exact value, or else the first pattern that matches, or else the descriptor without a value. Only a limit
+/// at the last entry counts.
 public struct DescriptorTree: Sendable {
     /// A key and a value of a request. Envoy describes each request by a list of them.
     public struct Entry: Sendable {
@@ -15,10 +15,10 @@ public struct DescriptorTree: Sendable {
         }
     }
 
-    /// A limit that a request meets.
+    /// A limit that applies to a request.
     public struct Match: Sendable {
         public var limit: DescriptorLimit
-        /// What tells its bucket from the others of the same rule: the values of the entries.
+        /// The key of its bucket within the rule, built from the entries' values.
         public var key: BucketKey
     }
 
@@ -32,6 +32,8 @@ public struct DescriptorTree: Sendable {
     private let children: [Step: Int]
     /// The children with patterns by their parents and keys, in the order of the file.
     private let patterns: [Step: [(pattern: Pattern, child: Int)]]
+    /// The children with a star in their keys, by their parents. These patterns are for a whole `key_value`.
+    private var keyPatterns: [Int?: [(pattern: Pattern, child: Int)]] = [:]
 
     public init(_ domain: Domain) {
         descriptors = domain.descriptors
@@ -41,6 +43,10 @@ public struct DescriptorTree: Sendable {
             var step = Step(
                 parent: descriptor.parent, key: ByteText(descriptor.key), value: ByteText(descriptor.value))
             children[step] = children[step] ?? i
+            if descriptor.hasKeyPattern {
+                let text = descriptor.value.isEmpty ? descriptor.key : descriptor.key + "_" + descriptor.value
+                keyPatterns[descriptor.parent, default: []].append((Pattern(text), i))
+            }
             guard descriptor.isPattern else { continue }
             step.value = ByteText("")
             patterns[step, default: []].append((Pattern(descriptor.value), i))
@@ -55,6 +61,7 @@ public struct DescriptorTree: Sendable {
         var key = BucketKey()
         for entry in entries {
             guard let child = child(of: place, for: entry) else { return nil }
+            if !keyPatterns.isEmpty, descriptors[child].hasKeyPattern { key.append(entry.key) }
             key.append(descriptors[child].sharesBucket ? descriptors[child].value : entry.value)
             place = child
         }
@@ -64,14 +71,18 @@ public struct DescriptorTree: Sendable {
 
     /// The limit for entries that have no order, as in the names of Envoy's quotas; nil if it has none.
     ///
-    /// If they fit in several orders, the first place in the file counts.
+    /// If several orders match, the first match in the file wins.
     public func match(unordered entries: [Entry]) -> Match? { order(entries, below: nil).flatMap { match($0) } }
 
-    /// An order in which all entries go down. No descriptor is visited twice, since the keys differ.
+    /// Finds an order in which the entries form a path down the tree. No descriptor is visited twice: if several
+    /// entries match a key pattern, only the one with the lowest key is tried.
     private func order(_ entries: [Entry], below parent: Int?) -> [Entry]? {
         if entries.isEmpty { return [] }
         let steps = entries.indices.compactMap { i in child(of: parent, for: entries[i]).map { (child: $0, entry: i) } }
-        for step in steps.sorted(by: { $0.child < $1.child }) {
+        var visited: Int?
+        for step in steps.sorted(by: { ($0.child, entries[$0.entry].key) < ($1.child, entries[$1.entry].key) })
+        where step.child != visited {
+            visited = step.child
             var others = entries
             let entry = others.remove(at: step.entry)
             if let rest = order(others, below: step.child) { return [entry] + rest }
@@ -84,10 +95,13 @@ public struct DescriptorTree: Sendable {
         // Without a value, the step would find the descriptor for all values, which comes last.
         if !entry.value.isEmpty, let exact = children[step] { return exact }
         step.value = ByteText("")
-        if !patterns.isEmpty, let fitting = patterns[step]?.first(where: { $0.pattern.matches(entry.value) }) {
-            return fitting.child
+        var fitting = patterns.isEmpty ? nil : patterns[step]?.first { $0.pattern.matches(entry.value) }?.child
+        if !keyPatterns.isEmpty,
+            let other = keyPatterns[parent]?.first(where: { $0.pattern.matches(entry.key + "_" + entry.value) })
+        {
+            fitting = min(other.child, fitting ?? .max)
         }
-        return children[step]
+        return fitting ?? children[step]
     }
 
     /// Removes the limits that others in the same request replace. Where there is no limit, nothing can be replaced.

@@ -40,7 +40,7 @@ extension ByteReader {
         let descriptors = try readEach(limit: Domain.maximumDescriptors, bytesEach: 14) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Descriptor in
             let parent = Int(try reader.read(UInt32.self)) - 1
-            guard parent < count else { throw DecodingFailure("a descriptor stands before its parent") }
+            guard parent < count else { throw DecodingFailure("a descriptor precedes its parent") }
             count += 1
             let (key, value, sharesBucket) = (try reader.readText(), try reader.readText(), try reader.readBool())
             return Descriptor(

@@ -1,9 +1,9 @@
-/// A domain of Envoy's rate limit service: a tree of descriptors that says which limit a request meets.
+/// A domain of Envoy's rate limit service: a tree of descriptors that says which limit applies to a request.
 ///
 /// The limits themselves are rules like any others. The tree only names them.
 public struct Domain: Hashable, Sendable {
     public var name: String
-    /// The tree, in the order of its file: each descriptor stands after its parent.
+    /// The tree, in the order of its file: each descriptor follows its parent.
     public var descriptors: [Descriptor]
 
     /// The maximum length of a domain's name, in bytes.
@@ -30,6 +30,7 @@ public struct Domain: Hashable, Sendable {
 public struct Descriptor: Hashable, Sendable {
     /// The index of the parent in ``Domain/descriptors``; nil at the top of the tree.
     public var parent: Int?
+    /// The key that an entry must have. With a `*` in it, key and value are one pattern for the entry's `key_value`.
     public var key: String
     /// The value that an entry must have, where each `*` stands for any text. If it is empty, any value matches.
     public var value: String
@@ -51,24 +52,25 @@ public struct Descriptor: Hashable, Sendable {
         self.sharesBucket = sharesBucket
     }
 
+    var hasKeyPattern: Bool { key.utf8.contains(UInt8(ascii: "*")) }
     var isPattern: Bool { value.utf8.contains(UInt8(ascii: "*")) }
 }
 
-/// The limit of a ``Descriptor``, and how it counts beside the other limits of a request.
+/// The limit of a ``Descriptor``, and how it combines with the other limits of a request.
 public struct DescriptorLimit: Hashable, Sendable {
     /// How much is allowed.
     public enum Amount: Hashable, Sendable {
         /// As much as the rule with this name says.
         case rule(String)
         case unlimited
-        /// Nothing. The unit is the one of the file, and is only for the answer.
+        /// Nothing is allowed. The unit comes from the file and is used only in the response.
         case nothing(per: TimeUnit)
     }
 
     public var amount: Amount
-    /// A name that others may replace; empty if it has none.
+    /// The name that other limits use to replace this one; empty if it has none.
     public var name: String
-    /// The names of limits that do not count in a request that this one applies to.
+    /// The names of the limits to ignore when this one applies to a request.
     public var replaces: [String]
     /// Whether a request may pass although this limit is used up, as long as another quota is not.
     public var isQuota: Bool

@@ -1,4 +1,4 @@
-/// A text with stars, each of which stands for any number of bytes.
+/// A wildcard pattern in which each `*` matches any number of bytes.
 struct Pattern: Sendable {
     /// The bytes between the stars. The first and the last piece may be empty: then the pattern begins or ends with a
     /// star.
@@ -8,9 +8,9 @@ struct Pattern: Sendable {
         pieces = text.utf8.split(separator: UInt8(ascii: "*"), omittingEmptySubsequences: false).map { Array($0) }
     }
 
-    /// Whether a whole text fits.
+    /// Whether the whole string matches.
     ///
-    /// Each piece in the middle takes the first place that fits. If a later place fits, the first one does, too.
+    /// Each middle piece takes its earliest match. If a later match would work, the earliest one does too.
     func matches(_ text: String) -> Bool {
         let text = Array(text.utf8)
         guard let first = pieces.first, let last = pieces.last, pieces.count > 1 else { return text == pieces.first }
@@ -24,7 +24,7 @@ struct Pattern: Sendable {
         return true
     }
 
-    /// The index behind the first place where `piece` occurs; nil if it does not.
+    /// The index just past the first occurrence of `piece`; nil if there is none.
     private static func end(ofFirst piece: [UInt8], in text: ArraySlice<UInt8>) -> Int? {
         var start = text.startIndex
         while start + piece.count <= text.endIndex {

@@ -2,16 +2,16 @@ import Basics
 
 /// The names of the rules that the limits of a ``Domain`` become: `envoy.DOMAIN.PATH`, as in `envoy.web.user_vip`.
 ///
-/// Rules' names have fewer characters than those of Envoy, and are short. Where something had to be changed, a hash
-/// keeps the names apart.
+/// Rule names are shorter than Envoy's names and use a smaller character set. If a name has to be altered, a hash keeps
+/// it unique.
 extension Domain {
-    /// The beginning of the names of all rules that come from domains.
+    /// The name prefix of all rules that come from domains.
     public static let ruleNamePrefix = "envoy."
     /// The maximum length of a rule's name.
     static let maximumRuleNameLength = 64
     private static let maximumPartLength = 24
 
-    /// The beginning of the names of this domain's rules.
+    /// The name prefix of this domain's rules.
     public var ruleNamePrefix: String { Domain.ruleNamePrefix(of: name) }
 
     public static func ruleNamePrefix(of domain: String) -> String {

@@ -28,7 +28,7 @@ struct AddressBook {
     /// The names, as they were configured.
     var names: [Address] { entries.map(\.name) }
 
-    /// A name was looked up. Returns whether it resolves now and did not before, or the other way round.
+    /// Records the result of a look-up. Returns whether the name has started or stopped resolving.
     @discardableResult
     mutating func lookedUp(_ name: Address, _ result: Result<[Address], DiscoveryError>) -> Bool {
         // A file may have dropped the name in the meantime.
@@ -39,7 +39,7 @@ struct AddressBook {
             entries[i].addresses = Array(addresses.prefix(Self.maximumAddressesOfOneName))
             entries[i].trouble = nil
         case .failure(let error):
-            // The last known addresses stay: more often than not it is the name server that is away.
+            // Keep the last known addresses, because usually only the name server is down.
             entries[i].trouble = error.description
         }
         return hadTrouble != (entries[i].trouble != nil)

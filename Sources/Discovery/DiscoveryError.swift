@@ -1,4 +1,4 @@
-/// Why nodes cannot be found, for people.
+/// A human-readable reason why node discovery failed.
 package struct DiscoveryError: Error, Equatable, CustomStringConvertible {
     package var description: String
 

@@ -17,13 +17,13 @@ enum NodeFile {
     static func read(_ path: String) throws(DiscoveryError) -> [Address] {
         guard let file = fopen(path, "r") else {
             throw DiscoveryError(
-                "the file with the nodes '\(path)' cannot be read: \(String(cString: strerror(errno)))")
+                "the node list '\(path)' cannot be read: \(String(cString: strerror(errno)))")
         }
         defer { fclose(file) }
         var bytes = [UInt8](repeating: 0, count: maximumBytes)
         let count = fread(&bytes, 1, bytes.count, file)
         var found: [Address] = []
-        for line in String(decoding: bytes[..<count], as: UTF8.self).split(separator: "\n") {
+        for line in String(decoding: bytes[..<count], as: UTF8.self).split(whereSeparator: \.isNewline) {
             let text = line.prefix { $0 != "#" }.filter { !$0.isWhitespace }
             if !text.isEmpty { found.append(try Address(ofNode: String(text))) }
         }

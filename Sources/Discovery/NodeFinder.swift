@@ -3,25 +3,25 @@ import Dispatch
 package import Logging
 package import NIOCore
 
-/// Finds the nodes' addresses. It reads files and looks names up on threads that may block, while the event loop goes
-/// on.
+/// Finds the nodes' addresses. It reads files and looks names up on threads that may block, so the event loop keeps
+/// running.
 ///
 /// Call all methods on the loop.
 package final class NodeFinder {
     /// How long to wait for the remaining look-ups once some addresses are known.
-    private static let patience = TimeAmount.milliseconds(100)
+    private static let lookupTimeout = TimeAmount.milliseconds(100)
 
     private let source: NodeSource
     private let loop: any EventLoop
     private let logger: Logger
     private var book = AddressBook()
-    /// Names that are being looked up. One that takes long is not asked for again meanwhile.
+    /// The names being looked up. A slow look-up is not repeated while it is in flight.
     private var underWay: Set<Address> = []
     /// Why the file or the service cannot be read.
     private var sourceTrouble: String?
     /// The caller that waits for addresses.
     private var waiting: EventLoopPromise<Void>?
-    /// The look-ups that it waits for, until ``timeout`` ends its patience.
+    /// The look-ups that it waits for, until ``timeout`` fires.
     private var awaited: Set<Address> = []
     private var timeout: Scheduled<Void>?
 
@@ -40,8 +40,7 @@ package final class NodeFinder {
     /// What could not be looked up the last time, and why; nil if all is well.
     package var trouble: String? { sourceTrouble ?? book.trouble }
 
-    /// Looks everything up anew. Completes when all have answered; or after a short while, if some address is known by
-    /// then.
+    /// Repeats all look-ups. Completes when all have finished, or after a short wait if an address is known by then.
     package func refresh() -> EventLoopFuture<Void> {
         loop.preconditionInEventLoop()
         switch source {
@@ -63,9 +62,9 @@ package final class NodeFinder {
                     sourceTrouble = nil
                     book.setNames(names)
                 case .failure(let error):
-                    // The names that were there before still serve.
+                    // Keep using the previous names.
                     if sourceTrouble == nil {
-                        logger.warning("cannot find out about nodes", metadata: ["why": "\(error)"])
+                        logger.warning("node discovery failed", metadata: ["why": "\(error)"])
                     }
                     sourceTrouble = error.description
                 }
@@ -93,7 +92,7 @@ package final class NodeFinder {
         waiting = promise
         awaited = asked
         timeout?.cancel()
-        timeout = loop.assumeIsolated().scheduleTask(in: Self.patience) { [self] in
+        timeout = loop.assumeIsolated().scheduleTask(in: Self.lookupTimeout) { [self] in
             awaited = []
             answerIfDone()
         }
@@ -107,7 +106,7 @@ package final class NodeFinder {
             switch result {
             case .success: logger.info("a node's name can be looked up again", metadata: ["name": "\(name)"])
             case .failure(let error):
-                logger.warning("going on without one of the nodes' names", metadata: ["why": "\(error)"])
+                logger.warning("skipping a node name that does not resolve", metadata: ["why": "\(error)"])
             }
         }
         awaited.remove(name)
@@ -115,14 +114,14 @@ package final class NodeFinder {
     }
 
     private func answerIfDone() {
-        // With no address at all there is nothing to do but to wait for the last look-up.
+        // No address is known, so wait for the last look-up.
         guard let promise = waiting, awaited.isEmpty, !book.addresses.isEmpty || underWay.isEmpty else { return }
         waiting = nil
         timeout?.cancel()
         promise.succeed()
     }
 
-    /// Runs `body` on a thread that may block for long: not on the pool that the application's own files are read with.
+    /// Runs `body` on a thread that may block for a long time. It avoids the application's pool for file I/O.
     private func block<Value: Sendable>(_ body: @escaping @Sendable () -> Value) -> EventLoopFuture<Value> {
         let promise = loop.makePromise(of: Value.self)
         DispatchQueue.global(qos: .utility).async { promise.succeed(body()) }

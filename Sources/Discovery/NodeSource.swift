@@ -1,6 +1,6 @@
 package import Basics
 
-/// Where to find out about nodes.
+/// Where to discover nodes.
 package enum NodeSource: Equatable, Sendable, CustomStringConvertible {
     /// Some or all nodes. Every address of a name counts as a node.
     case addresses([Address])
@@ -13,12 +13,12 @@ package enum NodeSource: Equatable, Sendable, CustomStringConvertible {
     package init(parsing text: String) throws(DiscoveryError) {
         if let name = text.value(after: "srv:") {
             guard !name.isEmpty else {
-                throw DiscoveryError("'srv:' is followed by a name, as in srv:_millrace._tcp.example.org")
+                throw DiscoveryError("'srv:' must be followed by a name, as in srv:_millrace._tcp.example.org")
             }
             self = .service(name)
         } else if let path = text.value(after: "file:") {
             guard !path.isEmpty else {
-                throw DiscoveryError("'file:' is followed by a path, as in file:/etc/millrace/nodes")
+                throw DiscoveryError("'file:' must be followed by a path, as in file:/etc/millrace/nodes")
             }
             self = .file(path)
         } else {
@@ -29,7 +29,7 @@ package enum NodeSource: Equatable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// As ``init(parsing:)`` reads it.
+    /// The format that ``init(parsing:)`` accepts.
     package var description: String {
         switch self {
         case .addresses(let addresses): addresses.map(\.description).joined(separator: ",")
@@ -40,7 +40,7 @@ package enum NodeSource: Equatable, Sendable, CustomStringConvertible {
 }
 
 extension Address {
-    /// Reads `HOST:PORT`, where somebody can listen.
+    /// Parses a node's `HOST:PORT`.
     init(ofNode text: String) throws(DiscoveryError) {
         do { self = try Address(parsing: text) } catch { throw DiscoveryError(error.description) }
         guard port > 0 else {

@@ -9,7 +9,7 @@ struct ServiceAnswer {
 
     private static let headerBytes = 12
     private static let serviceType = 33
-    /// The maximum length of a name, in bytes, as the standard has it.
+    /// The maximum length of a name, in bytes, according to the standard.
     private static let maximumNameBytes = 255
     private static let malformed = DiscoveryError("the name server's answer is malformed")
 
@@ -53,7 +53,7 @@ struct ServiceAnswer {
         position += count
     }
 
-    /// Two bytes, the higher one first.
+    /// Reads a big-endian 16-bit integer.
     private mutating func number() throws(DiscoveryError) -> Int {
         try skip(2)
         return Int(message[position - 2]) << 8 | Int(message[position - 1])
@@ -63,7 +63,7 @@ struct ServiceAnswer {
     private mutating func name() throws(DiscoveryError) -> String {
         var labels: [String] = []
         var bytes = 0
-        /// Where to go on after the name, if it has led elsewhere.
+        /// Where to resume after following a compression pointer.
         var back: Int?
         var place = position
         while true {
@@ -73,7 +73,7 @@ struct ServiceAnswer {
                 guard place + 1 < message.count else { throw Self.malformed }
                 back = back ?? place + 2
                 let target = (length & 0x3F) << 8 | Int(message[place + 1])
-                // They lead backwards, and names have a maximum length. So this comes to an end.
+                // Pointers only go backwards and names have a maximum length, so this loop ends.
                 guard target < place else { throw Self.malformed }
                 place = target
                 continue

@@ -1,3 +1,4 @@
+public import NIOCore
 import Synchronization
 
 /// The connections and the memory that all front ends of a node share.
@@ -14,6 +15,13 @@ public final class FrontendBudget: Sendable {
 
     /// The number of bytes that each connection may use without a share. A request for tokens needs 5 KB at most.
     public static let freeBytes = 8 << 10
+    /// How many connections may lack a token before such connections are evicted first.
+    static let sparedStrangers = 16
+
+    private struct Connections {
+        var seats: Seats<String>
+        var channels: [UInt64: any Channel] = [:]
+    }
 
     private struct State {
         var shares: Shares
@@ -22,7 +30,7 @@ public final class FrontendBudget: Sendable {
     }
 
     private let state: Mutex<State>
-    private let connections = Atomic(0)
+    private let connections: Mutex<Connections>
     private let sockets = Atomic(0)
     private let lastNumber = Atomic<UInt64>(0)
 
@@ -30,27 +38,61 @@ public final class FrontendBudget: Sendable {
         self.maximumConnections = maximumConnections
         self.maximumRefusals = maximumRefusals
         self.maximumBytes = maximumBytes
+        connections = Mutex(
+            Connections(seats: Seats(maximum: maximumConnections, sparedStrangers: Self.sparedStrangers)))
         state = Mutex(State(shares: Shares(maximumBytes: maximumBytes)))
     }
 
     // MARK: Connections
 
     /// The number of open connections.
-    public var connectionCount: Int { connections.load(ordering: .relaxed) }
+    public var connectionCount: Int { connections.withLock { $0.seats.count } }
 
-    /// Adds a connection. False if there are too many. Otherwise call ``leave()`` when the connection is closed.
-    public func enter() -> Bool {
-        if connections.add(1, ordering: .relaxed).newValue <= maximumConnections { return true }
-        leave()
-        return false
+    /// The place of one connection in the budget.
+    public struct Seat: Sendable {
+        fileprivate let budget: FrontendBudget
+        fileprivate let number: UInt64
+        fileprivate let address: String
+
+        /// Records that the client has presented a token, or has sent a request where it needs none.
+        public func recognize() { budget.connections.withLock { $0.seats.recognize(number, from: address) } }
+
+        /// Records that the connection is closed.
+        public func leave() {
+            budget.connections.withLock { connections in
+                connections.seats.leave(number, from: address)
+                connections.channels[number] = nil
+            }
+        }
     }
 
-    public func leave() { connections.subtract(1, ordering: .relaxed) }
+    /// Adds a connection. If there are too many, a greedier one gets a ``Dismissal``. Returns nil if there is no
+    /// greedier one.
+    public func enter(_ channel: any Channel) -> Seat? {
+        let seat = Seat(
+            budget: self, number: lastNumber.add(1, ordering: .relaxed).newValue,
+            address: channel.remoteAddress?.ipAddress ?? "")
+        let (isGranted, loser) = connections.withLock { connections -> (Bool, (any Channel)?) in
+            let outcome = connections.seats.enter(seat.number, from: seat.address)
+            if outcome == .refused { return (false, nil) }
+            connections.channels[seat.number] = channel
+            guard case .grantedInstead(let loser) = outcome else { return (true, nil) }
+            return (true, connections.channels.removeValue(forKey: loser))
+        }
+        if let loser { Dismissal.connections.close(loser) }
+        return isGranted ? seat : nil
+    }
 
     // MARK: File descriptors
 
     /// Whether listeners may accept more. If not, connections wait in the kernel.
     public var hasSockets: Bool { sockets.load(ordering: .relaxed) < maximumConnections + maximumRefusals }
+
+    /// How long a refused client may take to read the error and close its side. In a flood it is short, because all
+    /// listeners pause while refused connections use up the descriptors.
+    var refusalTimeout: TimeAmount {
+        sockets.load(ordering: .relaxed) <= maximumConnections + maximumRefusals / 2 ? .seconds(1) : .milliseconds(10)
+    }
 
     /// Counts an accepted connection, whether it will be served or refused. Call ``socketClosed()`` when it is closed.
     public func socketOpened() { sockets.add(1, ordering: .relaxed) }

@@ -13,12 +13,12 @@ public final class ListeningPort<Failure: Error>: Sendable {
 
     public init() {}
 
-    /// The port; nil if the server does not listen.
+    /// The port; nil if the server is not listening.
     public var current: Int? {
         state.withLock { if case .resolved(.success(let port)) = $0 { port } else { nil } }
     }
 
-    /// Waits until the server listens, and returns the port. Throws if it cannot listen or has stopped.
+    /// Waits until the server is listening, and returns the port. Throws if it cannot listen or has stopped.
     public func wait() async throws(Failure) -> Int {
         let result = await withCheckedContinuation { waiter in
             let result: Result<Int, Failure>? = state.withLock { state in
@@ -34,7 +34,7 @@ public final class ListeningPort<Failure: Error>: Sendable {
         return try result.get()
     }
 
-    /// Tells that the server listens on a port, or why it does not. The first error stays: it is the reason why the
+    /// Reports the server's port, or why it is not listening. The first error is kept, because it explains why the
     /// server stopped.
     public func resolve(_ result: Result<Int, Failure>) {
         let waiters = state.withLock { state -> [Waiter] in

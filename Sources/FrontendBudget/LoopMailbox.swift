@@ -7,8 +7,8 @@ import Synchronization
 /// All requests of one turn of the event loop are submitted as one batch. Decisions arrive on any thread, and wake the
 /// event loop once for a batch. A front end overrides ``receive(_:)``.
 ///
-/// `@unchecked Sendable`: a lock protects ``inbox``. The other mutable properties, also those of subclasses, are only
-/// used on the event loop, which the functions check.
+/// `@unchecked Sendable`: a lock protects ``inbox``. The other mutable properties, including those of subclasses, are
+/// only used on the event loop, which the functions check.
 open class LoopMailbox: DecisionSink, @unchecked Sendable {
     public final let eventLoop: any EventLoop
     private final let handler: any PendingRequestHandler
@@ -44,7 +44,7 @@ open class LoopMailbox: DecisionSink, @unchecked Sendable {
         if isFirst { eventLoop.execute { self.drain() } }
     }
 
-    /// Takes the spans of requests that gather, on any thread. Their decisions come next.
+    /// Receives the spans of gathering requests, on any thread. Their decisions follow.
     open func deliver(spans: [(number: UInt64, span: HeldSpan)]) {}
 
     private final func drain() {

@@ -1,17 +1,19 @@
 public import NIOCore
 
-/// Sends an error to a client that is refused, and closes the connection. It must be the first handler of the pipeline.
+/// Sends an error to a client that is refused, and closes the connection. Only TLS may come before it.
 public final class RefusingHandler: ChannelInboundHandler {
     public typealias InboundIn = ByteBuffer
     public typealias OutboundOut = ByteBuffer
 
     private let answer: ByteBuffer
     private var deadline: Scheduled<Void>?
-
     /// How long the client may take to read the error and close its side.
-    private static let patience = TimeAmount.seconds(1)
+    private let timeout: TimeAmount
 
-    public init(answer: String) { self.answer = ByteBuffer(string: answer) }
+    public init(answer: String, budget: FrontendBudget) {
+        self.answer = ByteBuffer(string: answer)
+        timeout = budget.refusalTimeout
+    }
 
     public func handlerAdded(context: ChannelHandlerContext) { if context.channel.isActive { refuse(context) } }
 
@@ -22,7 +24,7 @@ public final class RefusingHandler: ChannelInboundHandler {
         let channel = context.channel
         // Close only our side at first. If we closed both while the client is sending, its system would discard the
         // error.
-        deadline = context.eventLoop.scheduleTask(in: RefusingHandler.patience) { channel.close(promise: nil) }
+        deadline = context.eventLoop.scheduleTask(in: timeout) { channel.close(promise: nil) }
         let isWritten = context.eventLoop.makePromise(of: Void.self)
         isWritten.futureResult.whenComplete { _ in channel.close(mode: .output, promise: nil) }
         context.writeAndFlush(wrapOutboundOut(answer), promise: isWritten)

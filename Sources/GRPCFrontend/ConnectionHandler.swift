@@ -11,10 +11,18 @@ import NIOHTTP2
 ///
 /// It works without a channel for each stream, which would cost more than most decisions. All calls of one read are
 /// decided before the answers are flushed together. Everything runs on the channel's event loop.
-final class ConnectionHandler: ChannelDuplexHandler {
+final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     typealias InboundIn = HTTP2Frame
     typealias OutboundIn = HTTP2Frame
     typealias OutboundOut = HTTP2Frame
+
+    /// The event that closes the connection if it has been idle for too long.
+    struct IdleCheck {
+        /// The time between two checks. A connection whose buffers have grown may be idle for this long.
+        let pause: TimeAmount
+        /// How long other connections may be idle.
+        let idleTime: TimeAmount
+    }
 
     /// A call that is not answered completely.
     private struct Call {
@@ -49,7 +57,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
         var currentBytes: Int {
             func length(_ text: String?) -> Int { text?.utf8.count ?? 0 }
             let texts = length(watched?.service) + length(quotas?.domain) + length(quotas?.authorization)
-            return messages.storageBytes + sentBytes + texts
+            return messages.storageBytes + sentBytes + texts + (quotas?.subscribedBytes ?? 0)
         }
     }
 
@@ -58,10 +66,13 @@ final class ConnectionHandler: ChannelDuplexHandler {
         let authorization: String?
         /// Only the first message must have it.
         var domain = ""
+        /// The memory of its subscriptions.
+        var subscribedBytes = 0
     }
 
     private let waiting: WaitingCalls
     private let quotas: QuotaService
+    private let reservations: ReservationService
     private let health: HealthService
     private let logger: Logger
     private var limiter: RateLimitService
@@ -79,9 +90,13 @@ final class ConnectionHandler: ChannelDuplexHandler {
     private var isWritable = true
     private var isReadWanted = false
     private var healthWatch: Scheduled<Void>?
-    private var idleCheck: Scheduled<Void>?
-    private let idleTime: TimeAmount
-    private var hasHeard = false
+    private var frames = FrameCutter()
+    private var entry: (gate: Gate, seat: FrontendBudget.Seat)?
+    private var isStranger = true
+    private var growth = BufferGrowth()
+    /// How long there will have been no calls at the next ``IdleCheck``, at least.
+    private var idleTime = TimeAmount.zero
+    private var hasSaidFarewell = false
     /// Whether the connection closes with its last call.
     private var isClosing = false
     /// Nil after the connection has been closed.
@@ -100,13 +115,14 @@ final class ConnectionHandler: ChannelDuplexHandler {
     private static let farewell = HTTP2PingData(withInteger: 0x6661_7265_7765_6c6c)
 
     init(
-        path: DecisionPath, waiting: WaitingCalls, quotas: QuotaService, options: GRPCServer.Options, logger: Logger
+        path: DecisionPath, waiting: WaitingCalls, quotas: QuotaService, reservations: ReservationService,
+        options: GRPCServer.Options, logger: Logger
     ) {
         self.waiting = waiting
         self.quotas = quotas
+        self.reservations = reservations
         self.logger = logger
         health = HealthService(isReady: options.isReady)
-        idleTime = options.idleTime
         limiter = RateLimitService(path: path)
         caller = CallerCheck(options.access)
         share = FrontendBudget.Share(of: options.budget)
@@ -114,12 +130,21 @@ final class ConnectionHandler: ChannelDuplexHandler {
 
     // MARK: Lifecycle
 
-    func handlerAdded(context: ChannelHandlerContext) {
-        self.context = context
-        scheduleIdleCheck()
+    /// Puts the connection under the budget, with a pacer before the HTTP/2 handler.
+    func join(_ budget: FrontendBudget, at seat: FrontendBudget.Seat, of gate: Gate) throws {
+        guard let pipeline = context?.pipeline.syncOperations else { throw ChannelError.ioOnClosedChannel }
+        entry = (gate, seat)
+        let http2 = try pipeline.handler(type: NIOHTTP2Handler.self)
+        try pipeline.addHandler(InputPacer(for: self, budget: budget), position: .before(http2))
+        try pipeline.addHandler(HeaderTableRemover(), position: .before(http2))
     }
 
-    func handlerRemoved(context: ChannelHandlerContext) { leave() }
+    func handlerAdded(context: ChannelHandlerContext) { self.context = context }
+
+    func handlerRemoved(context: ChannelHandlerContext) {
+        leave()
+        if let (gate, seat) = entry.take() { gate.remove(context.channel, from: seat) }
+    }
 
     func channelInactive(context: ChannelHandlerContext) {
         leave()
@@ -129,7 +154,6 @@ final class ConnectionHandler: ChannelDuplexHandler {
     private func leave() {
         context = nil
         healthWatch?.cancel()
-        idleCheck?.cancel()
         for call in calls.values { close(call) }
         calls = [:]
     }
@@ -146,12 +170,17 @@ final class ConnectionHandler: ChannelDuplexHandler {
         switch event {
         case let event as NIOHTTP2WindowUpdatedEvent: openWindow(event)
         case is ChannelShouldQuiesceEvent: beginClosing()
-        case is NIOHTTP2StreamCreatedEvent: openStreams += 1
+        case is NIOHTTP2StreamCreatedEvent:
+            openStreams += 1
+            growth.peakStreams = max(growth.peakStreams, openStreams)
+            idleTime = .zero
         case let event as StreamClosedEvent:
             openStreams -= 1
             // The client has given up, unless the call is answered.
             if let call = calls.removeValue(forKey: event.streamID) { close(call) }
             closeIfDone()
+        case let check as IdleCheck: closeIfIdle(check)
+        case let reason as Dismissal: explain(reason, context)
         default: break
         }
         context.fireUserInboundEventTriggered(event)
@@ -166,12 +195,12 @@ final class ConnectionHandler: ChannelDuplexHandler {
         write(event.streamID, .windowUpdate(windowSizeIncrement: size - left))
     }
 
-    private func scheduleIdleCheck() {
-        idleCheck = waiting.eventLoop.assumeIsolated().scheduleTask(in: idleTime) { [self] in
-            if !hasHeard, calls.isEmpty { beginClosing() }
-            hasHeard = false
-            scheduleIdleCheck()
-        }
+    private func closeIfIdle(_ check: IdleCheck) {
+        guard calls.isEmpty else { return }
+        defer { idleTime += check.pause }
+        guard idleTime >= (growth.isNoticeable(after: frames) ? check.pause : check.idleTime) else { return }
+        // A client that does not answer the ping must not keep its connection.
+        if hasSaidFarewell { finishClosing() } else { beginClosing() }
     }
 
     /// Tells the client to send further calls elsewhere.
@@ -179,6 +208,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
     /// It may have sent some before it reads this. So the connection takes calls until the client has answered the
     /// ping: RFC 9113, section 6.8.
     private func beginClosing() {
+        hasSaidFarewell = true
         write(.rootStream, .goAway(lastStreamID: .maxID, errorCode: .noError, opaqueData: nil))
         write(.rootStream, .ping(ConnectionHandler.farewell, ack: false))
         flush()
@@ -196,11 +226,16 @@ final class ConnectionHandler: ChannelDuplexHandler {
 
     // MARK: Reading
 
+    func takePortion(of input: ByteBuffer) throws(Dismissal) -> Int { try frames.takePortion(of: input, now: .now()) }
+
+    var decodedBytes: Int { frames.longestPortion }
+
     /// Stops reading while the client does not read its answers.
     func read(context: ChannelHandlerContext) { if isWritable { context.read() } else { isReadWanted = true } }
 
     func channelWritabilityChanged(context: ChannelHandlerContext) {
         isWritable = context.channel.isWritable
+        if !isWritable { growth.hasStalled = true }
         if isWritable, isReadWanted {
             isReadWanted = false
             context.read()
@@ -210,7 +245,6 @@ final class ConnectionHandler: ChannelDuplexHandler {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let frame = unwrapInboundIn(data)
-        hasHeard = true
         switch frame.payload {
         case .headers(let headers):
             // A second head on a stream has trailers, which mean nothing here.
@@ -229,29 +263,33 @@ final class ConnectionHandler: ChannelDuplexHandler {
 
     func channelReadComplete(context: ChannelHandlerContext) {
         flush()
+        // An idle connection must not keep the storage.
+        if calls.isEmpty { calls = [:] }
         context.fireChannelReadComplete()
     }
 
     /// Tells the budget what the connection holds, and closes it if that is too much.
     private func claimMemory() {
         guard let context else { return }
-        let isGranted = share.hold(heldBytes + openStreams * ConnectionHandler.streamBytes) {
-            { [channel = context.channel] in ConnectionHandler.evict(channel) }
+        let buffers = max(openStreams * ConnectionHandler.streamBytes, growth.keptBytes(after: frames))
+        let isGranted = share.hold(heldBytes + buffers) {
+            { [channel = context.channel] in Dismissal.memory.close(channel) }
         }
-        if !isGranted { ConnectionHandler.evict(context.channel) }
+        if !isGranted { Dismissal.memory.close(context.channel) }
     }
 
-    /// Closes a connection that has lost its share of the memory, and says why. Safe to call from any thread.
-    private static func evict(_ channel: any Channel) {
-        let reason = ByteBuffer(string: "this node is short of memory, and this connection uses the most")
-        channel.eventLoop.execute {
-            let goAway = HTTP2Frame.FramePayload.goAway(
-                lastStreamID: .maxID, errorCode: .enhanceYourCalm, opaqueData: reason)
-            // A closed channel has no handler for frames any more.
-            guard channel.isActive else { return }
-            channel.writeAndFlush(HTTP2Frame(streamID: .rootStream, payload: goAway), promise: nil)
-            channel.close(promise: nil)
-        }
+    /// Tells the client why its connection is about to be closed.
+    private func explain(_ reason: Dismissal, _ context: ChannelHandlerContext) {
+        let text =
+            switch reason {
+            case .connections: "too many connections at this node"
+            case .memory: "this node is short of memory, and this connection uses the most"
+            case .excess: "too many cancelled calls or settings"
+            }
+        write(
+            .rootStream,
+            .goAway(lastStreamID: .maxID, errorCode: .enhanceYourCalm, opaqueData: ByteBuffer(string: text)))
+        context.flush()
     }
 
     private func begin(_ stream: HTTP2StreamID, _ headers: HPACKHeaders) {
@@ -261,7 +299,11 @@ final class ConnectionHandler: ChannelDuplexHandler {
                 guard let method = Method.byPath[head.path] else {
                     throw CallFailure(.unimplemented, "there is no method '\(head.path.prefix(200))'")
                 }
-                if method.needsToken { try caller.check(head.authorization) }
+                if method.needsToken {
+                    try caller.check(head.authorization)
+                    if isStranger { entry?.seat.recognize() }
+                    isStranger = false
+                }
                 let timeout = try head.timeout.map { text throws(CallFailure) in try CallTimeout.parse(text) }
                 var call = Call(method, timeout: timeout)
                 call.isCharge = head.isCharge
@@ -324,21 +366,27 @@ final class ConnectionHandler: ChannelDuplexHandler {
     /// Serves one message. Returns true if the call is answered.
     private func serve(_ message: [UInt8], of call: inout Call, on stream: HTTP2StreamID) throws(CallFailure) -> Bool {
         switch call.method {
-        case .shouldRateLimit:
+        case .shouldRateLimit, .reserve:
             guard call.ticket == nil else { throw .tooManyMessages }
-            switch try limiter.start(message, isCharge: call.isCharge) {
+            let step =
+                try call.method == .reserve
+                ? limiter.reserve(message, at: reservations) : limiter.start(message, isCharge: call.isCharge)
+            switch step {
             case .answered(let response):
-                respond(response.encoded, on: stream)
+                respond(response, on: stream)
                 return true
             case .undecided(let check, let requests):
                 call.ticket = waiting.submit(requests, of: check, from: self, stream: stream)
                 call.deadline = call.timeout.map { expire(stream, after: $0) }
             }
+        case .commit:
+            respond(try reservations.commit(message).encoded, on: stream)
+            return true
         case .streamQuotas: try report(message, of: &call)
         case .checkHealth:
             let service = try HealthCheckRequest(message: message).service
             guard let status = health.status(of: service) else {
-                throw CallFailure(.notFound, "there is no service '\(service.prefix(200))'")
+                throw CallFailure(.notFound, "there is no service '\(String(service.unicodeScalars.prefix(200)))'")
             }
             respond(HealthCheckResponse(status).encoded, on: stream)
             return true
@@ -366,6 +414,9 @@ final class ConnectionHandler: ChannelDuplexHandler {
 
     private func report(_ message: [UInt8], of call: inout Call) throws(CallFailure) {
         let report = try RateLimitQuotaUsageReports(readablePartOf: message)
+        guard !report.domain.hasTooManyMarks else {
+            throw CallFailure(.invalidArgument, "the domain has too many combining marks")
+        }
         if !report.domain.isEmpty { call.quotas?.domain = report.domain }
         guard let quotas = call.quotas, !quotas.domain.isEmpty else {
             throw CallFailure(.invalidArgument, "the domain is empty: set it in Envoy's quota filter")
@@ -374,6 +425,14 @@ final class ConnectionHandler: ChannelDuplexHandler {
         try caller.check(quotas.authorization)
         let isCrowded = call.messages.lastLength > QuotaReport.crowdedBytes
         try self.quotas.report(report, domain: quotas.domain, isCrowded: isCrowded, from: quotas.stream)
+    }
+
+    /// Counts the memory of a data plane's subscriptions as that of this connection.
+    func holdSubscriptions(bytes: Int, on stream: HTTP2StreamID) {
+        guard var call = calls[stream] else { return }
+        call.quotas?.subscribedBytes = bytes
+        keep(call, on: stream)
+        claimMemory()
     }
 
     /// Sends assignments to a data plane.
@@ -410,11 +469,11 @@ final class ConnectionHandler: ChannelDuplexHandler {
     }
 
     /// Answers a call that has waited for decisions. Call ``flush()`` afterwards.
-    func decided(_ stream: HTTP2StreamID, _ result: Result<RateLimitResponse, CallFailure>) {
+    func decided(_ stream: HTTP2StreamID, _ result: Result<[UInt8], CallFailure>) {
         guard let call = calls.removeValue(forKey: stream) else { return }
         close(call)
         switch result {
-        case .success(let response): respond(response.encoded, on: stream)
+        case .success(let response): respond(response, on: stream)
         case .failure(let failure): write(stream, .end(failure, hasHead: call.hasHead))
         }
     }

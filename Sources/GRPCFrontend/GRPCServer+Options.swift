@@ -3,7 +3,7 @@ public import FrontendBudget
 public import NIOCore
 
 extension GRPCServer {
-    /// Where the server listens, whom it lets in, and its limits.
+    /// The server's address, access control and limits.
     public struct Options: Sendable {
         /// An IP address or a host name.
         public var host: String
@@ -16,7 +16,9 @@ extension GRPCServer {
         /// Whether the node can decide requests, for gRPC's health checks.
         public var isReady: @Sendable () -> Bool
         /// How long a connection may have no calls before it is closed.
-        public var idleTime: TimeAmount
+        public var idleTime: TimeAmount = .hours(1)
+        /// The same for a connection whose buffers have grown, since only closing it frees them.
+        public var grownIdleTime: TimeAmount = .seconds(30)
         /// How long a graceful shutdown waits for the current calls. Then it closes their connections.
         public var shutdownTime: TimeAmount
         /// Called first for each new connection, for example to add TLS.
@@ -25,17 +27,14 @@ extension GRPCServer {
         public init(
             host: String = "127.0.0.1", port: Int = 9080, access: PortAccess = .open,
             budget: FrontendBudget = FrontendBudget(), isReady: @escaping @Sendable () -> Bool = { true },
-            idleTime: TimeAmount = .hours(1), shutdownTime: TimeAmount = .seconds(5),
-            prepareConnection: (@Sendable (any Channel) throws -> Void)? = nil
+            shutdownTime: TimeAmount = .seconds(5)
         ) {
             self.host = host
             self.port = port
             self.access = access
             self.budget = budget
             self.isReady = isReady
-            self.idleTime = idleTime
             self.shutdownTime = shutdownTime
-            self.prepareConnection = prepareConnection
         }
     }
 
@@ -46,7 +45,7 @@ extension GRPCServer {
     /// The number of bytes that a client may send on one stream before the node has read them. A message fits.
     static let streamWindow = MessageReader.maximumMessageBytes + MessageReader.prefixBytes
     /// The maximum number of calls that the clients of a connection may cancel in ``cancellationPeriod``. Envoy cancels
-    /// each call that takes longer than 20 ms, and these may be many while a key has no owner.
+    /// each call that takes longer than 20 ms, and there may be many of those while a key has no owner.
     static let maximumCancellations = 100_000
     static let cancellationPeriod = TimeAmount.seconds(30)
 }

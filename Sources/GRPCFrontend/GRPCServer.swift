@@ -40,6 +40,11 @@ public final class GRPCServer: Service {
             port.resolve(.failure(error))
             throw error
         }
+        let pause = min(options.idleTime, options.grownIdleTime)
+        let idleChecks = listener.eventLoop.scheduleRepeatedTask(initialDelay: pause, delay: pause) { [gate] _ in
+            gate.closeIdleConnections(after: pause)
+        }
+        defer { idleChecks.cancel() }
         // Thrown if the task is cancelled: the connections are closed all the same.
         try? await gracefulShutdown()
         try? await listener.close()  // It may already be closed.

@@ -1,6 +1,6 @@
 import FrontendBudget
 
-/// Why the server does not run. The description says what to do.
+/// Why the server is not running. The description says what to do.
 public struct GRPCServerError: Error, CustomStringConvertible {
     public var description: String
 

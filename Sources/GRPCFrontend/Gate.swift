@@ -16,6 +16,7 @@ final class Gate: Sendable {
     private let path: DecisionPath
     private let waiting: [ObjectIdentifier: WaitingCalls]
     private let quotas: QuotaService
+    private let reservations: ReservationService
     private let logger: Logger
     private let state = Mutex(State())
 
@@ -26,7 +27,11 @@ final class Gate: Sendable {
         self.options = options
         self.path = path
         self.logger = logger
-        quotas = QuotaService(eventLoop: group.next(), path: path, handler: handler, network: network)
+        // The rest is for messages. Otherwise a data plane with too many buckets would lose its connection.
+        quotas = QuotaService(
+            eventLoop: group.next(), path: path, handler: handler, network: network,
+            maximumBytes: options.budget.maximumBytes / 4 * 3)
+        reservations = ReservationService(path: path)
         waiting = Dictionary(
             uniqueKeysWithValues: group.makeIterator().map {
                 (ObjectIdentifier($0), WaitingCalls(eventLoop: $0, path: path, handler: handler))
@@ -37,12 +42,10 @@ final class Gate: Sendable {
     func admit(_ channel: any Channel) throws {
         try options.prepareConnection?(channel)
         let budget = options.budget
-        guard budget.enter() else {
-            return try channel.pipeline.syncOperations.addHandler(RefusingHandler(answer: Gate.refusal))
-        }
-        channel.closeFuture.whenComplete { [self] _ in
-            budget.leave()
-            state.withLock { $0.connections[ObjectIdentifier(channel)] = nil }
+        // The state of HTTP/2 takes nearly all the memory that an idle connection may use.
+        try ReadBuffers.use(for: channel, keptBytes: 16)
+        guard let seat = budget.enter(channel) else {
+            return try channel.pipeline.syncOperations.addHandler(RefusingHandler(answer: Gate.refusal, budget: budget))
         }
         guard let waiting = waiting[ObjectIdentifier(channel.eventLoop)] else {
             preconditionFailure("the connection's event loop does not belong to the server's group")
@@ -51,24 +54,61 @@ final class Gate: Sendable {
             state.connections[ObjectIdentifier(channel)] = channel
             return state.isClosed
         }
-        guard !isClosed else { throw ChannelError.ioOnClosedChannel }
+        do {
+            guard !isClosed else { throw ChannelError.ioOnClosedChannel }
+            try addHandlers(to: channel, waiting: waiting)
+            try channel.pipeline.syncOperations.handler(type: ConnectionHandler.self).join(budget, at: seat, of: self)
+        } catch {
+            remove(channel, from: seat)
+            throw error
+        }
+    }
+
+    /// Forgets a closed connection. Its handler calls this, which needs less memory than a callback.
+    func remove(_ channel: any Channel, from seat: FrontendBudget.Seat) {
+        seat.leave()
+        state.withLock { $0.connections[ObjectIdentifier(channel)] = nil }
+    }
+
+    private func addHandlers(to channel: any Channel, waiting: WaitingCalls) throws {
         let pipeline = channel.pipeline.syncOperations
         try pipeline.addHandler(http2)
         try pipeline.addHandler(
-            ConnectionHandler(path: path, waiting: waiting, quotas: quotas, options: options, logger: logger))
+            ConnectionHandler(
+                path: path, waiting: waiting, quotas: quotas, reservations: reservations, options: options,
+                logger: logger))
     }
 
     private var http2: NIOHTTP2Handler {
+        let (connection, stream) = Gate.configuration
+        return NIOHTTP2Handler(mode: .server, connectionConfiguration: connection, streamConfiguration: stream)
+    }
+
+    private static let configuration = {
         var connection = NIOHTTP2Handler.ConnectionConfiguration()
         connection.initialSettings = [
             HTTP2Setting(parameter: .maxConcurrentStreams, value: GRPCServer.maximumStreams),
             HTTP2Setting(parameter: .maxHeaderListSize, value: GRPCServer.maximumHeadBytes),
             HTTP2Setting(parameter: .initialWindowSize, value: GRPCServer.streamWindow),
         ]
+        // The node hardly ever resets a stream.
+        connection.maximumRecentlyResetStreams = 8
         var stream = NIOHTTP2Handler.StreamConfiguration()
-        stream.streamResetFrameRateLimit.maximumCount = GRPCServer.maximumCancellations
-        stream.streamResetFrameRateLimit.windowLength = GRPCServer.cancellationPeriod
-        return NIOHTTP2Handler(mode: .server, connectionConfiguration: connection, streamConfiguration: stream)
+        // In a negative window, NIO counts nothing. `FrameCutter` limits resets and settings, and NIO's count of
+        // glitches limits errors. Pings cost less than calls, and some clients send one with every call.
+        let never = TimeAmount.nanoseconds(-1)
+        (stream.streamResetFrameRateLimit.maximumCount, stream.streamResetFrameRateLimit.windowLength) = (1, never)
+        (stream.streamErrorRateLimit.maximumCount, stream.streamErrorRateLimit.windowLength) = (1, never)
+        (connection.controlFrameRateLimit.maximumCount, connection.controlFrameRateLimit.windowLength) = (1, never)
+        return (connection: connection, stream: stream)
+    }()
+
+    /// Closes the connections that have been idle for too long. A timer for each would need more memory.
+    func closeIdleConnections(after pause: TimeAmount) {
+        let check = ConnectionHandler.IdleCheck(pause: pause, idleTime: options.idleTime)
+        for channel in state.withLock({ Array($0.connections.values) }) {
+            channel.pipeline.fireUserInboundEventTriggered(check)
+        }
     }
 
     /// Tells all clients to send further calls elsewhere. Returns when the current calls are answered and the

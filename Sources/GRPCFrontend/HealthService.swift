@@ -1,3 +1,4 @@
+import LimiterCore
 import GRPCMessages
 
 /// `Health`: whether the node can decide requests.
@@ -7,7 +8,7 @@ struct HealthService: Sendable {
 
     /// The status of a service, or of the whole server if the name is empty. Nil if there is no such service.
     func status(of service: String) -> HealthCheckResponse.ServingStatus? {
-        guard service.isEmpty || Method.services.contains(service) else { return nil }
+        guard service.isEmpty || !service.hasTooManyMarks && Method.services.contains(service) else { return nil }
         return isReady() ? .serving : .notServing
     }
 }

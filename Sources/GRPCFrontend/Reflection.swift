@@ -1,3 +1,4 @@
+import LimiterCore
 import GRPCMessages
 import SwiftProtobuf
 
@@ -5,6 +6,9 @@ import SwiftProtobuf
 enum Reflection {
     /// All files, in the order in which they import each other.
     private static let files = FileDescriptors.all.file
+    /// Encoded only once, because anybody may ask for them.
+    fileprivate static let encoded = Dictionary(
+        uniqueKeysWithValues: files.compactMap { file in (try? file.serializedData()).map { (file.name, $0) } })
 
     static func answer(_ request: ServerReflectionRequest) -> ServerReflectionResponse {
         var response = ServerReflectionResponse()
@@ -17,6 +21,9 @@ enum Reflection {
                 service.name = name
                 return service
             }
+        case .fileByFilename(let name) where name.hasTooManyMarks,
+            .fileContainingSymbol(let name) where name.hasTooManyMarks:
+            response.set(nil)
         case .fileByFilename(let name): response.set(files.first { $0.name == name })
         case .fileContainingSymbol(let symbol): response.set(files.first { $0.declares(symbol) })
         case .fileContainingExtension, .allExtensionNumbersOfType, nil: response.set(nil)
@@ -33,7 +40,7 @@ extension ServerReflectionResponse {
             return
         }
         // Encoding only fails if a required field is missing, and there are none.
-        if let bytes = try? file.serializedData() { fileDescriptorResponse.fileDescriptorProto = [bytes] }
+        if let bytes = Reflection.encoded[file.name] { fileDescriptorResponse.fileDescriptorProto = [bytes] }
     }
 }
 

@@ -20,7 +20,7 @@ final class WaitingCalls: LoopMailbox, @unchecked Sendable {
         }
     }
 
-    /// Ends the interest in a call's answer.
+    /// A handle for cancelling a waiting call.
     struct Ticket {
         fileprivate let call: Call
 
@@ -81,8 +81,14 @@ final class WaitingCalls: LoopMailbox, @unchecked Sendable {
                 call.check.giveUp(on: path, now: path.clock())
                 continue
             }
+            let looks = call.check.returnIfRefused(on: path, now: path.clock())
+            guard looks.isEmpty else {
+                call.missing = looks.count
+                submit(looks, for: call)
+                continue
+            }
             connection.decided(
-                stream, Result { () throws(CallFailure) in try call.check.finish(on: path, now: path.clock()) })
+                stream, Result { () throws(CallFailure) in try call.check.reply(on: path, now: path.clock()) })
             touched[ObjectIdentifier(connection)] = connection
         }
         for connection in touched.values { connection.flush() }

@@ -921,5 +921,115 @@ public enum FileDescriptors {
           }
           syntax: "proto3"
         }
+        file {
+          name: "reservations.proto"
+          package: "millrace.v1"
+          dependency: "google/protobuf/duration.proto"
+          dependency: "ratelimit_descriptor.proto"
+          dependency: "ratelimit_service.proto"
+          message_type {
+            name: "ReserveRequest"
+            field {
+              name: "domain"
+              number: 1
+              label: LABEL_OPTIONAL
+              type: TYPE_STRING
+              json_name: "domain"
+            }
+            field {
+              name: "descriptors"
+              number: 2
+              label: LABEL_REPEATED
+              type: TYPE_MESSAGE
+              type_name: ".envoy.extensions.common.ratelimit.v3.RateLimitDescriptor"
+              json_name: "descriptors"
+            }
+            field {
+              name: "amount"
+              number: 3
+              label: LABEL_OPTIONAL
+              type: TYPE_UINT64
+              json_name: "amount"
+            }
+            field {
+              name: "ttl"
+              number: 4
+              label: LABEL_OPTIONAL
+              type: TYPE_MESSAGE
+              type_name: ".google.protobuf.Duration"
+              json_name: "ttl"
+            }
+          }
+          message_type {
+            name: "ReserveResponse"
+            field {
+              name: "code"
+              number: 1
+              label: LABEL_OPTIONAL
+              type: TYPE_ENUM
+              type_name: ".envoy.service.ratelimit.v3.RateLimitResponse.Code"
+              json_name: "code"
+            }
+            field {
+              name: "reservation_id"
+              number: 2
+              label: LABEL_OPTIONAL
+              type: TYPE_STRING
+              json_name: "reservationId"
+            }
+            field {
+              name: "statuses"
+              number: 3
+              label: LABEL_REPEATED
+              type: TYPE_MESSAGE
+              type_name: ".envoy.service.ratelimit.v3.RateLimitResponse.DescriptorStatus"
+              json_name: "statuses"
+            }
+          }
+          message_type {
+            name: "CommitRequest"
+            field {
+              name: "reservation_id"
+              number: 1
+              label: LABEL_OPTIONAL
+              type: TYPE_STRING
+              json_name: "reservationId"
+            }
+            field {
+              name: "actual_amount"
+              number: 2
+              label: LABEL_OPTIONAL
+              type: TYPE_UINT64
+              json_name: "actualAmount"
+            }
+          }
+          message_type {
+            name: "CommitResponse"
+            field {
+              name: "returned"
+              number: 1
+              label: LABEL_OPTIONAL
+              type: TYPE_UINT64
+              json_name: "returned"
+            }
+          }
+          service {
+            name: "Reservations"
+            method {
+              name: "Reserve"
+              input_type: ".millrace.v1.ReserveRequest"
+              output_type: ".millrace.v1.ReserveResponse"
+            }
+            method {
+              name: "Commit"
+              input_type: ".millrace.v1.CommitRequest"
+              output_type: ".millrace.v1.CommitResponse"
+            }
+          }
+          options {
+            swift_prefix: ""
+          }
+          syntax: "proto3"
+        }
         """#
 }

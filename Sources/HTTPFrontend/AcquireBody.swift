@@ -1,4 +1,5 @@
 import LimiterCore
+import RuleFiles
 
 /// The parsed body of `POST /v1/acquire`. Strings are ranges of the body, so that nothing is copied unless one has
 /// escapes.
@@ -21,7 +22,11 @@ struct AcquireBody {
             return copy
         }
 
-        func string(in body: Span<UInt8>) -> String { String(decoding: bytes(in: body), as: UTF8.self) }
+        func string(in body: Span<UInt8>) -> String {
+            let text = String(decoding: bytes(in: body), as: UTF8.self)
+            // What is left is quick to compare, and still too long for any name.
+            return text.hasTooManyMarks ? String(text.unicodeScalars.prefix(Concurrency.maximumClientBytes + 1)) : text
+        }
     }
 
     var rule: Text

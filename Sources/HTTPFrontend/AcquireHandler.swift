@@ -1,3 +1,4 @@
+import FrontendBudget
 import LimiterCore
 import NIOCore
 import NIOHTTP1
@@ -9,7 +10,7 @@ import NIOHTTP1
 /// one at Hummingbird at the same time.
 ///
 /// It also closes idle connections, since only it sees all requests. Everything runs on the connection's event loop.
-final class AcquireHandler: ChannelDuplexHandler {
+final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     typealias InboundIn = HTTPServerRequestPart
     typealias InboundOut = HTTPServerRequestPart
     typealias OutboundIn = HTTPServerResponsePart
@@ -39,7 +40,7 @@ final class AcquireHandler: ChannelDuplexHandler {
     private var passed = 0
     /// Whether Hummingbird gets all further requests, because it may close the connection.
     private var passesAll = false
-    /// It holds at most what one read contains, because nothing is read meanwhile.
+    /// It holds at most what one portion contains, because nothing is read meanwhile.
     private var held = CircularBuffer<Held>(initialCapacity: 1)
     private var isReadWanted = false
     private var isWritable = true
@@ -49,8 +50,25 @@ final class AcquireHandler: ChannelDuplexHandler {
     private var isReading = false
     private var lastActive = NIODeadline.now()
     private var idleCheck: Scheduled<Void>?
+    /// The seat of the connection, until the client is known.
+    private var strangerSeat: FrontendBudget.Seat?
+    /// The number of bytes that the decoder has got since it last found a part of a request.
+    private var undecodedBytes = 0
+    private var longestHead = 0
+    /// Whether Hummingbird has sent its last answer.
+    private var isFinished = false
 
-    init(router: Router, mailbox: AcquireMailbox, date: HTTPDate, idleTime: TimeAmount) {
+    /// The number of bytes that are decoded at a time.
+    static let portionBytes = 1 << 10
+    /// The maximum for ``undecodedBytes``. The decoder keeps white space, but does not count it against its limits.
+    static let maximumUndecodedBytes = 64 << 10
+    /// The number of unanswered requests at Hummingbird at which no further portion is decoded.
+    static let maximumPassed = 4
+    /// The memory that a short decoded request needs, in bytes.
+    static let requestBytes = 1_536
+
+    init(router: Router, mailbox: AcquireMailbox, date: HTTPDate, idleTime: TimeAmount, seat: FrontendBudget.Seat) {
+        strangerSeat = seat
         self.router = router
         self.mailbox = mailbox
         self.date = date
@@ -59,11 +77,14 @@ final class AcquireHandler: ChannelDuplexHandler {
 
     // MARK: Lifecycle
 
-    /// Adds this handler to the pipeline of a connection, behind NIO's HTTP decoder.
-    func join(_ channel: any Channel) throws {
+    /// Adds this handler to the pipeline of a connection, behind NIO's HTTP decoder, and a pacer before the decoder.
+    func join(_ channel: any Channel, budget: FrontendBudget) throws {
         let pipeline = channel.pipeline.syncOperations
         let decoder = try pipeline.handler(type: ByteToMessageHandler<HTTPRequestDecoder>.self)
         encoder = try pipeline.context(handlerType: HTTPResponseEncoder.self)
+        // Before the encoder as well, so that it sees every flush.
+        let first = try pipeline.handler(type: HTTPResponseEncoder.self)
+        try pipeline.addHandler(InputPacer(for: self, budget: budget), position: .before(first))
         try pipeline.addHandler(self, position: .after(decoder))
     }
 
@@ -89,27 +110,64 @@ final class AcquireHandler: ChannelDuplexHandler {
         idleCheck = context.eventLoop.assumeIsolated().scheduleTask(in: time) { [self] in
             guard let context = self.context else { return }
             // Answers that nobody reads do not keep a connection open.
-            let isAnswering = isWritable && (asked != nil || passed > 0 && !isReading)
+            let isAnswering = isWritable && !isFinished && (asked != nil || passed > 0 && !isReading)
             let left = isAnswering ? idleTime : lastActive + idleTime - .now()
             if left > .zero { checkIdleness(in: left, context) } else { context.close(promise: nil) }
         }
     }
 
+    // MARK: Memory
+
+    func takePortion(of input: ByteBuffer) throws(Dismissal) -> Int {
+        guard undecodedBytes < Self.maximumUndecodedBytes else { throw .excess }
+        let length = min(input.readableBytes, Self.portionBytes)
+        undecodedBytes += length
+        return length
+    }
+
+    var decodedBytes: Int {
+        let requests = passed + held.count / 2 + (request == nil ? 0 : 1)
+        // Half a head is in the decoder's buffer, which doubles, and in a string for each field.
+        return 3 * undecodedBytes + requests * (Self.requestBytes + longestHead)
+    }
+
+    /// Tells the client why its connection is about to be closed, unless it waits for another answer.
+    private func explain(_ reason: Dismissal, _ context: ChannelHandlerContext) {
+        guard passed == 0, asked == nil, !passesAll else { return }
+        write(ByteBuffer(string: Problem.dismissed(reason).finalAnswer))
+        finish(context)
+    }
+
     // MARK: Reading
 
-    /// Whether the next request has to wait. If Hummingbird has requests, it limits them itself.
+    /// Whether the next request has to wait.
     private var isBlocked: Bool { asked != nil || passed == 0 && !isWritable }
 
-    func read(context: ChannelHandlerContext) { if held.isEmpty { context.read() } else { isReadWanted = true } }
+    private var wantsInput: Bool { held.isEmpty && passed < Self.maximumPassed }
+
+    func read(context: ChannelHandlerContext) { if wantsInput { context.read() } else { isReadWanted = true } }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         hasHeard = true
-        take(.part(unwrapInboundIn(data)), context)
+        var part = unwrapInboundIn(data)
+        if case .head(var head) = part, head.headers.contains(where: { $0.value.hasTooManyMarks }) {
+            // No field that the node reads can have such a value, so any other invalid one gets the same answer.
+            head.headers = HTTPHeaders(head.headers.map { ($0.name, $0.value.hasTooManyMarks ? "?" : $0.value) })
+            part = .head(head)
+        }
+        longestHead = max(longestHead, undecodedBytes)
+        undecodedBytes = 0
+        if strangerSeat != nil, case .head(let head) = part, router.knows(head.headers.first(name: "authorization")) {
+            strangerSeat.take()?.recognize()
+        }
+        take(.part(part), context)
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) { take(.error(error), context) }
 
-    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) { take(.event(event), context) }
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if let reason = event as? Dismissal { explain(reason, context) } else { take(.event(event), context) }
+    }
 
     private func take(_ next: Held, _ context: ChannelHandlerContext) {
         if isBlocked || !held.isEmpty { held.append(next) } else { handle(next, context) }
@@ -190,6 +248,7 @@ final class AcquireHandler: ChannelDuplexHandler {
 
     func close(context: ChannelHandlerContext, mode: CloseMode, promise: EventLoopPromise<Void>?) {
         guard case .output = mode else { return context.close(mode: mode, promise: promise) }
+        isFinished = true
         // If the client has closed its side, NIO would drop the answers that the client has not read.
         whenSent(context) { context.close(mode: mode, promise: promise) }
     }
@@ -249,7 +308,11 @@ final class AcquireHandler: ChannelDuplexHandler {
         isResuming = false
         // A burst needs much memory. Thousands of idle connections must not keep it.
         if held.isEmpty, held.capacity > 16 { held = CircularBuffer(initialCapacity: 1) }
-        if isReadWanted, held.isEmpty {
+        readIfWanted(context)
+    }
+
+    private func readIfWanted(_ context: ChannelHandlerContext) {
+        if isReadWanted, wantsInput {
             isReadWanted = false
             context.read()
         }
@@ -268,5 +331,6 @@ final class AcquireHandler: ChannelDuplexHandler {
             lastActive = .now()
         }
         context.write(data, promise: promise)
+        readIfWanted(context)
     }
 }

@@ -14,7 +14,7 @@ struct AcquireScanner {
         let request = try scanner.object(body, isPermit: false)
         scanner.json.skipSpace(body)
         guard scanner.json.offset == body.count else {
-            throw scanner.json.error("expected the end after the object", body)
+            throw scanner.json.error("unexpected data after the object", body)
         }
         return request
     }
@@ -41,7 +41,7 @@ struct AcquireScanner {
         guard scanner.json.take(UInt8(ascii: "}"), body) else { throw scanner.json.error("expected '}'", body) }
         scanner.json.skipSpace(body)
         guard scanner.json.offset == body.count else {
-            throw scanner.json.error("expected the end after the object", body)
+            throw scanner.json.error("unexpected data after the object", body)
         }
         return actual
     }
@@ -70,12 +70,12 @@ struct AcquireScanner {
         json.skipSpace(body)
         let start = json.offset
         let field = try field(body)
-        // Before the value is read: permits within permits could go on until the stack is full.
+        // Check before reading the value, because nested permits could overflow the stack.
         if isPermit, ![.rule, .key, .cost].contains(field) {
             throw ScanError(
                 offset: start,
                 message: "field '\(field.rawValue)': a permit has a rule, a key and a cost, no more"
-                    + (field == .priority ? "; the priority stands beside 'permits'" : ""))
+                    + (field == .priority ? "; put 'priority' next to 'permits'" : ""))
         }
         json.skipSpace(body)
         guard json.take(UInt8(ascii: ":"), body) else { throw json.error("expected ':'", body) }

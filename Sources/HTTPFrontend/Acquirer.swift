@@ -17,16 +17,16 @@ struct Acquirer: Sendable {
     /// The maximum number of rules whose names are compared with an unknown one.
     static let maximumNearCandidates = 256
 
-    /// The state of a request after everything that needs no waiting.
+    /// The state of a request after all synchronous steps.
     enum Step {
         case decided(Decision, DecisionAnswer)
         case undecided(Question, PendingRequest, DecisionAnswer)
         /// The request is for several permits.
-        case permits([Wish])
+        case permits([ResolvedRequest])
     }
 
     /// One of several permits, or a reservation.
-    struct Wish {
+    struct ResolvedRequest {
         var permit: Gathering.Permit
         var drift: DriftBound
         var answer: DecisionAnswer
@@ -41,17 +41,17 @@ struct Acquirer: Sendable {
             let decision = question.answer(await pending.decide(request, by: handler).0)
             let waited = try await waitForTurn(decision, client: channel)
             return answer.response(decision, to: head, waited: waited)
-        case .permits(let wishes):
-            return try await acquire(wishes, for: head)
+        case .permits(let requests):
+            return try await acquire(requests, for: head)
         }
     }
 
     /// Takes the tokens of all permits, or none.
-    private func acquire(_ wishes: [Wish], for head: HTTPRequest) async throws -> Response {
-        let gathering = await gather(wishes.map(\.permit), drift: wishes[0].drift)
+    private func acquire(_ requests: [ResolvedRequest], for head: HTTPRequest) async throws -> Response {
+        let gathering = await gather(requests.map(\.permit), drift: requests[0].drift)
         let (index, decision) = gathering.finish(on: path, now: path.clock())
         if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }
-        return wishes[index].answer.response(decision, to: head, rule: wishes[index].answer.rule)
+        return requests[index].answer.response(decision, to: head, rule: requests[index].answer.rule)
     }
 
     /// Gathers permits from this node's allowances, or else from their owners.
@@ -83,7 +83,7 @@ struct Acquirer: Sendable {
         guard request.permits.isEmpty else {
             return .permits(
                 try request.permits.map { permit throws(Problem) in
-                    try wish(permit, priority: request.priority, in: bytes)
+                    try resolve(permit, priority: request.priority, in: bytes)
                 })
         }
         if request.ttlMs != nil {
@@ -108,11 +108,11 @@ struct Acquirer: Sendable {
     }
 
     /// Checks one permit. All permits are checked first, so that a request that can never pass takes no tokens.
-    func wish(
+    func resolve(
         _ request: borrowing AcquireBody, priority: Priority, in bytes: Span<UInt8>
-    ) throws(Problem) -> Wish {
+    ) throws(Problem) -> ResolvedRequest {
         let (bucket, directory, answer) = try resolve(request, priority: priority, in: bytes)
-        return Wish(
+        return ResolvedRequest(
             permit: .init(bucket: bucket, key: request.key.bytes(in: bytes), cost: request.cost),
             drift: directory.drift, answer: answer)
     }

@@ -6,10 +6,14 @@ import RuleFiles
 /// The routes for the rules' history and for rollbacks.
 extension AdminRoutes {
     /// Answers `GET /v1/history`.
-    func history(_ query: [(name: String, value: String)]) async throws(Problem) -> Response {
+    func history(_ query: [(name: String, value: String)], for caller: Caller) async throws(Problem) -> Response {
         let (rule, top) = try AdminRoutes.ruleAndTop(query)
         let isCurrent = await control.catchUp()
-        let changes = await control.ruleChanges().lazy.filter { rule == nil || $0.name == rule }.prefix(top)
+        let changes = Array(await control.ruleChanges().filter { rule == nil || $0.name == rule }.prefix(top))
+        return try await rendering.run(for: caller) { AdminRoutes.response(changes, isCurrent: isCurrent) }
+    }
+
+    private static func response(_ changes: [PastRuleChange], isCurrent: Bool) -> Response {
         var json = JSONText()
         json.object { json in
             json.name("changes")

@@ -109,7 +109,7 @@ extension AdminRoutes {
 
     private static func node(_ text: String, _ what: String) throws(Problem) -> NodeID {
         guard let number = UInt32(text), number > 0 else {
-            throw .malformed("\(what) is '\(String(text.prefix(40)))'", remedy: "use the number of a node, from 1")
+            throw .malformed("\(what) is '\(String(text.prefix(40)))'", remedy: "use a node number of 1 or higher")
         }
         return NodeID(number)
     }

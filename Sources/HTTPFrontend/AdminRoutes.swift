@@ -9,6 +9,9 @@ import RuleFiles
 /// Answers everything except requests for tokens: rules, the cluster, busy keys, health and metrics.
 struct AdminRoutes: Sendable {
     let control: any NodeControl
+    /// Two lanes, so that those who may only read cannot delay a change.
+    let parsing = WorkLane()
+    let rendering = WorkLane()
 
     /// The maximum length of a body with rules, in bytes.
     static let maximumBytes = RuleFile.maximumBytes
@@ -57,21 +60,24 @@ struct AdminRoutes: Sendable {
 
     // MARK: Rules
 
-    func listRules() async -> Response {
+    func listRules(for caller: Caller) async throws(Problem) -> Response {
         let isCurrent = await control.catchUp()
-        let rules = await control.rules().sorted { $0.rule.name < $1.rule.name }
-        var json = JSONText()
-        json.object { json in
-            json.name("rules")
-            json.array(rules) { $0.raw(AdminRoutes.json($1)) }
-            if !isCurrent { json.field("stale", true) }
+        let rules = await control.rules()
+        return try await rendering.run(for: caller) {
+            var json = JSONText()
+            json.object { json in
+                json.name("rules")
+                json.array(rules.sorted { $0.rule.name < $1.rule.name }) { $0.raw(AdminRoutes.json($1)) }
+                if !isCurrent { json.field("stale", true) }
+            }
+            return AdminRoutes.ok(json)
         }
-        return AdminRoutes.ok(json)
     }
 
-    func getRule(_ name: String) async throws(Problem) -> Response {
+    func getRule(_ name: String, for caller: Caller) async throws(Problem) -> Response {
         let isCurrent = await control.catchUp()
-        let text = AdminRoutes.json(try await find(name))
+        let rule = try await find(name)
+        let text = try await rendering.run(for: caller) { AdminRoutes.json(rule) }
         return AdminRoutes.ok(
             ByteBuffer(string: isCurrent ? text : text.dropLast() + ",\"stale\":true}"), type: "application/json")
     }
@@ -95,12 +101,8 @@ struct AdminRoutes: Sendable {
                 detail: "'\(String(name.prefix(80)))' is not a valid rule name",
                 remedy: "use 1 to \(Rule.maximumNameLength) characters of a-z, 0-9, '.', '_' and '-'")
         }
-        let text = try AdminRoutes.text(body)
-        let rule: Rule
-        do {
-            rule = try RuleFile.parseOne(json: text, file: "body", name: name)
-        } catch {
-            throw AdminRoutes.problem(error)
+        let rule = try await parse(body, of: caller) { text throws(RuleFileError) in
+            try RuleFile.parseOne(json: text, file: "body", name: name)
         }
         try AdminRoutes.checkScopes(for: [rule], of: caller)
         let version = try await apply([rule], by: caller)
@@ -114,13 +116,9 @@ struct AdminRoutes: Sendable {
 
     /// Applies all rules of a file, or none. The file is JSON unless the content type says YAML.
     func applyFile(_ head: HTTPRequest, _ body: ByteBuffer, by caller: Caller) async throws(Problem) -> Response {
-        let text = try AdminRoutes.text(body)
         let isYAML = (head.headerFields[.contentType] ?? "").lowercased().contains("yaml")
-        let contents: RuleFile.Contents
-        do {
-            contents = try RuleFile.contents(text, file: "body", format: isYAML ? .yaml : .json)
-        } catch {
-            throw AdminRoutes.problem(error)
+        let contents = try await parse(body, of: caller) { text throws(RuleFileError) in
+            try RuleFile.contents(text, file: "body", format: isYAML ? .yaml : .json)
         }
         let version: UInt64
         switch contents {
@@ -201,11 +199,18 @@ struct AdminRoutes: Sendable {
 
     // MARK: Helpers
 
-    static func text(_ body: ByteBuffer) throws(Problem) -> String {
-        guard let text = String(validating: body.readableBytesView, as: UTF8.self) else {
-            throw .malformed("the body is not valid UTF-8", remedy: "send the rules in UTF-8")
+    private func parse<Value: Sendable>(
+        _ body: ByteBuffer, of caller: Caller, with parser: @escaping @Sendable (String) throws(RuleFileError) -> Value
+    ) async throws(Problem) -> Value {
+        let result = try await parsing.run(for: caller, bytes: body.readableBytes) { () -> Result<Value, Problem> in
+            guard let text = String(validating: body.readableBytesView, as: UTF8.self) else {
+                return .failure(.malformed("the body is not valid UTF-8", remedy: "send the rules in UTF-8"))
+            }
+            do throws(RuleFileError) { return .success(try parser(text)) } catch {
+                return .failure(AdminRoutes.problem(error))
+            }
         }
-        return text
+        return try result.get()
     }
 
     private static func problem(_ error: RuleFileError) -> Problem {

@@ -12,7 +12,7 @@ enum BrowserCheck {
     static func problem(_ head: HTTPRequest, isLoopback: Bool, names: Set<String> = []) -> Problem? {
         let origin = head.headerFields[.origin]
         // DNS rebinding: the owner of a domain can let its name resolve to this node. Then their page has the same
-        // origin as the node, and reads without naming it.
+        // origin as the node, and can read without sending an origin.
         let isBrowser =
             origin != nil || head.method == .get && head.headerFields[.userAgent]?.hasPrefix("Mozilla/") == true
         if isBrowser || isLoopback, let problem = foreignHost(head, names: names) { return problem }
@@ -21,7 +21,7 @@ enum BrowserCheck {
 
     /// The reason to refuse a request for the page or its events, with or without a token.
     static func pageProblem(_ head: HTTPRequest, names: Set<String>) -> Problem? {
-        // Browsers let no script send a field that begins with "Sec-".
+        // Browsers do not let scripts set fields that begin with "Sec-".
         let isProgram = head.headerFields.contains { $0.name.canonicalName == "sec-millrace-program" }
         return foreignOrigin(head) ?? (isProgram ? nil : foreignHost(head, names: names))
     }

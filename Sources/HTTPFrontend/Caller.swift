@@ -5,10 +5,10 @@ import HTTPTypes
 struct Caller: Sendable {
     /// Nil if the node needs no tokens. Then every caller may do everything.
     let token: AccessToken?
-    /// The name that the history of the rules shows. Where no token proves it, it is only what the caller says.
+    /// The name shown in the rule history. Without a token, it is unverified.
     let name: String
 
-    /// The header field in which `millrace` says who has started it.
+    /// The header field in which `millrace` sends the user's name.
     private static let userField = HTTPField.Name("Millrace-User")!
 
     init(token: AccessToken) {
@@ -22,7 +22,7 @@ struct Caller: Sendable {
         name = head.headerFields[Caller.userField].map { "user:" + $0.filter { $0.isASCII && !$0.isWhitespace } } ?? ""
     }
 
-    /// Throws unless the caller may do what needs this scope.
+    /// Throws unless the caller has this scope.
     func need(_ scope: Scope) throws(Problem) {
         guard let token, !token.allows(scope) else { return }
         throw Caller.refusal(of: token, needed: "\(scope)")

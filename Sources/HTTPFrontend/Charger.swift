@@ -8,10 +8,10 @@ struct Charger: Sendable {
     let acquirer: Acquirer
 
     func charge(_ body: ByteBuffer, for head: HTTPRequest) async throws -> Response {
-        let (wish, request) = try wish(body)
-        let (path, permit) = (acquirer.path, wish.permit)
+        let (resolved, request) = try resolve(body)
+        let (path, permit) = (acquirer.path, resolved.permit)
         let charge = path.charge(
-            request.cost, to: permit.bucket, key: permit.key, drift: wish.drift, now: path.clock())
+            request.cost, to: permit.bucket, key: permit.key, drift: resolved.drift, now: path.clock())
         let decision =
             switch charge {
             case .paid(let decision): decision
@@ -19,7 +19,7 @@ struct Charger: Sendable {
             }
         if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }
         // The debt would be too large.
-        guard decision.isAllowed else { return wish.answer.response(decision, to: head) }
+        guard decision.isAllowed else { return resolved.answer.response(decision, to: head) }
         var json = JSONText()
         json.object { json in
             json.field("charged", request.cost)
@@ -31,7 +31,7 @@ struct Charger: Sendable {
         return AdminRoutes.ok(json)
     }
 
-    private func wish(_ body: ByteBuffer) throws(Problem) -> (Acquirer.Wish, AcquireBody) {
+    private func resolve(_ body: ByteBuffer) throws(Problem) -> (Acquirer.ResolvedRequest, AcquireBody) {
         let bytes = body.readableBytesUInt8Span
         let request: AcquireBody
         do { request = try AcquireScanner.scan(bytes) } catch { throw Acquirer.problem(error) }
@@ -44,14 +44,14 @@ struct Charger: Sendable {
         // The cost may be above the burst: the bucket goes into debt.
         var look = request
         look.cost = 0
-        let wish = try acquirer.wish(look, priority: .critical, in: bytes)
-        guard wish.permit.bucket.terms.time(ofCharge: request.cost) != nil else {
+        let resolved = try acquirer.resolve(look, priority: .critical, in: bytes)
+        guard resolved.permit.bucket.terms.time(ofCharge: request.cost) != nil else {
             throw Problem(
-                status: .unprocessableContent, name: "charge-too-large", title: "No bucket can owe so much",
+                status: .unprocessableContent, name: "charge-too-large", title: "The charge is too large",
                 detail:
-                    "a bucket can owe what comes back in an hour, or its burst of \(wish.permit.bucket.burst) tokens",
+                    "a bucket can owe at most one hour of refill, or its burst of \(resolved.permit.bucket.burst) tokens",
                 remedy: "charge less, or raise the rule's rate")
         }
-        return (wish, request)
+        return (resolved, request)
     }
 }

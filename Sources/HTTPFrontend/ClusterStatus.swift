@@ -32,12 +32,12 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
     public var node: Int
     /// The leader, if one is known.
     public var leader: Int?
-    public var term: UInt64
-    public var members: [Member]
-    public var ranges: [Range]
-    public var commitIndex: UInt64
+    public var term: UInt64 = 0
+    public var members: [Member] = []
+    public var ranges: [Range] = []
+    public var commitIndex: UInt64 = 0
     /// The latest time in the log, in milliseconds.
-    public var clusterTimeMs: Int64
+    public var clusterTimeMs: Int64 = 0
     /// A random number that identifies this process.
     public var incarnation: UInt64
     /// The version of the program.
@@ -45,18 +45,8 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
     /// `ok`, or a description of what is wrong.
     public var health: String
 
-    public init(
-        node: Int, leader: Int?, term: UInt64, members: [Member], ranges: [Range], commitIndex: UInt64,
-        clusterTimeMs: Int64,
-        incarnation: UInt64, version: String, health: String
-    ) {
+    public init(node: Int, incarnation: UInt64, version: String, health: String) {
         self.node = node
-        self.leader = leader
-        self.term = term
-        self.members = members
-        self.ranges = ranges
-        self.commitIndex = commitIndex
-        self.clusterTimeMs = clusterTimeMs
         self.incarnation = incarnation
         self.version = version
         self.health = health

@@ -2,15 +2,15 @@ import LimiterCore
 import NIOCore
 import Observations
 
-/// The cluster's picture for everybody who reads `GET /v1/events` at this node. It is made once for all of them.
+/// A snapshot of the cluster, built once and shared by all readers of `GET /v1/events` on this node.
 actor EventFeed {
-    /// The picture as server-sent events.
+    /// The snapshot as server-sent events.
     struct Picture: Sendable {
         var cluster = ByteBuffer()
         var traffic = ByteBuffer()
     }
 
-    /// How long a picture can be used again.
+    /// How long a snapshot may be reused.
     static let period = Duration.milliseconds(200)
 
     private let control: any NodeControl
@@ -22,7 +22,7 @@ actor EventFeed {
 
     init(control: any NodeControl) { self.control = control }
 
-    /// The newest picture. While a new one is being made, others get the last one.
+    /// The latest snapshot. While a new one is being built, other readers get the previous one.
     func current() async -> Picture {
         let now = ContinuousClock.now
         if isBusy || madeAt.map({ now - $0 < EventFeed.period }) ?? false { return picture }
@@ -32,7 +32,7 @@ actor EventFeed {
         let trials = await control.rules().compactMap { rule in rule.rule.tries.map { (rule.rule.name, $0) } }
         let traffic = ClusterTraffic(
             await control.observe(following: nil), trials: Dictionary(uniqueKeysWithValues: trials))
-        // The log grows all the time, and nobody looks at that here.
+        // Ignore the log's growth, since readers do not show it.
         (status.commitIndex, status.clusterTimeMs) = (0, 0)
         if status != self.status { picture.cluster = EventText.event("cluster", EventText.json(status)) }
         if traffic != self.traffic { picture.traffic = EventText.event("traffic", EventText.json(traffic)) }

@@ -16,7 +16,8 @@ final class EventRoutes: Sendable {
     static let maximumReaders = 64
     /// How often a reader looks for changes.
     private static let pause = Duration.milliseconds(250)
-    /// How often `traffic` comes, changed or not. Readers draw one step for each, and a write shows who has gone.
+    /// How often `traffic` is sent, even if unchanged. Readers draw one step per event, and the write detects
+    /// disconnected readers.
     private static let trafficPeriod = Duration.seconds(1)
 
     private let control: any NodeControl
@@ -38,7 +39,7 @@ final class EventRoutes: Sendable {
             status: .ok, headers: fields,
             body: ResponseBody { [self] writer in
                 defer { readers.subtract(1, ordering: .relaxed) }
-                // Others may have come since the check above.
+                // Other readers may have connected since the check above.
                 if readers.add(1, ordering: .relaxed).newValue <= EventRoutes.maximumReaders {
                     try await write(to: &writer, following: key)
                 }
@@ -46,7 +47,7 @@ final class EventRoutes: Sendable {
             })
     }
 
-    /// Writes until the node stops or the client has gone: then writing throws.
+    /// Writes until the node stops or the client disconnects, which makes the write throw.
     @concurrent
     private func write(to writer: inout any ResponseBodyWriter, following key: FollowedKey?) async throws {
         var last = EventFeed.Picture()
@@ -74,8 +75,11 @@ final class EventRoutes: Sendable {
     /// The event about a followed key; empty if no node knows it yet.
     private func state(of key: FollowedKey) async -> ByteBuffer {
         let isAdHoc = key.rule == RuleDirectory.adHocName
-        if !isAdHoc, await !control.rules().contains(where: { $0.rule.name == key.rule }) {
-            return EventText.unknown("there is no rule '\(key.rule)'")
+        if !isAdHoc {
+            guard let rule = await control.rules().first(where: { $0.rule.name == key.rule })?.rule else {
+                return EventText.unknown("there is no rule '\(key.rule)'")
+            }
+            guard rule.limitsRate else { return EventText.unknown("the rule '\(key.rule)' has slots, but no tokens") }
         }
         let followed = ClusterTraffic(await control.observe(following: key)).followed
         guard let state = followed.first(where: { $0.rule == key.rule && $0.key == key.key }) else {
@@ -107,7 +111,7 @@ final class EventRoutes: Sendable {
 
     private static var tooManyReaders: Problem {
         .unavailable(
-            "\(maximumReaders) readers follow the events at this node already",
+            "\(maximumReaders) readers are already subscribed to this node's events",
             remedy: "use another node: all of them show the whole cluster")
     }
 }

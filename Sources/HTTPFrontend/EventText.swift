@@ -104,5 +104,7 @@ enum EventText {
         json.field("holders", key.holders)
         json.field("admittedPerSecond", key.admittedPerSecond)
         json.field("refusedPerSecond", key.refusedPerSecond)
+        json.field("range", key.range)
+        json.field("owner", raw: key.owner.map { String($0) } ?? "null")
     }
 }

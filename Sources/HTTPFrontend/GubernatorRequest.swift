@@ -1,7 +1,7 @@
 /// One request in the body of gubernator's `GetRateLimits`, which brings its own limit.
 struct GubernatorRequest: Equatable {
-    /// Special wishes of a request, as the bits of a number. Gubernator's other bits mean nothing to Millrace: they say
-    /// how gubernator's nodes share their counts.
+    /// The options of a request, as a bit mask. Gubernator's other bits mean nothing to Millrace: they say how
+    /// gubernator's nodes share their counts.
     struct Behavior: OptionSet {
         var rawValue: Int64
 
@@ -21,7 +21,7 @@ struct GubernatorRequest: Equatable {
 
     var name: [UInt8] = []
     var uniqueKey: [UInt8] = []
-    /// The number of tokens; 0 only looks.
+    /// The number of tokens; 0 only peeks.
     var hits: Int64 = 0
     var limit: Int64 = 0
     /// In milliseconds.
@@ -52,7 +52,7 @@ struct GubernatorScanner {
             }
         }
         json.skipSpace(body)
-        guard json.offset == body.count else { throw json.error("expected the end after the object", body) }
+        guard json.offset == body.count else { throw json.error("unexpected data after the object", body) }
         return requests
     }
 

@@ -16,6 +16,8 @@ struct GubernatorRoutes: Sendable {
     static let maximumRequests = 1_000
     /// The maximum length of a body, in bytes.
     static let maximumBytes = 1 << 20
+    /// The maximum number of requests that wait for their owners, beyond the first few of each call. Each needs a task.
+    static let maximumWaiting = 16_384
 
     /// The durations of calendar units by their numbers: a minute, an hour, a day, a week, a month and a year. A bucket
     /// has no calendar, so a month has 30 days and a year 365.
@@ -28,7 +30,7 @@ struct GubernatorRoutes: Sendable {
     }
 
     /// A valid request, with what is needed to decide it.
-    private struct Wish: Sendable {
+    private struct ResolvedRequest: Sendable {
         var bucket: RequestedBucket
         var key: [UInt8]
         var hits: Int64
@@ -47,7 +49,7 @@ struct GubernatorRoutes: Sendable {
         }
         guard let directory = acquirer.path.directory else { throw Acquirer.problem(.starting) }
         var answers: [Answer] = []
-        var waiting: [(index: Int, wish: Wish)] = []
+        var waiting: [(index: Int, resolved: ResolvedRequest)] = []
         let now = acquirer.path.clock()
         for request in requests {
             guard request.limit != 0 else {
@@ -56,46 +58,55 @@ struct GubernatorRoutes: Sendable {
                 continue
             }
             do {
-                let wish = try GubernatorRoutes.wish(request, in: directory)
-                if let decision = acquirer.path.decide(wish.bucket, cost: wish.hits, drift: directory.drift, now: now),
-                    decision.isAllowed || !wish.drains
+                let resolved = try GubernatorRoutes.resolve(request, in: directory)
+                if let decision = acquirer.path.decide(
+                    resolved.bucket, cost: resolved.hits, drift: directory.drift, now: now),
+                    decision.isAllowed || !resolved.drains
                 {
-                    answers.append(.decided(decision, limit: wish.limit))
-                    acquirer.path.tell(decision, about: wish.bucket, key: wish.key, cost: wish.hits, at: now)
+                    answers.append(.decided(decision, limit: resolved.limit))
+                    acquirer.path.tell(
+                        decision, about: resolved.bucket, key: resolved.key, cost: resolved.hits, at: now)
                 } else {
-                    waiting.append((answers.count, wish))
+                    waiting.append((answers.count, resolved))
                     answers.append(.failed(""))
                 }
             } catch { answers.append(.failed(error.description)) }
         }
+        let wanted = max(0, waiting.count - AcquireBody.maximumPermits)
+        let granted = acquirer.pending.reserve(wanted, of: GubernatorRoutes.maximumWaiting)
+        defer { acquirer.pending.release(granted) }
+        for (index, _) in waiting.suffix(wanted - granted) {
+            answers[index] = .failed(Acquirer.problem(.overloaded).detail)
+        }
+        waiting.removeLast(wanted - granted)
         await withTaskGroup(of: (Int, Answer).self) { group in
-            for (index, wish) in waiting { group.addTask { (index, await ask(wish)) } }
+            for (index, resolved) in waiting { group.addTask { (index, await ask(resolved)) } }
             for await (index, answer) in group { answers[index] = answer }
         }
         return GubernatorRoutes.response(answers)
     }
 
     /// Asks the owner of the key. Several requests for one key are decided in any order.
-    private func ask(_ wish: Wish) async -> Answer {
-        var decision = await decide(wish, cost: wish.hits)
-        if wish.drains, decision.outcome == .limited, decision.remaining > 0 {
-            let drained = await decide(wish, cost: decision.remaining)
+    private func ask(_ resolved: ResolvedRequest) async -> Answer {
+        var decision = await decide(resolved, cost: resolved.hits)
+        if resolved.drains, decision.outcome == .limited, decision.remaining > 0 {
+            let drained = await decide(resolved, cost: decision.remaining)
             if drained.isAllowed { decision.remaining = drained.remaining }
         }
-        guard decision.outcome == .unavailable else { return .decided(decision, limit: wish.limit) }
+        guard decision.outcome == .unavailable else { return .decided(decision, limit: resolved.limit) }
         return .failed(Acquirer.problem(decision.cause).detail)
     }
 
-    private func decide(_ wish: Wish, cost: Int64) async -> Decision {
-        let question = Question(of: cost, from: wish.bucket)
-        let request = question.request(for: cost, from: wish.bucket, key: wish.key, maximumWait: 0, number: 0)
+    private func decide(_ resolved: ResolvedRequest, cost: Int64) async -> Decision {
+        let question = Question(of: cost, from: resolved.bucket)
+        let request = question.request(for: cost, from: resolved.bucket, key: resolved.key, maximumWait: 0, number: 0)
         return question.answer(await acquirer.pending.decide(request, by: acquirer.handler).0)
     }
 
     /// Finds the bucket of a request. Throws what gubernator would say in the answer's field `error`.
-    private static func wish(
+    private static func resolve(
         _ request: GubernatorRequest, in directory: RuleDirectory
-    ) throws(LimitError) -> Wish {
+    ) throws(LimitError) -> ResolvedRequest {
         if request.uniqueKey.isEmpty { throw LimitError("field 'unique_key' cannot be empty") }
         if request.name.isEmpty { throw LimitError("field 'namespace' cannot be empty") }
         if request.behavior.contains(.resetRemaining) {
@@ -108,7 +119,7 @@ struct GubernatorRoutes: Sendable {
         }
         let limit = try Limit(
             tokens: request.limit, per: period(of: request), burst: request.burst > 0 ? request.burst : request.limit)
-        return Wish(
+        return ResolvedRequest(
             bucket: directory.bucket(limit: limit, key: key.span.bytes), key: key, hits: request.hits,
             limit: request.limit, drains: request.behavior.contains(.drainOverLimit))
     }
@@ -143,7 +154,8 @@ struct GubernatorRoutes: Sendable {
                             "reset_time", String(now + DecisionAnswer.ceiling(decision.resetAfter, 1_000_000)))
                         json.field("error", "")
                     case .failed(let message):
-                        json.field("status", "UNDER_LIMIT")
+                        // Gubernator says UNDER_LIMIT here, so callers that read only the status would pass.
+                        json.field("status", "OVER_LIMIT")
                         json.field("limit", "0")
                         json.field("remaining", "0")
                         json.field("reset_time", "0")

@@ -17,7 +17,7 @@ final class HTTPDate: Sendable {
 
     private let cached = Mutex(Cached())
 
-    /// Milliseconds since 1970, according to the system's calendar clock. Nothing decides by them.
+    /// Milliseconds since 1970, according to the system's calendar clock. No decision depends on this value.
     static var milliseconds: Int64 {
         var time = timespec()
         clock_gettime(CLOCK_REALTIME, &time)
@@ -42,7 +42,7 @@ final class HTTPDate: Sendable {
     static func text(_ second: Int64) -> String {
         let day = second / 86_400
         let time = second % 86_400
-        // If years begin in March, the leap day is the last day, and each five months have 153 days.
+        // If years begin in March, the leap day is the last day, and every five months have 153 days.
         let sinceMarch = day + 719_468
         let era = sinceMarch / 146_097
         let dayOfEra = sinceMarch % 146_097

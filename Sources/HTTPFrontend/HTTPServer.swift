@@ -38,14 +38,13 @@ public final class HTTPServer: Service {
         /// Called first for each new connection, for example to add TLS.
         public var prepareConnection: (@Sendable (any Channel) throws -> Void)?
         /// Whether to add the older header fields `X-RateLimit-Limit`, `-Remaining` and `-Reset`.
-        public var hasLegacyHeaders: Bool
+        public var hasLegacyHeaders = true
         /// The DNS names under which the page is shown, besides ``host`` and `localhost`.
         public var names: [String] = []
 
         public init(
             host: String = "127.0.0.1", port: Int = 8080, access: PortAccess = .open,
-            budget: FrontendBudget = FrontendBudget(), idleSeconds: Int = 75, shutdownSeconds: Int = 5,
-            hasLegacyHeaders: Bool = true, prepareConnection: (@Sendable (any Channel) throws -> Void)? = nil
+            budget: FrontendBudget = FrontendBudget(), idleSeconds: Int = 75, shutdownSeconds: Int = 5
         ) {
             self.host = host
             self.port = port
@@ -53,8 +52,6 @@ public final class HTTPServer: Service {
             self.budget = budget
             self.idleSeconds = idleSeconds
             self.shutdownSeconds = shutdownSeconds
-            self.hasLegacyHeaders = hasLegacyHeaders
-            self.prepareConnection = prepareConnection
         }
     }
 
@@ -123,12 +120,12 @@ public final class HTTPServer: Service {
     /// Runs `service`, and cancels it if its graceful shutdown takes too long. Otherwise a client that sends half a
     /// request could keep the node from stopping.
     private func runWithBoundedShutdown(_ service: any Service) async throws {
-        let patience = configuration.shutdownSeconds
+        let timeout = configuration.shutdownSeconds
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await service.run() }
             group.addTask {
                 try await gracefulShutdown()
-                try await Task.sleep(for: .seconds(patience))
+                try await Task.sleep(for: .seconds(timeout))
             }
             try await group.next()
             group.cancelAll()
@@ -137,51 +134,26 @@ public final class HTTPServer: Service {
         }
     }
 
-    private func makeService() throws -> any Service {
+    private func makeService() -> any Service {
         let budget = configuration.budget
         let idleTime = TimeAmount.seconds(Int64(configuration.idleSeconds))
         let channelConfiguration = HTTP1Channel.Configuration(
-            additionalChannelHandlers: [ConnectionCounter(budget: budget), InboundCloseWatcher()],
+            additionalChannelHandlers: [InboundCloseWatcher()],
             // `AcquireHandler` closes idle connections, because the server does not see all requests.
             idleTimeout: mailboxes == nil ? idleTime : nil,
             httpDecoderConfiguration: .init(
                 maxHeaderFieldSize: HTTPServer.maximumHeadBytes, maxHeaderListSize: HTTPServer.maximumHeadBytes,
                 maxHeaderFieldCount: HTTPServer.maximumHeaderFields))
-        let router = router
-        let date = date
-        return try HTTPServerBuilder { [prepare = configuration.prepareConnection, mailboxes] responder in
-            PreparedChannel(
-                base: HTTP1Channel(responder: responder, configuration: channelConfiguration), prepare: prepare
-            ) { channel in
+        let child = PreparedChannel(
+            // It only sets up the pipeline, so its responder is never called.
+            base: HTTP1Channel(responder: { _, _, _ in }, configuration: channelConfiguration), budget: budget,
+            respond: { try await self.respond(to: $0, in: $1) }, prepare: configuration.prepareConnection,
+            extend: { [self] channel, seat in
                 guard let mailbox = mailboxes?[ObjectIdentifier(channel.eventLoop)] else { return }
-                try AcquireHandler(router: router, mailbox: mailbox, date: date, idleTime: idleTime).join(channel)
-            }
-        }.buildServer(
-            configuration: ServerConfiguration(
-                address: .hostname(configuration.host, port: configuration.port)),
-            eventLoopGroup: group, logger: logger
-        ) { request, writer, channel in
-            if let expect = request.headers[.expect], expect.lowercased() == "100-continue" {
-                try await writer.writeInformationalHead(HTTPResponse(status: .continue))
-            }
-            // Most requests and responses are small and need no share of the budget.
-            var memory: RequestMemory?
-            defer { memory?.end() }
-            var response = try await router.respond(request.head, client: channel) { maximum in
-                try await HTTPServer.read(request, maximum: maximum) { bytes in
-                    if memory == nil { memory = RequestMemory(budget: budget, channel: channel) }
-                    try memory?.holdRequest(bytes)
-                } onEnd: {
-                    try memory?.check()
-                }
-            }
-            if let length = response.body.contentLength, length > FrontendBudget.freeBytes {
-                if memory == nil { memory = RequestMemory(budget: budget, channel: channel) }
-                if let problem = memory?.holdResponse(length) { response = problem.response }
-            }
-            response.headers.append(HTTPField(name: .date, value: date.now))
-            try await writer.write(response: response.head, body: response.body)
-        } onServerRunning: { [weak self, logger] channel in
+                try AcquireHandler(router: router, mailbox: mailbox, date: date, idleTime: idleTime, seat: seat)
+                    .join(channel, budget: budget)
+            })
+        let onRunning: @Sendable (any Channel) async -> Void = { [self, logger] channel in
             // This only fails if the server is stopping already.
             try? await channel.eventLoop.submit {
                 try channel.pipeline.syncOperations.addHandler(
@@ -190,37 +162,52 @@ public final class HTTPServer: Service {
                             "cannot accept HTTP clients; trying again in a second", metadata: ["error": "\(error)"])
                     }, position: .first)
             }.get()
-            guard let self, let port = channel.localAddress?.port else { return }
-            self.port.resolve(.success(port))
+            if let number = channel.localAddress?.port { port.resolve(.success(number)) }
         }
+        return child.server(
+            configuration: ServerConfiguration(address: .hostname(configuration.host, port: configuration.port)),
+            onServerRunning: onRunning, eventLoopGroup: group, logger: logger)
+    }
+
+    private func respond(to head: HTTPRequest, in requests: RequestLoop) async throws {
+        if head.headerFields[.expect]?.lowercased() == "100-continue" { try await requests.askForBody() }
+        let memory = RequestMemory(budget: configuration.budget, channel: requests.channel)
+        defer { memory.end() }
+        var response = try await router.respond(head, client: requests.channel) { maximum in
+            if let length = head.headerFields[.contentLength].flatMap({ Int($0) }), length > maximum {
+                throw NIOTooManyBytesError(maxBytes: maximum)
+            }
+            return try await HTTPServer.read(requests, maximum: maximum, into: memory)
+        }
+        if let length = response.body.contentLength, length > FrontendBudget.freeBytes {
+            if let problem = memory.holdResponse(length) { response = problem.response }
+        }
+        // Once the connection has taken the response, its `InputPacer` counts it.
+        if requests.channel.isWritable { memory.end() }
+        response.headers.append(HTTPField(name: .date, value: date.now))
+        try await requests.write(response)
     }
 
     /// Reads the whole body of a request. Throws `NIOTooManyBytesError` if it is longer than `maximum`.
-    ///
-    /// `hold` is called with the current size whenever a large body has grown, and `onEnd` when no more of it comes.
     private static func read(
-        _ request: Request, maximum: Int, hold: (Int) throws -> Void, onEnd: () throws -> Void
+        _ requests: RequestLoop, maximum: Int, into memory: RequestMemory
     ) async throws -> ByteBuffer {
-        if let length = request.headers[.contentLength].flatMap({ Int($0) }), length > maximum {
-            throw NIOTooManyBytesError(maxBytes: maximum)
-        }
-        var iterator = request.body.makeAsyncIterator()
-        guard var body = try await iterator.next() else { return ByteBuffer() }
+        guard var body = try await requests.nextOfBody() else { return ByteBuffer() }
         do {
             while true {
-                if body.readableBytes > FrontendBudget.freeBytes { try hold(body.readableBytes) }
+                if body.readableBytes > FrontendBudget.freeBytes { try memory.holdRequest(body.readableBytes) }
                 // Nearly all bodies have only one part.
-                guard var part = try await iterator.next() else { break }
+                guard var part = try await requests.nextOfBody() else { break }
                 guard body.readableBytes + part.readableBytes <= maximum else {
                     throw NIOTooManyBytesError(maxBytes: maximum)
                 }
                 body.writeBuffer(&part)
             }
         } catch {
-            try onEnd()
+            try memory.check()
             throw error
         }
-        try onEnd()
+        try memory.check()
         guard body.readableBytes <= maximum else { throw NIOTooManyBytesError(maxBytes: maximum) }
         return body
     }

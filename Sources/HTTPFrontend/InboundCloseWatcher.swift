@@ -32,7 +32,7 @@ final class InboundCloseWatcher: ChannelInboundHandler, RemovableChannelHandler 
         context.fireChannelInactive()
     }
 
-    /// Tells the HTTP server that nothing more comes from the client, although it may. Call it on the event loop.
+    /// Signals end of input to the HTTP server, even if the client is still sending. Call it on the event loop.
     static func endInput(of channel: any Channel) {
         // This only fails if the connection is already closed.
         let context = try? channel.pipeline.syncOperations.context(handlerType: InboundCloseWatcher.self)

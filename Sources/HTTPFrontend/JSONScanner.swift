@@ -1,7 +1,7 @@
 import LimiterCore
 import RuleFiles
 
-/// Reads the parts of strict JSON (RFC 8259) from a body: the parsers of requests are made of it.
+/// Scans strict JSON (RFC 8259) in a body. The request parsers are built on it.
 ///
 /// It allocates memory only for strings with escapes.
 struct JSONScanner {
@@ -50,7 +50,7 @@ struct JSONScanner {
     /// is too large.
     private mutating func wholeNumber(_ body: Span<UInt8>, field: StaticString) throws(ScanError) -> Int64? {
         let start = offset
-        // The number is `value * 10^exponent`, and zeros at its end are not in the value yet.
+        // The number is `value * 10^exponent`, and trailing zeros are not in the value yet.
         var (value, exponent, zeros) = (Amount.zero, 0, 0)
         func append(_ digit: UInt8) {
             zeros += 1
@@ -118,7 +118,7 @@ struct JSONScanner {
             let byte = body[offset]
             if byte == UInt8(ascii: "\"") {
                 let range = start..<offset
-                // Escapes are ASCII, so a sequence of UTF-8 that one interrupts is invalid on either side of it.
+                // Escapes are ASCII, so if one interrupts a UTF-8 sequence, both halves are invalid.
                 try JSONScanner.checkUTF8(body, range)
                 offset += 1
                 return AcquireBody.Text(range: range, unescaped: text)

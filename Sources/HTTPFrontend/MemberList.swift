@@ -1,6 +1,6 @@
 /// The members of the cluster as one node sees them: the body of `GET /v1/members`.
 public struct MemberList: Codable, Equatable, Sendable {
-    /// What a member does now.
+    /// A member's current state.
     public enum State: String, Codable, Sendable {
         /// It votes.
         case voter
@@ -17,7 +17,7 @@ public struct MemberList: Codable, Equatable, Sendable {
         /// Where the other nodes reach it.
         public var address: String
         public var state: State
-        /// How many entries of the log it lacks. Only the leader knows this.
+        /// How many log entries it is behind. Only the leader knows this.
         public var behind: UInt64?
 
         public init(id: Int, address: String, state: State, behind: UInt64? = nil) {
@@ -40,6 +40,6 @@ public struct MemberList: Codable, Equatable, Sendable {
         self.leader = leader
     }
 
-    /// Whether the cluster has the members that it should have.
+    /// Whether all membership changes are complete.
     public var isSettled: Bool { members.allSatisfy { $0.state == .voter } }
 }

@@ -35,8 +35,8 @@ public protocol NodeControl: SlotHandler {
     /// Deletes a domain with its rules. False if there was none with this name.
     func delete(domain name: String, by author: String) async throws(ControlError) -> Bool
 
-    /// Takes all rules whose names begin with `prefix` back to what they were at `version`. Returns the index of the
-    /// log entry after its commit.
+    /// Rolls back all rules whose names begin with `prefix` to `version`. Returns the index of the log entry once it is
+    /// committed.
     func rollBack(to version: UInt64, prefix: String, by author: String) async throws(ControlError) -> UInt64
 
     /// The last changes of the rules that this node knows, newest first. They may be outdated, like ``rules()``.
@@ -49,7 +49,7 @@ public protocol NodeControl: SlotHandler {
     /// they have the log.
     func changeMembers(add: [NodeID: Address], remove: [NodeID]) async throws(ControlError)
 
-    /// Makes another node lead: `target`, or the one that is least behind. Returns the new leader.
+    /// Transfers leadership to `target`, or to the most up-to-date node. Returns the new leader.
     func transferLeadership(to target: NodeID?) async throws(ControlError) -> NodeID
 
     /// A file with the cluster's rules and what was spent, for `millrace restore`.
@@ -58,13 +58,13 @@ public protocol NodeControl: SlotHandler {
     /// At most `top` of the busiest keys of one rule or of all rules, busiest first.
     func hotKeys(rule: String?, top: Int) async -> [HotKey]
 
-    /// What the nodes of the cluster say of themselves. They go on for some seconds after each call. If `key` is given,
-    /// their answers also say how it stands.
+    /// The status that each node reports. The nodes keep reporting for a few seconds after each call. If `key` is
+    /// given, they also report its state.
     func observe(following key: FollowedKey?) async -> [NodeObservation]
 
-    /// What all nodes and embedded clients have decided since the last call. They go on to record for some seconds
-    /// after each call, those keys whose sample number is at most `sampled`.
-    func record(sampled: UInt32) async -> [RecordingDesk.Part]
+    /// The decisions of all nodes and embedded clients since the last call. They keep recording for a few seconds after
+    /// each call.
+    func record(_ request: RecordingRequest) async -> [RecordingDesk.Part]
 
     /// The metrics of the node in Prometheus' text format.
     func metricsText() async -> String

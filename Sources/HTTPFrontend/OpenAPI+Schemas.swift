@@ -1,3 +1,4 @@
+import FrontendBudget
 import LimiterCore
 import RuleFiles
 
@@ -36,7 +37,7 @@ extension OpenAPI {
     private static func list(of item: String) -> String { "{\"type\": \"array\", \"items\": \(item)}" }
 
     private static let string = "{\"type\": \"string\"}"
-    /// The name of a rule that there should be.
+    /// The name of a rule that is expected to exist.
     private static let ruleInForce = "{\"type\": \"string\", \"examples\": [\"api\"]}"
     private static let flag = "{\"type\": \"boolean\"}"
     private static let number = "{\"type\": \"number\", \"minimum\": 0}"
@@ -78,8 +79,8 @@ extension OpenAPI {
         "Reserve": \(closed(required: ["rule", "key"], """
             "rule": \(ruleInForce), "key": \(reference("Key")), "priority": \(reference("Priority")),
               "cost": {"type": "integer", "format": "int64", "minimum": 1, "maximum": \(Int64.max), "default": 1},
-              "ttlMs": {"type": "integer", "minimum": 1, "maximum": \(Reserver.maximumTTL),
-                        "default": \(Reserver.defaultTTL)}
+              "ttlMs": {"type": "integer", "minimum": 1, "maximum": \(OpenReservations.maximumTTL),
+                        "default": \(OpenReservations.defaultTTL)}
             """)),
         "Commit": \(closed(required: ["actual"], "\"actual\": \(milliseconds)")),
         "ChargeRequest": \(closed(
@@ -228,7 +229,7 @@ extension OpenAPI {
         "Leader": \(open([("leader", count)])),
         "Keys": \(open([("keys", list(of: open([
             ("key", string), ("rule", string), ("tokens", count), ("limit", count), ("holders", count),
-            ("admittedPerSecond", number), ("refusedPerSecond", number),
+            ("admittedPerSecond", number), ("refusedPerSecond", number), ("range", count), ("owner", nodeOrNone),
         ])))])),
         "Status": \(open([("status", "{\"const\": \"ok\"}")])),
         "Ready": \(open([("ready", "{\"const\": true}")])),

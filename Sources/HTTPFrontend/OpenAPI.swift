@@ -23,10 +23,10 @@ enum OpenAPI {
         "servers": [{"url": "/"}],
         "security": [{}, {"token": []}],
         "tags": [
-          {"name": "limits", "description": "Take tokens. A token needs the scope decide."},
-          {"name": "rules", "description": "See and change the rules. A token needs the scope read or rules:PREFIX."},
-          {"name": "cluster", "description": "See and change the cluster. A token needs the scope read or admin."},
-          {"name": "health", "description": "Whether the node works. Needs no token."},
+          {"name": "limits", "description": "Take tokens. Requires the scope decide."},
+          {"name": "rules", "description": "See and change the rules. Requires the scope read or rules:PREFIX."},
+          {"name": "cluster", "description": "See and change the cluster. Requires the scope read or admin."},
+          {"name": "health", "description": "Whether the node works. Needs no access token."},
           {"name": "ratelimit", "description": "What envoyproxy/ratelimit answers over HTTP."},
           {"name": "gubernator", "description": "What gubernator's clients call."}
         ],
@@ -44,7 +44,7 @@ enum OpenAPI {
         }
         """
 
-    /// The responses that every path with a token can give, and further ones of this path.
+    /// The responses common to all authenticated paths, plus those specific to this path.
     private static func errors(_ others: String...) -> String {
         (["BadRequest", "Unauthorized", "Forbidden", "Unavailable"] + others).map { name in
             "\"\(statuses[name] ?? "default")\": {\"$ref\": \"#/components/responses/\(name)\"}"
@@ -117,7 +117,7 @@ enum OpenAPI {
         "/v1/reserve/{id}/cancel": {
           "parameters": [\(reservation)],
           "post": {
-            "operationId": "cancel", "tags": ["limits"], "summary": "Ends a reservation of which nothing was used",
+            "operationId": "cancel", "tags": ["limits"], "summary": "Cancels an unused reservation",
             "responses": {\(ok("Settled", "The reservation is over.")), \(errors("NotFound"))}
           }
         },
@@ -153,7 +153,7 @@ enum OpenAPI {
         "/v1/slots/{id}": {
           "parameters": [\(reservation)],
           "put": {
-            "operationId": "renewSlot", "tags": ["limits"], "summary": "Begins the lease of a slot again, at any node",
+            "operationId": "renewSlot", "tags": ["limits"], "summary": "Renews a slot's lease on any node",
             "responses": {\(ok("Slot", "The caller still has the slot.")), \(errors("NotFound"))}
           },
           "delete": {
@@ -253,7 +253,7 @@ enum OpenAPI {
         },
         "/v1/rollback": {
           "put": {
-            "operationId": "rollBack", "tags": ["rules"], "summary": "Takes rules back to what they were",
+            "operationId": "rollBack", "tags": ["rules"], "summary": "Rolls rules back to an earlier version",
             "parameters": [
               {"name": "version", "in": "query", "required": true, "description": "A version from the history.",
                "schema": {"type": "integer", "minimum": 0}},
@@ -292,7 +292,7 @@ enum OpenAPI {
         "/v1/events": {
           "get": {
             "operationId": "events", "tags": ["cluster"], "summary": "The whole cluster as it changes",
-            "description": "An endless answer. With a rule and a key, there are also events about that key.",
+            "description": "An open-ended stream. With a rule and a key, there are also events about that key.",
             "parameters": [
               {"name": "rule", "in": "query", "description": "The rule of a key to follow.",
                "schema": {"type": "string"}},
@@ -322,7 +322,7 @@ enum OpenAPI {
                "description": "HOST:PORT, where the other nodes reach it."},
               {"name": "also", "in": "query", "description": "Nodes that join with it, each as NUMBER=HOST:PORT.",
                "schema": {"type": "array", "items": {"type": "string"}}},
-              {"name": "replaces", "in": "query", "description": "Nodes that leave in return.",
+              {"name": "replaces", "in": "query", "description": "The nodes that it replaces.",
                "schema": {"type": "array", "items": \(reference("NodeNumber"))}}
             ],
             "responses": {\(ok("Members", "The change is committed.")), \(errors("Impossible"))}
@@ -447,8 +447,8 @@ enum OpenAPI {
             }
           },
           \(problem("BadRequest", "The request is malformed.")),
-          \(problem("Unauthorized", "The token is missing, or the node does not know it.")),
-          \(problem("Forbidden", "The token does not allow this, or the request comes from another site's web page.")),
+          \(problem("Unauthorized", "The access token is missing, or the node does not know it.")),
+          \(problem("Forbidden", "The access token does not allow this, or the request comes from another site's web page.")),
           \(problem("NotFound", "There is no such rule or reservation.")),
           \(problem("Conflict", "Somebody else changed it meanwhile. Try again.")),
           \(problem("TooLarge", "The body is too large.")),

@@ -31,8 +31,6 @@ extension Page {
               </svg>
               <p class="quiet legend"><span class="swatch all"></span>requests
                 <span class="swatch bad"></span>refused, last two minutes</p>
-              <p id="client-note" class="quiet" hidden>Each token that an embedded client spends by itself counts as
-                one request.</p>
             </section>
             <section aria-labelledby="h-cluster">
               <h2 id="h-cluster">Cluster</h2>
@@ -46,7 +44,8 @@ extension Page {
                 <table>
                   <thead><tr><th>Key</th><th>Rule</th><th class="n">Requests refused/s</th>
                     <th class="n">Tokens admitted/s</th>
-                    <th>Tokens left</th><th class="n">Holders</th></tr></thead>
+                    <th>Tokens left</th><th class="n">Holders</th><th class="n">Range</th>
+                    <th class="n">Owner</th></tr></thead>
                   <tbody id="keys"></tbody>
                 </table>
               </div>

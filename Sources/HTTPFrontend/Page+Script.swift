@@ -4,13 +4,13 @@ extension Page {
         'use strict';
         const $ = id => document.getElementById(id);
         const steps = 120;
-        // A node sends something every second. One that stands still keeps its connections open.
+        // A node sends something every second. A stalled node keeps its connections open.
         const silentSeconds = 5;
         const past = {all: [], refused: [], tokens: []};
-        let cluster, traffic, followed, followedState, reading, silence, rules = [], rulesEvent;
+        let cluster, traffic, followed, followedState, reading, silence, rules = [], ruleChanges;
         let token = sessionStorage.getItem('token') || '';
 
-        // Keys come from strangers. Characters that cannot be seen, or that reorder a line, are shown by their numbers.
+        // Keys are untrusted. Characters that are invisible or reorder a line are shown as code points.
         const hidden = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Co}\p{Cn}\p{Cs}]/gu;
         const shown = text => text.replace(hidden, c => '\\u{' + c.codePointAt(0).toString(16) + '}');
         const set = (element, text) => { if (element.textContent !== text) element.textContent = text; };
@@ -21,6 +21,7 @@ extension Page {
         const delay = ms => ms === null ? '–' : ms === 0 ? '< 1 µs' : ms < 1 ? Math.round(ms * 1000) + ' µs'
           : ms < 1000 ? ms.toFixed(ms < 10 ? 1 : 0) + ' ms' : (ms / 1000).toFixed(1) + ' s';
         const colour = node => node === null ? 'none' : 'n' + node % 8;
+        const owner = key => key.owner === null ? 'nobody' : 'node ' + key.owner;
         const sum = (items, field) => items.reduce((total, item) => total + item[field], 0);
 
         function make(tag, name) {
@@ -29,7 +30,7 @@ extension Page {
           return element;
         }
 
-        // Keeps the elements of things that are still there, so that the keyboard's focus stays where it is.
+        // Reuses the elements of existing items, to preserve the keyboard focus.
         function list(parent, items, name, create, update) {
           const old = new Map([...parent.children].map(child => [child.dataset.name, child]));
           const focused = document.activeElement;
@@ -68,6 +69,7 @@ extension Page {
           list($('ranges'), cluster.ranges, range => String(range.id), () => make('span'), (cell, range) => {
             set(cell, range.owner === null ? '?' : String(range.owner));
             cell.className = colour(range.owner);
+            cell.title = 'range ' + range.id;
           });
           $('ranges').setAttribute('aria-label', cluster.members.map(m =>
             `node ${m.id} owns ${cluster.ranges.filter(range => range.owner === m.id).length}`).join(', ')
@@ -84,7 +86,6 @@ extension Page {
           put('inplace', part(sum(inForce, 'inPlacePerSecond'), requests));
           put('median', delay(traffic.medianMs));
           put('p99', delay(traffic.p99Ms));
-          $('client-note').hidden = sum(inForce, 'clientTokensPerSecond') === 0;
           if (followedState) {
             past.tokens.push(Math.max(0, followedState.tokens));
             draw('line-tokens', past.tokens, Math.max(1, followedState.limit));
@@ -96,7 +97,7 @@ extension Page {
           draw('line-refused', past.refused, top);
           list($('keys'), traffic.keys, key => key.rule + ' ' + key.key, key => {
             const row = make('tr');
-            for (const name of ['', '', 'n', 'n', '', 'n']) row.append(make('td', name));
+            for (const name of ['', '', 'n', 'n', '', 'n', 'n', 'n']) row.append(make('td', name));
             const button = make('button');
             button.title = 'Follow this key';
             button.addEventListener('click', () => follow(key.rule, key.key));
@@ -114,6 +115,8 @@ extension Page {
             meter.setAttribute('aria-label', 'tokens left');
             set(row.children[4].lastChild, `${count(Math.max(0, key.tokens))} of ${count(key.limit)}`);
             set(row.children[5], String(key.holders));
+            set(row.children[6], String(key.range));
+            set(row.children[7], owner(key));
           });
           $('no-keys').hidden = traffic.keys.length > 0;
           list($('timeline'), [...traffic.timeline].reverse(), entry => entry.atMs + entry.text, entry => {
@@ -124,9 +127,10 @@ extension Page {
             item.append(time, shown(entry.text));
             return item;
           }, () => {});
-          const change = traffic.timeline.filter(entry => entry.kind === 'rules').pop();
-          if (change && change.atMs !== rulesEvent) {
-            rulesEvent = change.atMs;
+          // The newest change is not the last one if a node's clock is wrong.
+          const changes = traffic.timeline.filter(entry => entry.kind === 'rules').map(entry => entry.text).join();
+          if (changes !== ruleChanges) {
+            ruleChanges = changes;
             loadRules();
           }
           showRules();
@@ -141,7 +145,7 @@ extension Page {
           const busy = new Map(traffic ? traffic.rules.map(rule => [rule.rule, rule]) : []);
           const known = new Set(rules.map(rule => rule.name));
           const others = [...busy.keys()].filter(name => !known.has(name)).map(name => ({name}));
-          // A rule that is tried stands below the one in force.
+          // A trial rule is listed below the active one.
           const all = [...rules, ...others];
           const shownRules = all.filter(rule => !rule.tries)
             .flatMap(rule => [rule, ...all.filter(trial => trial.tries === rule.name)]);
@@ -182,7 +186,8 @@ extension Page {
           put('followed-tokens', `${count(Math.max(0, key.tokens))} of ${count(key.limit)} tokens left`);
           put('followed-rates', `· ${count(key.admittedPerSecond)} tokens admitted and `
             + `${count(key.refusedPerSecond)} requests refused a second, `
-            + `${key.holders} ${key.holders === 1 ? 'holder' : 'holders'}`);
+            + `${key.holders} ${key.holders === 1 ? 'holder' : 'holders'}; `
+            + `${owner(key)} owns its range ${key.range}`);
           followedState = key;
         }
 
@@ -233,7 +238,7 @@ extension Page {
           return `${trial.name} is deleted.`;
         }
 
-        // Gives `change` the rule that the form names and its trial, and shows what came of it.
+        // Calls `change` with the form's rule and its trial, and shows the result.
         async function changeTrial(change) {
           try {
             await loadRules();
@@ -316,6 +321,7 @@ extension Page {
         $('end-trial').addEventListener('click', () => changeTrial(endTrial));
 
         (async () => {
+          if (!token && document.body.dataset.needsToken === 'true') await askForToken();
           for (;;) {
             try { await read(); } catch (error) {
               const cause = reading.signal.reason ?? error;

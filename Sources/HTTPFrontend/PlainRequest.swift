@@ -3,9 +3,9 @@ import HTTPTypes
 import NIOCore
 import NIOHTTP1
 
-/// A `POST /v1/acquire` that needs no more of HTTP than its body: no chunks, no `Expect`, no other site's page.
+/// A `POST /v1/acquire` that uses no special HTTP features: no chunks, no `Expect`, no foreign origin.
 ///
-/// The event loop of the connection can answer it. Hummingbird gets all others, whatever is special about them.
+/// The event loop of the connection can answer it. Hummingbird handles all other requests.
 struct PlainRequest {
     let head: HTTPRequestHead
     /// The part of the body that has arrived.
@@ -30,7 +30,7 @@ struct PlainRequest {
 
     /// Notes a header field if it matters. False if the request is not plain because of it.
     private mutating func read(_ name: String, _ value: String) -> Bool {
-        // Nearly all fields have another length than those that matter.
+        // The length alone rules out nearly all irrelevant fields.
         switch name.utf8.count {
         case 4 where name.isField("host"): return PlainRequest.set(&host, value)
         case 6 where name.isField("accept"): return PlainRequest.set(&accept, value)
@@ -44,7 +44,7 @@ struct PlainRequest {
         }
     }
 
-    /// Sets what must be there at most once.
+    /// Sets a field that may appear at most once.
     private static func set<Value>(_ field: inout Value?, _ value: Value?) -> Bool {
         guard field == nil else { return false }
         field = value

@@ -1,25 +1,66 @@
+import FrontendBudget
 import HummingbirdCore
 import Logging
 import NIOCore
+import NIOHTTP1
 
-/// An HTTP/1.1 connection with something before Hummingbird's handlers, such as TLS.
+/// Sets up an HTTP/1.1 connection around Hummingbird's handlers, or refuses it if the node has too many.
 struct PreparedChannel: ServerChildChannel {
     let base: HTTP1Channel
-    /// Called before there are handlers for HTTP.
+    let budget: FrontendBudget
+    let respond: RequestLoop.Responder
+    /// Called before there are handlers for HTTP, for example to add TLS.
     let prepare: (@Sendable (any Channel) throws -> Void)?
-    /// Called when there are.
-    let extend: @Sendable (any Channel) throws -> Void
+    /// Called when there are, unless the connection is refused.
+    let extend: @Sendable (any Channel, FrontendBudget.Seat) throws -> Void
+
+    /// The number of unsent bytes at which a connection gets no further answers.
+    static let maximumUnsentBytes = 16 << 10
 
     func setup(channel: any Channel, logger: Logger) -> EventLoopFuture<HTTP1Channel.Value> {
-        channel.eventLoop.makeCompletedFuture { try prepare?(channel) }
-            .flatMap { base.setup(channel: channel, logger: logger) }
-            .flatMapThrowing { value in
+        channel.eventLoop.makeCompletedFuture { try admit(channel) }.flatMap { seat in
+            base.setup(channel: channel, logger: logger).flatMapThrowing { value in
                 // A server that is stopping drops new connections, and NIO traps if nobody has closed what is dropped.
                 channel.closeFuture.whenComplete { _ in withExtendedLifetime(value) {} }
-                try extend(channel)
+                guard let seat else { return value }
+                let pipeline = channel.pipeline.syncOperations
+                let decoder = try pipeline.handler(type: ByteToMessageHandler<HTTPRequestDecoder>.self)
+                try pipeline.addHandler(LastRequestMarker(), position: .after(decoder))
+                try extend(channel, seat)
                 return value
             }
+        }
     }
 
-    func handle(value: HTTP1Channel.Value, logger: Logger) async { await base.handle(value: value, logger: logger) }
+    private func admit(_ channel: any Channel) throws -> FrontendBudget.Seat? {
+        try prepare?(channel)
+        try limitBuffers(of: channel)
+        guard let seat = budget.enter(channel) else {
+            try channel.pipeline.syncOperations.addHandler(
+                RefusingHandler(answer: Problem.dismissed(.connections).finalAnswer, budget: budget))
+            return nil
+        }
+        channel.closeFuture.whenComplete { _ in seat.leave() }
+        return seat
+    }
+
+    private func limitBuffers(of channel: any Channel) throws {
+        try ReadBuffers.use(for: channel, keptBytes: 64)
+        let unsent = Self.maximumUnsentBytes
+        try channel.syncOptions?.setOption(.writeBufferWaterMark, value: .init(low: unsent / 2, high: unsent))
+        #if os(Linux)
+            // TCP_NOTSENT_LOWAT. Without it, the kernel takes megabytes of answers for a client that reads none.
+            try? channel.syncOptions?.setOption(.tcpOption(.init(rawValue: 25)), value: .init(unsent))
+        #endif
+    }
+
+    func handle(value: HTTP1Channel.Value, logger: Logger) async {
+        await withTaskCancellationHandler {
+            // Clients may disappear at any time.
+            try? await RequestLoop.run(on: value, respond)
+        } onCancel: {
+            // The task may be waiting for a client that never reads or closes.
+            value.channel.close(promise: nil)
+        }
+    }
 }

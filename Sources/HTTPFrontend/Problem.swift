@@ -16,9 +16,9 @@ struct Problem: Error, Equatable {
     var members: [(name: String, json: String)] = []
     var headers: [HTTPField] = []
 
-    /// The beginning of the types that Millrace defines.
+    /// The prefix of the types that Millrace defines.
     static let base = "urn:millrace:problem:"
-    /// The beginning of the types in the IANA registry.
+    /// The prefix of the types in the IANA registry.
     static let registered = "https://iana.org/assignments/http-problem-types#"
 
     static func == (a: Problem, b: Problem) -> Bool { a.status == b.status && a.name == b.name && a.detail == b.detail }
@@ -49,8 +49,7 @@ struct Problem: Error, Equatable {
 
     static let contentType = "application/problem+json"
 
-    /// Whether a request names this type among those that it accepts. If it accepts any type, it does not ask for this
-    /// one.
+    /// Whether a request explicitly accepts this type. A wildcard does not count.
     static func isAccepted(by head: HTTPRequest) -> Bool {
         head.headerFields[.accept].map { isAccepted(by: $0) } ?? false
     }

@@ -10,7 +10,7 @@ import Synchronization
 final class RecordRoute: Sendable {
     /// The time between two batches.
     private static let pause = Duration.milliseconds(100)
-    /// After this many pauses without a batch, a sign of life shows whether the client is still there.
+    /// After this many pauses without a batch, a heartbeat shows whether the client is still there.
     private static let maximumSilence = 5
 
     private let control: any NodeControl
@@ -18,8 +18,12 @@ final class RecordRoute: Sendable {
 
     init(control: any NodeControl) { self.control = control }
 
-    func record(_ query: [(name: String, value: String)]) throws(Problem) -> Response {
+    func record(_ query: [(name: String, value: String)]) async throws(Problem) -> Response {
         let sampled = try RecordRoute.sampled(query)
+        // The client of the last recording may be gone already. Only the next writes show that.
+        for _ in 0..<2 * RecordRoute.maximumSilence where isRecording.load(ordering: .relaxed) {
+            try? await Task.sleep(for: RecordRoute.pause)
+        }
         guard !isRecording.load(ordering: .relaxed) else { throw RecordRoute.busy }
         var fields = HTTPFields()
         fields[.contentType] = "application/octet-stream"
@@ -27,7 +31,7 @@ final class RecordRoute: Sendable {
         return Response(
             status: .ok, headers: fields,
             body: ResponseBody { [self] writer in
-                // Somebody else may have come since the check above.
+                // Another client may have connected since the check above.
                 if !isRecording.exchange(true, ordering: .relaxed) {
                     defer { isRecording.store(false, ordering: .relaxed) }
                     try await write(to: &writer, sampled: sampled)
@@ -36,12 +40,13 @@ final class RecordRoute: Sendable {
             })
     }
 
-    /// Writes until the node stops or the client has gone: then writing throws.
+    /// Writes until the node stops or the client disconnects, which makes the write throw.
     @concurrent
     private func write(to writer: inout any ResponseBodyWriter, sampled: UInt32) async throws {
+        let request = RecordingRequest(id: .random(in: 0 ... .max), sampled: sampled)
         var silence = RecordRoute.maximumSilence
         while !Task.isShuttingDownGracefully, !Task.isCancelled {
-            let parts = await control.record(sampled: sampled)
+            let parts = await control.record(request)
             for part in parts {
                 try await writer.write(RecordRoute.frame(part.node.rawValue, part.batch))
             }
@@ -62,7 +67,8 @@ final class RecordRoute: Sendable {
         return buffer
     }
 
-    /// The highest sample number of the keys that are recorded. The parameter `part` says which part of them that is.
+    /// The highest sample number of the keys that are recorded. The parameter `part` gives the fraction of keys to
+    /// record.
     private static func sampled(_ query: [(name: String, value: String)]) throws(Problem) -> UInt32 {
         var part = 1.0
         for (name, value) in query {
@@ -73,7 +79,7 @@ final class RecordRoute: Sendable {
             }
             part = number
         }
-        return UInt32(max(1, part * 4_294_967_295))
+        return RecordingRequest.sampled(part: part)
     }
 
     private static var busy: Problem {

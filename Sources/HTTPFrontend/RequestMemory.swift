@@ -35,7 +35,7 @@ final class RequestMemory: Sendable {
                 { [weak self] in self?.evict() }
             }
         }
-        guard isHeld else { throw RequestMemory.evicted }
+        guard isHeld else { throw .dismissed(.memory) }
     }
 
     private func evict() {
@@ -49,10 +49,6 @@ final class RequestMemory: Sendable {
 
     /// Throws if the node has needed the memory for other requests meanwhile.
     func check() throws(Problem) {
-        if isEvicted.load(ordering: .sequentiallyConsistent) { throw RequestMemory.evicted }
+        if isEvicted.load(ordering: .sequentiallyConsistent) { throw .dismissed(.memory) }
     }
-
-    private static let evicted = Problem.unavailable(
-        "this node is short of memory for large requests and responses, and this one needs the most",
-        remedy: "send or ask for less at a time, or try again later")
 }

@@ -1,3 +1,4 @@
+import LimiterCore
 import RuleFiles
 
 /// The path and the query of a request, split and percent-decoded.
@@ -7,7 +8,7 @@ struct RequestTarget: Equatable {
     /// The query parameters in their order. A parameter without `=` has an empty value.
     var query: [(name: String, value: String)]
 
-    /// Nil if the percent-encoding or the UTF-8 is invalid.
+    /// Nil if the percent-encoding or the UTF-8 is invalid, or a part has too many combining marks.
     init?(_ target: String) {
         let end = target.utf8.firstIndex(of: UInt8(ascii: "#")) ?? target.endIndex
         let text = target[..<end]
@@ -46,6 +47,6 @@ struct RequestTarget: Equatable {
             default: bytes.append(byte)
             }
         }
-        return String(validating: bytes, as: UTF8.self)
+        return String(validating: bytes, as: UTF8.self).flatMap { $0.hasTooManyMarks ? nil : $0 }
     }
 }

@@ -85,12 +85,12 @@ struct Router: Sendable {
         case .member: try await admin.removeMember(parameter, target.query)
         case .backup: try await admin.backup()
         case .leader: try await admin.transferLeadership(target.query)
-        case .history: try await admin.history(target.query)
+        case .history: try await admin.history(target.query, for: caller)
         case .members: await admin.members()
         case .cluster: await admin.cluster()
         case .keys: try await admin.hotKeys(target.query)
         case .events: whileAllowed(.read, head, try events.events(target.query))
-        case .record: whileAllowed(.admin, head, try recording.record(target.query))
+        case .record: whileAllowed(.admin, head, try await recording.record(target.query))
         case .metrics: await admin.metrics()
         default: throw unknownPath(head)
         }
@@ -113,7 +113,7 @@ struct Router: Sendable {
         case .healthCheck: await gubernator.healthCheck()
         case .liveCheck: gubernator.liveCheck()
         case .description: OpenAPI.response
-        case .page: Page.response
+        case .page: Page.response(needsToken: !access.isOpen)
         default: admin.healthz()
         }
     }
@@ -142,7 +142,7 @@ struct Router: Sendable {
         switch method {
         case .get:
             try caller.need(.read)
-            return await admin.listRules()
+            return try await admin.listRules(for: caller)
         case .post: try checkContentType(head)
         default: break
         }
@@ -156,7 +156,7 @@ struct Router: Sendable {
     ) async throws -> Response {
         try caller.need(method == .get ? .read : .rules(prefix: name))
         return switch method {
-        case .get: try await admin.getRule(name)
+        case .get: try await admin.getRule(name, for: caller)
         case .put: try await admin.putRule(name, try await body(AdminRoutes.maximumBytes), by: caller)
         default: try await admin.deleteRule(name, by: caller)
         }
@@ -218,6 +218,9 @@ struct Router: Sendable {
         else { return nil }
         return access.token(authorization.utf8.dropFirst(scheme.utf8.count))
     }
+
+    /// Whether the field `Authorization` has a valid token, or none is needed.
+    func knows(_ authorization: String?) -> Bool { access.isOpen || token(authorization) != nil }
 
     /// Whether the sender of a plain request, which has no `Origin`, may take tokens. ``respond(_:client:body:)`` says
     /// why not.

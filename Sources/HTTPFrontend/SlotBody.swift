@@ -44,7 +44,7 @@ struct SlotBody: Equatable {
         }
         let end = json.offset
         json.skipSpace(body)
-        guard json.offset == body.count else { throw json.error("expected the end after the object", body) }
+        guard json.offset == body.count else { throw json.error("unexpected data after the object", body) }
         guard let rule else { throw ScanError(offset: end, message: "the field 'rule' is missing") }
         guard let key else { throw ScanError(offset: end, message: "the field 'key' is missing") }
         return SlotBody(rule: rule, key: key, client: client ?? "", waitMs: waitMs ?? 0)

@@ -13,25 +13,25 @@ struct SlotRoutes: Sendable {
 
     /// Answers `POST /v1/slots`. While the caller waits for a slot, it may disconnect.
     func take(_ body: ByteBuffer, client channel: any Channel) async throws -> Response {
-        let wish: SlotBody
-        do { wish = try SlotBody.scan(body.readableBytesUInt8Span) } catch {
+        let fields: SlotBody
+        do { fields = try SlotBody.scan(body.readableBytesUInt8Span) } catch {
             throw Problem.malformed(
                 "body, byte \(error.offset): \(error.message)",
                 remedy: "send JSON such as {\"rule\":\"render\",\"key\":\"gpu\",\"waitMs\":5000}")
         }
-        guard (1...Rule.maximumKeyBytes).contains(wish.key.count) else {
+        guard (1...Rule.maximumKeyBytes).contains(fields.key.count) else {
             throw Problem.malformed(
-                "the key has \(wish.key.count) bytes", remedy: "use a key of 1 to \(Rule.maximumKeyBytes) bytes")
+                "the key has \(fields.key.count) bytes", remedy: "use a key of 1 to \(Rule.maximumKeyBytes) bytes")
         }
-        guard wish.client.utf8.count <= Concurrency.maximumClientBytes else {
+        guard fields.client.utf8.count <= Concurrency.maximumClientBytes else {
             throw Problem.malformed(
-                "the client's name has \(wish.client.utf8.count) bytes",
+                "the client's name has \(fields.client.utf8.count) bytes",
                 remedy: "use a name of at most \(Concurrency.maximumClientBytes) bytes")
         }
         var generator = SystemRandomNumberGenerator()
         let id = SlotID(from: &generator)
-        let wait = min(max(0, wish.waitMs), SlotRoutes.maximumWaitMs) * 1_000_000
-        let request = SlotRequest.take(id, rule: wish.rule, key: wish.key, client: wish.client, wait: wait)
+        let wait = min(max(0, fields.waitMs), SlotRoutes.maximumWaitMs) * 1_000_000
+        let request = SlotRequest.take(id, rule: fields.rule, key: fields.key, client: fields.client, wait: wait)
         let answer = await withTaskCancellationHandler {
             await withCheckedContinuation { [handler] continuation in
                 handler.submit(request) { continuation.resume(returning: $0) }
@@ -43,12 +43,12 @@ struct SlotRoutes: Sendable {
             handler.withdraw(id)
         }
         InboundCloseWatcher.set(channel, nil)
-        if case .granted = answer, !channel.isActive {
-            // The caller has gone, and will never hear of this slot.
-            handler.submit(.giveBack(id)) { _ in }
+        if case .granted(_, _, _, let kept) = answer, !channel.isActive {
+            // The caller has disconnected and will never learn of this slot.
+            handler.submit(.giveBack(kept ?? id)) { _ in }
             throw CancellationError()
         }
-        return try response(answer, to: id, rule: wish.rule)
+        return try response(answer, to: id, rule: fields.rule)
     }
 
     /// Answers `PUT /v1/slots/{id}`.
@@ -72,9 +72,9 @@ struct SlotRoutes: Sendable {
     private func response(_ answer: SlotAnswer, to id: SlotID, rule: String) throws(Problem) -> Response {
         var json = JSONText()
         switch answer {
-        case .granted(let slot, let generation, let lease):
+        case .granted(let slot, let generation, let lease, let kept):
             json.object { json in
-                json.field("id", id.description)
+                json.field("id", (kept ?? id).description)
                 json.field("slot", slot)
                 json.field("generation", generation)
                 json.field("leaseMs", lease / 1_000_000)
@@ -82,6 +82,8 @@ struct SlotRoutes: Sendable {
         case .givenBack: json.object { $0.field("givenBack", true) }
         case .refused(let refusal): throw SlotRoutes.problem(refusal, rule: rule)
         case .unknown: throw SlotRoutes.unknown(id.description)
+        case .unavailable(.timeout):
+            throw .unavailable("no majority of the nodes answered in time", remedy: "try again, or ask another node")
         case .unavailable(let cause): throw Acquirer.problem(cause)
         }
         return AdminRoutes.ok(json)
@@ -92,7 +94,7 @@ struct SlotRoutes: Sendable {
         case .full, .forgotten:
             Problem(
                 status: .tooManyRequests, name: "no-free-slot", title: "All slots are taken",
-                detail: "as many requests as the rule '\(rule)' allows are in progress",
+                detail: "the rule '\(rule)' has reached its concurrency limit",
                 remedy: "try again later, or wait with 'waitMs'")
         case .noSlots:
             Problem(
@@ -109,7 +111,7 @@ struct SlotRoutes: Sendable {
     private static func unknown(_ id: String) -> Problem {
         Problem(
             status: .notFound, name: "no-slot", title: "The caller has no such slot",
-            detail: "'\(id.prefix(40))' was given back, or its lease is over",
+            detail: "'\(id.prefix(40))' was given back, its lease is over, or its rule has fewer slots now",
             remedy: "stop the work that needed it, and POST to \(Route.slots.rawValue) for another one")
     }
 }

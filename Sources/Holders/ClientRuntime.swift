@@ -12,7 +12,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     public let store: Store
     private var holder: Holder
     private var assembly = RuleAssembly()
-    /// The cluster to which all spans and hashes belong. It is known from the first rules on, and never changes.
+    /// The cluster to which all spans and hashes belong. It arrives with the first rules and never changes.
     private var cluster: UInt64?
     private var version: UInt64 = 0
     /// The node's process at the other end of the connection; nil before it has sent its rules.
@@ -29,14 +29,14 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     private var isTickDue = false
     private var outputs = ClientOutputs()
     private var isLeaving = false
-    private var slots = SlotErrands()
+    private var slots = PendingSlotRequests()
 
-    /// A client at its start. `seed` decides the numbers of its conversations; it is random in production.
+    /// A new client. `seed` determines its conversation numbers; it is random in production.
     public init(_ configuration: ClientConfiguration, seed: UInt64, store: Store) {
         self.configuration = configuration
         self.store = store
         holder = Holder(
-            .client(weight: configuration.weight), seed: seed, patience: configuration.patience,
+            .client(weight: configuration.weight), seed: seed, requestTimeout: configuration.requestTimeout,
             isolationAfter: configuration.isolation)
         holder.canSettle = true
     }
@@ -50,10 +50,10 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         if isConnected, reachableSince == nil { reachableSince = now }
     }
 
-    /// Takes note of a new connection to a node, which will send its rules.
+    /// Handles a new connection to a node, which will send its rules.
     ///
     /// `entropy` is a random number for this connection. Get it from the operating system and not from a generator in
-    /// this process, since a copy of the process must get another one.
+    /// this process, since a copy of the process must get a different number.
     public mutating func connected(entropy: UInt64) {
         isConnected = true
         reachableSince = nil
@@ -68,7 +68,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         node = nil
     }
 
-    /// Takes a message from the node. Throws if no correct node of this cluster can have sent it; then the connection
+    /// Takes a message from the node. Throws if no correct node of this cluster could have sent it; then the connection
     /// should be closed.
     public mutating func receive(_ message: ClientMessage, now: ClockTime) throws(ClientViolation) {
         do { try message.validateFromNode() } catch { throw ClientViolation(error.description) }
@@ -84,26 +84,28 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             }
         case .slotWanted(let id): outputs.wantedSlots.append(id)
         case .record(let sampled): outputs.recording = .some(sampled)
-        case .slotRequest, .report, .recorded: throw ClientViolation("a node must not send reports to a client")
+        case .slotRequest, .report, .recorded, .figures:
+            throw ClientViolation("a node must not send reports to a client")
         }
     }
 
     private mutating func receive(_ part: ClientRules, now: ClockTime) throws(ClientViolation) {
-        // The node is still sending its rules, which may take long over a slow connection.
+        // The node is still sending its rules, which may take a long time over a slow connection.
         if node == nil { reachableSince = now }
         guard let whole = assembly.add(part) else { return }
-        if let cluster, cluster != whole.cluster {
+        if let cluster, cluster != whole.cluster.id {
             throw ClientViolation(
                 "this node belongs to another cluster than the earlier ones: configure nodes of one cluster only")
         }
-        cluster = whole.cluster
+        cluster = whole.cluster.id
         // A node that lags behind the last one sends older rules. Keep the newer ones.
         if directory == nil || whole.version > version {
             version = whole.version
-            let drift = DriftBound(partsPerBillion: whole.rho)
+            let drift = DriftBound(partsPerBillion: whole.cluster.rho)
             holder.setDrift(drift)
             let new = RuleDirectory(
-                rules: whole.rules, hash: KeyedHash(secret: (whole.secretHigh, whole.secretLow)), drift: drift)
+                rules: whole.rules, hash: KeyedHash(secret: (whole.cluster.secretHigh, whole.cluster.secretLow)),
+                drift: drift)
             holder.directory = new
             outputs.directory = new
         }
@@ -114,16 +116,16 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         }
     }
 
-    /// Takes a request for a slot, or about one. The answer will have the same number. After `patience` nanoseconds
-    /// nobody waits for it any more.
-    public mutating func submit(_ request: SlotRequest, number: UInt64, patience: Int64, now: ClockTime) {
-        slots.add(request, number: number, until: now + patience)
+    /// Submits a request to take, renew or give back a slot. The answer will have the same number. The request times
+    /// out after `timeout` nanoseconds.
+    public mutating func submit(_ request: SlotRequest, number: UInt64, timeout: Int64, now: ClockTime) {
+        slots.add(request, number: number, until: now + timeout)
     }
 
-    /// Records that the caller of a request for a slot no longer waits.
+    /// Records that the caller of a request for a slot is no longer waiting.
     public mutating func withdrawSlotRequest(_ number: UInt64, now: ClockTime) { slots.withdraw(number, now: now) }
 
-    /// Gives a slot back that nobody wants any more.
+    /// Gives back a slot that is no longer needed.
     public mutating func giveBack(_ slot: SlotID, now: ClockTime) { slots.giveBack(slot, now: now) }
 
     /// Takes requests that the table could not decide. `sink` comes back with their decisions.
@@ -131,7 +133,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         for request in requests { holder.submit(request, sink: sink, now: now) }
     }
 
-    /// The clock may have stood still or jumped. This drops all allowances and brackets.
+    /// The clock may have stopped or jumped. This drops all allowances and brackets.
     public mutating func distrustClock() { holder.distrustClock(store: store) }
 
     /// Records that the client is about to stop. The next report has its last usage, and ``hasLeft`` says when that has
@@ -141,7 +143,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         isTickDue = true
     }
 
-    // MARK: What follows
+    // MARK: Outputs
 
     /// Processes the events since the last call, and returns the outputs for the driver.
     public mutating func finish(now: ClockTime) -> ClientOutputs {
@@ -166,7 +168,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         return result
     }
 
-    // MARK: Looking
+    // MARK: Inspection
 
     /// The node's process that this client talks to now.
     public var currentNode: Tenant? { node }
@@ -195,8 +197,8 @@ public struct ClientConfiguration: Sendable {
     public var usageTicks: UInt64 = 3
     /// How long a request waits for its node before the rule's `onIsolation` decides: a little longer than the node
     /// itself waits.
-    public var patience: Int64 = 1_250_000_000
-    /// A client that has not heard a node for this long is cut off from the cluster.
+    public var requestTimeout: Int64 = 1_250_000_000
+    /// A client that has not heard from a node for this long is cut off from the cluster.
     public var isolation: Int64 = 2_000_000_000
     /// The client's weight when it competes with others for a bucket: 1 to 100.
     public var weight: UInt32 = 1
@@ -221,7 +223,7 @@ public struct ClientOutputs: Sendable {
     public var decided: [Holder.Decided] = []
     /// Answers to requests for slots, by number. Nil stands for a request that the client has given up.
     public var slotAnswers: [(number: UInt64, request: SlotRequest?, answer: SlotAnswer)] = []
-    /// Slots that the client should give back when nobody works with them.
+    /// Slots that the client should give back once they are idle.
     public var wantedSlots: [SlotID] = []
     /// The rules in force from now on, if they have changed.
     public var directory: RuleDirectory?

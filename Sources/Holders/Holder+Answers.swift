@@ -1,38 +1,40 @@
 public import LimiterCore
 
-// Answers of owners. Exactly one is taken for each report, and one verdict for each request.
+// Answers from owners. The holder accepts exactly one answer per report and one verdict per request.
 
 extension Holder {
     /// Takes an owner's answer. Late, repeated and unknown ones are ignored: their tokens are lost, which is safe.
     public mutating func receive(_ answer: Answer, store: some AllowanceStore, now: ClockTime) {
         guard let i = conversations.firstIndex(where: { $0.id == answer.conversation }) else { return }
         take(answer.verdicts, in: i, store: store, now: now)
-        // Exactly one answer is taken for each number: a second one would bring the same allowances again.
+        // Accept only one answer per report. A second one would install the same allowances again.
         guard conversations[i].outstanding?.number == answer.number else { return }
         conversations[i].outstanding = nil
         conversations[i].unansweredSince = nil
         conversations[i].lastHeard = now
         conversations[i].readings = answer.readings
         for reading in answer.readings { bracket(reading, sent: conversations[i].firstSent, store: store, now: now) }
-        let scaled = drift.longest(now.ns)
         for item in answer.items {
             let bracket = brackets[item.range.index]
-            // Skip what comes from an epoch that is over: the allowance would be spent by the wrong bracket.
+            // Skip items from past epochs: the allowance would be spent against the wrong bracket.
             guard answer.readings.contains(where: { $0.range == item.range && $0.epoch == bracket.epoch }) else {
                 continue
             }
-            install(item, bracket: bracket, store: store, scaled: scaled)
+            install(item, bracket: bracket, store: store, now: now)
         }
     }
 
-    private mutating func install(_ item: AnswerItem, bracket: Bracket, store: some AllowanceStore, scaled: Int64) {
+    private mutating func install(_ item: AnswerItem, bracket: Bracket, store: some AllowanceStore, now: ClockTime) {
+        let scaled = drift.longest(now.ns)
         let bucket = keys.bucket(item.id)
         let interval = bucket?.terms.emissionInterval ?? 0
         let tolerance = bucket?.room ?? 0
         let axis = bracket.base + scaled
-        // A record is needed only if there is something to spend, or if the next request will surely be refused.
+        // A record is needed only if there is something to spend, or if the next request will certainly be refused.
         let isNeeded = item.allowance != nil || item.tat.ns + interval > axis + tolerance
         guard isNeeded || item.mayFall else { return }
+        var known = item.allowance == nil ? nil : keys[spansOf: item.id]
+        var spent: [HeldSpan] = []
         let isInstalled = store.withTable(for: item.id) { table in
             let isInstalled =
                 !isNeeded
@@ -40,9 +42,13 @@ extension Holder {
                     item.id, span: item.allowance.map { ($0.start, $0.end) }, tat: item.tat, base: bracket.base,
                     tag: bracket.tag, scaled: scaled)
             if item.mayFall { table.expectReturns(of: item.id, tat: item.tat, scaled: scaled) }
+            // Under the same lock, so that the new span is known before anybody spends from it.
+            if known != nil { spent = table.spentSpans(of: item.id, since: &known!) }
             return isInstalled
         }
         guard item.allowance != nil else { return }
+        keys[spansOf: item.id] = known
+        for span in spent { settle(span, used: span.time, of: item.id, now: now) }
         if isInstalled { counters.allowances += 1 } else { counters.lostAllowances += 1 }
     }
 
@@ -52,11 +58,10 @@ extension Holder {
     ) {
         let base = reading.axis.ns - drift.longest(sent.ns) + 1
         let index = reading.range.index
-        // An epoch that is not in this node's log cannot be checked. If it were wrong, it would shut out all that
-        // follow.
+        // An epoch that is not in this node's log cannot be checked. If it were wrong, it would block all later ones.
         guard role.isClient || reading.epoch <= epochs[index] else { return }
-        // The axis is ahead of the bracket, so one of the clocks stood still or ran wrong. The old bracket would stay
-        // wrong until the owner changes, so a new one begins.
+        // The axis is ahead of the bracket, so one of the clocks stopped or ran at the wrong rate. The old bracket
+        // would stay wrong until the owner changes, so a new one begins.
         let known = AxisTime(ns: brackets[index].base + drift.longest(now.ns))
         let isContradicted = reading.axis - known > Holder.maximumClockError
         if reading.epoch == brackets[index].epoch, !isContradicted {
@@ -66,7 +71,7 @@ extension Holder {
             // A client cannot check epochs, so it believes only the node that it is connected to. Otherwise one wrong
             // epoch from one node would shut out what all other nodes say.
             if brackets[index].tag == .max {
-                // The tags start again, so nothing may be left that was held by an older one.
+                // The tags wrap around, so discard everything stored under an old tag.
                 store.withEachTable { $0.discardAll() }
                 generation &+= 1
             }
@@ -94,13 +99,13 @@ extension Holder {
                 switch verdict.outcome {
                 case .decided:
                     if verdict.epoch != 0 {
-                        // Gathered tokens can be put back only by a bracket of their epoch. The verdict's own reading
-                        // makes one.
+                        // Putting gathered tokens back requires a bracket for their epoch. The verdict's reading
+                        // provides one.
                         bracket(
                             AxisReading(range: waiting.request.bucket.range, epoch: verdict.epoch, axis: verdict.axis),
                             sent: waiting.sent, store: store, now: now)
                     }
-                    let decision = decision(waiting.request, verdict, number: k)
+                    let decision = decision(waiting.request, verdict, number: k, now: now)
                     if !decision.isAllowed, waiting.sink != Holder.clientSink {
                         keys.noteRefusal(of: waiting.request.bucket.id, now: now)
                     }
@@ -108,7 +113,7 @@ extension Holder {
                         waiting, decision,
                         span: decision.isAllowed ? span(waiting.request, verdict, number: k) : nil)
                 case .isolated:
-                    var decision = decision(waiting.request, verdict, number: k)
+                    var decision = decision(waiting.request, verdict, number: k, now: now)
                     decision.isIsolated = true
                     decide(waiting, decision)
                 case .cutOff: decide(waiting, .unavailable(.isolated, limit: waiting.request.bucket.burst))
@@ -140,25 +145,27 @@ extension Holder {
             start: end - time, end: end, base: bracket.base, tag: bracket.tag, generation: generation)
     }
 
-    private mutating func decision(_ request: PendingRequest, _ verdict: Verdict, number: UInt64) -> Decision {
+    private mutating func decision(_ request: PendingRequest, _ verdict: Verdict, number: UInt64, now: ClockTime)
+        -> Decision
+    {
         let bucket = request.bucket
         let time = request.time ?? 0
         guard number < UInt64(verdict.admitted) else {
             var decision = bucket.decision(allowed: false, cost: request.cost, tat: verdict.tat, at: verdict.axis)
             decision.retryAfter = max(0, (Amount(verdict.refusalTat - verdict.axis) + time - bucket.room).value)
-            keys.count(bucket.id, admitted: 0, refused: 1, tokens: decision.remaining)
+            keys.count(bucket.id, admitted: 0, refused: 1, refill: (decision.resetAfter, now))
             return decision
         }
-        // A single gathered span may lie anywhere in the bucket. Then the other `tat` says how the bucket stands.
+        // A single gathered span may lie anywhere in the bucket. Then the other `tat` gives the bucket's state.
         let tat =
             verdict.epoch == 0 || verdict.count > 1 ? verdict.tat(of: number, time: time) : verdict.refusalTat
         var decision = bucket.decision(allowed: true, cost: request.cost, tat: tat, at: verdict.axis)
-        // A request that only looks does not wait, even if the bucket of a new owner starts beyond empty.
+        // A read-only request never waits, even if the bucket starts in debt under a new owner.
         if request.cost > 0, !request.gathers {
             decision.dueIn = max(0, (Amount(tat - verdict.axis) - bucket.room).value)
         }
         let admitted = request.purpose == .giveBack ? 0 : request.cost
-        keys.count(bucket.id, admitted: admitted, refused: 0, tokens: decision.remaining)
+        keys.count(bucket.id, admitted: admitted, refused: 0, refill: (decision.resetAfter, now))
         return decision
     }
 }

@@ -4,7 +4,7 @@ public import LimiterCore
 // Tracks the owner of each range, and reroutes requests when it changes.
 
 extension Holder {
-    /// Says how many nodes share each bucket while they cannot reach its owner (`onIsolation: share`).
+    /// Sets how many nodes share each bucket while they cannot reach its owner (`onIsolation: share`).
     public mutating func setClusterSize(_ nodes: Int) { shares.nodes = Int64(max(1, nodes)) }
 
     /// Sets the process that answers for a range. Call ``follow(_:now:)`` afterwards.
@@ -19,8 +19,8 @@ extension Holder {
         for range in RangeMask(moved) {
             ownerlessSince[range.index] = owners[range.index] == nil ? ownerlessSince[range.index] ?? now : nil
         }
-        // Requests to a former owner are asked again of the new one. If the old one admitted them, those tokens are
-        // lost, which is safe.
+        // Resend the former owner's requests to the new one. If the old one admitted them, those tokens are lost, which
+        // is safe.
         let stranded = tickets.filter { _, waiting in
             let range = waiting.request.bucket.range
             return moved & range.bit != 0 && waiting.askedOf != owners[range.index]
@@ -44,7 +44,7 @@ extension Holder {
         routeWaiting(now: now)
     }
 
-    /// Ends a ticket; nil if it has ended before.
+    /// Removes a ticket and returns its request; nil if it was already removed.
     mutating func takeTicket(_ ticket: UInt64) -> Waiting? {
         guard let waiting = tickets.removeValue(forKey: ticket) else { return nil }
         if let i = conversations.firstIndex(where: { $0.tenant == waiting.askedOf }) { conversations[i].waiting -= 1 }
@@ -74,14 +74,14 @@ extension Holder {
         precondition(role.isClient, "only clients let a node answer for all ranges")
         generator = SplitMix64(seed: generator.next() ^ entropy)
         for i in brackets.indices { brackets[i].isFromEarlierNode = true }
-        // First nobody owns the ranges: that ends the earlier conversation, even one with the same process.
+        // Clear the owners first. That ends the earlier conversation, even one with the same process.
         for owner in [nil, tenant] {
             for range in RangeID.all { owners[range.index] = owner }
             follow(.max, now: now)
         }
     }
 
-    /// The time since which a report has not been answered; nil if none is missing.
+    /// The time since which reports have gone unanswered; nil if no answer is pending.
     public var unansweredSince: ClockTime? { conversations.compactMap(\.unansweredSince).min() }
 
     /// Whether all usage has been reported and acknowledged.

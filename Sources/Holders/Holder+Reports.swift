@@ -10,8 +10,7 @@ extension Holder {
     public mutating func reportsDue(store: some AllowanceStore, now: ClockTime) -> [(to: NodeID, report: Report)] {
         var due: [(to: NodeID, report: Report)] = []
         for i in conversations.indices {
-            // This runs after each event of a node, mostly for nothing. So the report is not even copied before it is
-            // needed.
+            // This runs after every event and usually has nothing to do. So copy the report only when it is needed.
             if conversations[i].outstanding != nil {
                 guard now - conversations[i].lastSent > repeatAfter(i), let report = conversations[i].outstanding
                 else {
@@ -35,14 +34,14 @@ extension Holder {
         return due
     }
 
-    /// How long the report in flight waits for its answer before it is repeated. Each wait is as long as all before it
-    /// together, so that a slow owner is not flooded.
+    /// How long the report in flight waits for its answer before it is repeated. Each wait is as long as all earlier
+    /// waits combined, so that a slow owner is not flooded.
     private func repeatAfter(_ i: Int) -> Int64 {
         min(Holder.maximumRepeatAfter, max(Holder.repeatAfter, conversations[i].lastSent - conversations[i].firstSent))
     }
 
-    /// Whether an empty report is due. An owner sends a verdict once on its own and then only with an answer, so one
-    /// that may have been lost has to be asked for. And an owner that was silent has to be tried again.
+    /// Whether an empty report is due. An owner pushes a verdict once and repeats it only in answers, so the holder
+    /// must poll for lost verdicts. It must also retry a silent owner.
     private func isOverdue(_ i: Int, now: ClockTime) -> Bool {
         (conversations[i].waiting > 0 || conversations[i].unansweredSince != nil)
             && now - max(conversations[i].lastSent, conversations[i].lastHeard) > Holder.repeatAfter
@@ -50,11 +49,14 @@ extension Holder {
 
     private mutating func makeReport(_ i: Int, store: some AllowanceStore, now: ClockTime) -> Report {
         let scaled = drift.longest(now.ns)
+        let heldBack = settleAhead(i, store: store, now: now)
         var items = askWaiting(i, now: now)
+        conversations[i].queue.insert(contentsOf: heldBack, at: 0)
         reportUsage(i, in: &items)
         reportSettled(i, in: &items, store: store, now: now)
         for place in items.indices {
             items[place].want = want(items[place], store: store, scaled: scaled, now: now)
+            items[place].reportsSpent = items[place].want > 0 && followSpending(of: items[place].id)
             items[place].weight = weight(of: items[place].id, now: now)
         }
         conversations[i].number += 1
@@ -86,7 +88,7 @@ extension Holder {
         return items
     }
 
-    /// The place of the item for a request's bucket, which is added if it is missing.
+    /// The index of the item for a request's bucket. Adds the item if it is missing.
     func place(of request: PendingRequest, in items: inout [ReportItem], now: ClockTime) -> Int {
         let bucket = request.bucket
         // A client may use two limits under one identity. In one item, a request could break the other one's limit,
@@ -94,12 +96,11 @@ extension Holder {
         var place = items.count - 1
         while place >= 0, items[place].id == bucket.id, items[place].terms != bucket.terms { place -= 1 }
         if place >= 0, items[place].id == bucket.id { return place }
-        items.append(
-            ReportItem(
-                range: bucket.range, id: bucket.id, terms: bucket.terms,
-                // For a client's bucket, the node looks them up.
-                predecessors: role.isClient ? [] : predecessors(of: bucket, key: request.key, now: now),
-                name: name(bucket, key: request.key)))
+        var item = ReportItem(range: bucket.range, id: bucket.id, terms: bucket.terms)
+        // For a client's bucket, the node looks them up.
+        item.predecessors = role.isClient ? [] : predecessors(of: bucket, key: request.key, now: now)
+        item.name = name(bucket, key: request.key)
+        items.append(item)
         return items.count - 1
     }
 
@@ -123,10 +124,10 @@ extension Holder {
                 items[known].refused = UInt32(clamping: Int64(items[known].refused) + Int64(use.refused))
             } else if let entry = keys[use.id] {
                 places[use.id] = items.count
-                items.append(
-                    ReportItem(
-                        range: entry.bucket.range, id: use.id, terms: entry.bucket.terms, used: use.used,
-                        refused: UInt32(clamping: use.refused), name: name(entry.bucket, key: entry.key)))
+                var item = ReportItem(range: entry.bucket.range, id: use.id, terms: entry.bucket.terms, used: use.used)
+                item.refused = UInt32(clamping: use.refused)
+                item.name = name(entry.bucket, key: entry.key)
+                items.append(item)
             }
         }
         conversations[i].usage.removeFirst(used)
@@ -136,7 +137,9 @@ extension Holder {
     /// still has. It is 0 for keys that are asked for less than twice in that time.
     private mutating func want(_ item: ReportItem, store: some AllowanceStore, scaled: Int64, now: ClockTime) -> Int64 {
         guard let demand = keys.demand(for: item.id, now: now) else { return 0 }
-        // If the whole bucket is short, the axis would overtake an allowance that is held for long.
+        // Returned tokens are for everybody, and must not come straight back as an allowance.
+        if item.settlement?.spans.contains(where: { $0.used < $0.end - $0.start }) == true { return 0 }
+        // In a small bucket, the axis would overtake a long-lived allowance.
         let horizon = min(Holder.demandHorizon, Double(item.terms.room(for: .normal) / role.allowanceDivisor))
         let ahead = min(demand * horizon, Double(item.terms.room(for: .normal)))
         guard ahead >= Double(2 * item.terms.emissionInterval) else { return 0 }
@@ -144,8 +147,8 @@ extension Holder {
         let (held, spans) = store.withTable(for: item.id) { table in
             (table.held(item.id, scaled: scaled), table.contents(of: item.id)?.spans ?? [])
         }
-        // Asked for in larger parts, and only if there is room for another span: many small ones would not fit into the
-        // table, and would be lost.
+        // Ask for large spans, and only if there is room for another. Many small spans would overflow the table and be
+        // lost.
         let live = spans.count { $0.end > max($0.start, $0.base + scaled) }
         guard held < Int64(ahead) / 2, live < AllowanceTable.maximumSpans - 1 else { return 0 }
         return Int64(ahead) - held
@@ -170,7 +173,7 @@ extension Holder {
 }
 
 extension ReportItem {
-    /// Adds a request: to the last group if it is equal to those in there, and to a new one otherwise.
+    /// Adds a request to the last group if it matches. Otherwise starts a new group.
     fileprivate mutating func add(_ request: PendingRequest, ticket: UInt64) {
         let time = request.time ?? 0
         let longest = request.purpose == .charge ? request.bucket.terms.maximumDebt : Rule.maximumDelay
@@ -182,11 +185,12 @@ extension ReportItem {
         {
             waiting[waiting.count - 1].count += 1
         } else {
-            waiting.append(
-                WaitingGroup(
-                    firstTicket: ticket, count: 1, purpose: request.purpose, time: time, maximumWait: wait,
-                    gathers: request.gathers,
-                    priority: request.bucket.priority, closed: request.closed))
+            var group = WaitingGroup(
+                firstTicket: ticket, count: 1, purpose: request.purpose, time: time, maximumWait: wait,
+                priority: request.bucket.priority)
+            group.gathers = request.gathers
+            group.closed = request.closed
+            waiting.append(group)
         }
     }
 }

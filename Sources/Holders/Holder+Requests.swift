@@ -8,13 +8,13 @@ extension Holder {
     public mutating func submit(_ request: PendingRequest, sink: Int, now: ClockTime) {
         counters.requests += 1
         let waiting = Waiting(
-            request: request, sink: sink, deadline: now + patience, notBefore: now, askedOf: nil)
+            request: request, sink: sink, deadline: now + requestTimeout, notBefore: now, askedOf: nil)
         guard waitingCount < Holder.maximumWaiting else {
             decide(waiting, .unavailable(.overloaded, limit: request.bucket.burst))
             return
         }
         guard let time = request.time else {
-            // Such a request comes from a rule that is tried, and has a smaller burst than the one in force.
+            // Such a request comes from a trial rule whose burst is smaller than the active rule's.
             keys.ask(request.bucket, key: request.key, asked: 0, now: now)
             keys.count(request.bucket.id, admitted: 0, refused: 1)
             decide(waiting, Decision(outcome: .limited, limit: request.bucket.burst))
@@ -69,7 +69,7 @@ extension Holder {
     mutating func decideAlone(_ waiting: Waiting, cause: Decision.Cause = .isolated, now: ClockTime) {
         let bucket = waiting.request.bucket
         counters.isolated += 1
-        // Nobody else can charge a bucket, or take tokens back.
+        // Only the owner can charge a bucket or take tokens back.
         guard waiting.request.purpose == .take else {
             return decide(waiting, .unavailable(canSettle ? cause : .notUpgraded, limit: bucket.burst))
         }
@@ -82,15 +82,17 @@ extension Holder {
         case .share:
             decide(waiting, shares.decide(bucket, cost: waiting.request.cost, now: now))
         case .allow:
-            decide(waiting, Decision(outcome: .allowed, isIsolated: true, limit: bucket.burst))
+            var decision = Decision(outcome: .allowed, limit: bucket.burst)
+            decision.isIsolated = true
+            decide(waiting, decision)
         }
     }
 
-    /// Counts a decision for its rule. Requests that only look, and tokens that come back, do not count as decisions.
+    /// Counts a decision for its rule. Read-only requests and returned tokens do not count as decisions.
     private mutating func count(_ decision: Decision, about request: PendingRequest) {
         guard request.purpose == .take, request.cost > 0 else { return }
-        // For a client's request, the client makes the shadow rule's exception.
-        let isShadow = request.bucket.shadow || directory?.isShadow(request.bucket) ?? false
+        // The client applies shadow mode to its own requests.
+        let isShadow = request.bucket.isShadow || directory?.isShadow(request.bucket) ?? false
         let counted =
             switch decision.outcome {
             case .allowed: RuleDecisions(allowed: 1)
@@ -108,21 +110,24 @@ extension Holder {
         case .unavailable: counters.unavailable += 1
         }
         count(decision, about: waiting.request)
+        let arrived = waiting.deadline + -requestTimeout
         // A client reports its own requests to watchers, and a front end reports the requests that it gathers.
         if waiting.request.bucket.isWatched, waiting.sink != Holder.clientSink, !waiting.request.gathers {
-            watched.append(WatchedRequest(waiting.request, decision, arrived: waiting.deadline + -patience))
+            watched.append(WatchedRequest(waiting.request, decision, arrived: arrived))
         }
-        if waiting.request.bucket.shadow, decision.outcome == .limited {
+        if waiting.request.bucket.isShadow, decision.outcome == .limited {
             decision.outcome = .allowed
             decision.isShadowed = true
         }
-        decided.append(Decided(sink: waiting.sink, number: waiting.request.number, decision: decision, span: span))
+        decided.append(
+            Decided(
+                sink: waiting.sink, number: waiting.request.number, decision: decision, span: span, arrived: arrived))
     }
 }
 
 extension Holder.Waiting {
-    /// The request to send if nobody knows whether the first one was served. Taking tokens twice is safe. Giving them
-    /// back twice is not, so such a request only looks at the bucket now.
+    /// The request to resend when the outcome of the first attempt is unknown. Taking tokens twice is safe. Giving them
+    /// back twice is not, so that kind of request becomes read-only.
     var repeated: Self {
         var waiting = self
         if request.purpose == .giveBack {
@@ -136,7 +141,8 @@ extension Holder.Waiting {
 extension WatchedRequest {
     fileprivate init(_ request: PendingRequest, _ decision: Decision, arrived: ClockTime) {
         self.init(
-            request.bucket, key: request.key, cost: request.cost, purpose: request.purpose,
-            maximumWait: request.maximumWait, decision: decision, arrived: arrived)
+            request.bucket, key: request.key, cost: request.cost, purpose: request.purpose, decision: decision,
+            arrived: arrived)
+        maximumWait = request.maximumWait
     }
 }

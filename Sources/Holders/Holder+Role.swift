@@ -16,13 +16,14 @@ extension Holder {
             }
         }
 
-        /// The number of keys whose demand it follows.
+        /// The number of keys whose demand it tracks.
         var hotKeys: Int { isClient ? HotKeys.clientCapacity : HotKeys.capacity }
 
         /// The maximum number of buckets with usage in one report. A client names each with its key.
         var maximumUsage: Int { isClient ? 1_024 : Report.maximumItems / 2 }
 
-        /// An allowance is for this part of a bucket at most. Clients hold theirs after their node has held it.
+        /// An allowance is at most the bucket's size divided by this. Clients get less, because their node has already
+        /// held the span for a while.
         var allowanceDivisor: Int64 { isClient ? 8 : 2 }
 
         /// What it may decide alone. Only nodes have shares, since the number of clients is not known.

@@ -4,19 +4,51 @@ package import LimiterCore
 // report takes it to the owner. From there, any node can use it.
 
 extension Holder {
-    /// Notes the reservations that have ended since the last tick. Pending settlements make a report due.
+    /// Records the reservations that have ended since the last tick. Pending settlements make a report due.
     mutating func settle(_ reservations: [SettledReservation], now: ClockTime) {
         for reservation in reservations { settle(reservation, now: now) }
         for i in conversations.indices { conversations[i].isSettlementDue = !conversations[i].settled.isEmpty }
     }
 
-    private mutating func settle(_ reservation: SettledReservation, now: ClockTime) {
+    mutating func settle(_ reservation: SettledReservation, now: ClockTime) {
         guard canSettle, let owner = owners[reservation.bucket.range.index] else { return }
         let i = conversation(with: owner, now: now)
-        if conversations[i].settled.count < Holder.maximumSettled { conversations[i].settled.append(reservation) }
+        // Spans that were used up leave room for those that bring tokens back.
+        let limit = reservation.rest.time > 0 ? Holder.maximumSettled : Holder.maximumSettled / 2
+        if conversations[i].settled.count < limit { conversations[i].settled.append(reservation) }
     }
 
-    /// Takes back what an embedded client has not used of a reservation, and passes it on.
+    /// Keeps requests that read, gather or give back from overtaking their buckets' settlements. So after a read, the
+    /// caller knows that the owner has received all earlier returns.
+    ///
+    /// Returns the requests that must wait for the next report, because their settlements need a reading of the axis.
+    mutating func settleAhead(_ i: Int, store: some AllowanceStore, now: ClockTime) -> [Waiting] {
+        var unread: Set<BucketID> = []
+        let next = conversations[i].queue.prefix(Report.maximumItems / 2).filter {
+            $0.request.cost == 0 || $0.request.gathers || $0.request.purpose == .giveBack
+        }
+        for waiting in next where !waiting.wasHeldBack {
+            let (id, range) = (waiting.request.bucket.id, waiting.request.bucket.range)
+            for settled in store.withTable(for: id, { $0.takeSettled() }) { settle(settled, now: now) }
+            if waiting.request.purpose == .giveBack { settleSpent(of: id, returnsRest: true, store: store, now: now) }
+            if reading(of: range, in: i) == nil { unread.insert(id) }
+        }
+        guard !unread.isEmpty else { return [] }
+        let late = unread.intersection(conversations[i].settled.map(\.bucket.id))
+        guard !late.isEmpty else { return [] }
+        let mustWait = { (waiting: Waiting) in !waiting.wasHeldBack && late.contains(waiting.request.bucket.id) }
+        var heldBack = conversations[i].queue.filter(mustWait)
+        conversations[i].queue.removeAll(where: mustWait)
+        for k in heldBack.indices { heldBack[k].wasHeldBack = true }
+        return heldBack
+    }
+
+    /// The reading for a range's current epoch in the conversation's last answer.
+    private func reading(of range: RangeID, in i: Int) -> AxisReading? {
+        conversations[i].readings.first { $0.range == range && $0.epoch == brackets[range.index].epoch }
+    }
+
+    /// Takes back the unused part of a client's reservation, and passes it on.
     package mutating func takeBack(
         _ span: SettledSpan, of bucket: RequestedBucket, key: [UInt8], epoch: UInt64, store: some AllowanceStore,
         now: ClockTime
@@ -40,22 +72,25 @@ extension Holder {
         conversations[i].isSettlementDue = false
         guard !conversations[i].settled.isEmpty else { return }
         let scaled = drift.longest(now.ns)
-        for settled in conversations[i].settled.takeAll() {
+        // An owner takes an item's settlement before its requests.
+        var places = Dictionary(zip(items.map(\.id), items.indices)) { first, _ in first }
+        // The table merges adjacent spans, and can only take from the ends of a merged span.
+        for settled in conversations[i].settled.takeAll().sorted(by: { $0.span.start < $1.span.start }) {
             let (bucket, range) = (settled.bucket, settled.bucket.range)
             // Only the owner that has handed out a span can take it back.
             guard settled.span.tag == brackets[range.index].tag, settled.span.generation == generation,
                 owners[range.index] == conversations[i].tenant
             else { continue }
-            guard items.count < role.maximumUsage else {
+            let known = places[bucket.id].flatMap { items[$0].terms == bucket.terms ? $0 : nil }
+            guard known != nil || items.count < role.maximumUsage else {
                 conversations[i].settled.append(settled)
                 continue
             }
             // Even without the settlement, the item makes the owner read the axis of the range.
-            let place = place(
-                of: PendingRequest(bucket: bucket, key: settled.key, cost: 0, number: 0), in: &items, now: now)
-            let reading = conversations[i].readings.first {
-                $0.range == range && $0.epoch == brackets[range.index].epoch
-            }
+            let look = PendingRequest(bucket: bucket, key: settled.key, cost: 0, number: 0)
+            let place = known ?? place(of: look, in: &items, now: now)
+            places[bucket.id] = place
+            let reading = reading(of: range, in: i)
             var settlement = items[place].settlement ?? reading.map { Settlement(asOf: $0, spans: []) }
             guard settlement != nil, settlement!.spans.count < Settlement.maximumSpans else {
                 conversations[i].settled.append(settled)
@@ -66,8 +101,8 @@ extension Holder {
                 ? store.withTable(for: bucket.id) { $0.takeOut(settled.rest, of: bucket.id, scaled: scaled) }
                 : settled.rest
             guard let rest else { continue }
-            // If a part of the rest was taken meanwhile, somebody may still hold it. Then only what lies behind it
-            // counts.
+            // Another caller may have taken part of the remainder and still hold it. Return only the time after that
+            // part.
             let isWhole = rest.start == settled.rest.start
             settlement!.spans.append(
                 SettledSpan(

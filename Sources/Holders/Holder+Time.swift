@@ -3,15 +3,15 @@ public import LimiterCore
 // What happens as time passes: reports become due, requests expire, and clocks turn out to be wrong.
 
 extension Holder {
-    /// Collects usage if it is time to, and ends waits that have lasted too long.
+    /// Collects usage when due, and times out overdue requests.
     public mutating func tick(store: some AllowanceStore, collectsUsage: Bool = true, now: ClockTime) {
         if collectsUsage { collectUsage(store: store, now: now) }
         if now >= nextLook { reviewUnrouted(now: now) }
         expire(now: now)
     }
 
-    /// Looks at the requests that nobody could be asked about. There may be tens of thousands, so this does not happen
-    /// at each tick. They are also routed at once when a range gets an owner.
+    /// Retries the requests that have no known owner. There may be tens of thousands, so this does not happen at each
+    /// tick. They are also routed at once when a range gets an owner.
     private mutating func reviewUnrouted(now: ClockTime) {
         nextLook = now + Holder.lookInterval
         routeWaiting(now: now)
@@ -32,20 +32,20 @@ extension Holder {
     mutating func expire(now: ClockTime) {
         dropDecidedDeadlines()
         while let ticket = deadlines.takeDue(at: now) {
-            // Others were decided in time, or asked again under another ticket.
+            // Others were decided in time, or resent under another ticket.
             if let late = takeTicket(ticket) { decideAlone(late, cause: .timeout, now: now) }
         }
         // Give up reports whose requests have all timed out. An owner that refuses a report would refuse it every time,
         // and would never hear anything else.
         for i in conversations.indices
-        where conversations[i].outstanding != nil && now - conversations[i].firstSent > patience { abandon(i) }
+        where conversations[i].outstanding != nil && now - conversations[i].firstSent > requestTimeout { abandon(i) }
         for i in conversations.indices {
             for waiting in conversations[i].queue where waiting.deadline <= now { decideAlone(waiting, now: now) }
             conversations[i].queue.removeAll { $0.deadline <= now }
         }
     }
 
-    /// The clock may have stood still or jumped. This drops all brackets, and everything that is held by them.
+    /// The clock may have stopped or jumped. This drops all brackets, and everything that depends on them.
     public mutating func distrustClock(store: some AllowanceStore) {
         store.withEachTable { $0.discardAll() }
         generation &+= 1
@@ -54,7 +54,7 @@ extension Holder {
         for i in conversations.indices where conversations[i].outstanding != nil { abandon(i) }
     }
 
-    /// Gives up the report in flight. Its answer will not be taken, and its requests are asked again.
+    /// Abandons the report in flight. The holder will ignore its answer and resend its requests.
     mutating func abandon(_ i: Int) {
         let report = conversations[i].outstanding!
         conversations[i].outstanding = nil

@@ -3,7 +3,7 @@ package import LimiterCore
 // What this holder and its clients have spent, on its way to the owners.
 
 extension Holder {
-    /// Notes the sum of the weights of the clients that go short of a bucket.
+    /// Records the total weight of a bucket's hungry clients.
     package mutating func weigh(_ id: BucketID, clients weight: Int64, now: ClockTime) {
         keys.weigh(id, clients: UInt32(clamping: weight), now: now)
     }
@@ -24,11 +24,7 @@ extension Holder {
     ) {
         let interval = bucket.terms.emissionInterval
         let used = min(used, Holder.maximumNotedUse)
-        let isShadow = directory?.isShadow(bucket) ?? false
-        let over = UInt64(max(0, refused))
-        let counted = RuleDecisions(
-            limited: isShadow ? 0 : over, shadowed: isShadow ? over : 0, clientTokens: UInt64(max(0, used)))
-        // No owner was asked, so it counts as decided in place.
+        let counted = RuleDecisions(clientTokens: UInt64(max(0, used)))
         store.withTable(for: bucket.id) { $0.decisions.add(counted, for: bucket) }
         // The numbers come from a message. Each is capped at one whole bucket.
         let maximumTokens = bucket.room / interval
@@ -47,21 +43,23 @@ extension Holder {
         var usage: [AllowanceTable.Usage] = []
         var ended: [SettledReservation] = []
         store.withEachTable { table in
+            // This comes first, so that the records with usage are still there below.
+            table.clear(4, scaled: scaled)
             if table.hasUsage { table.takeUsage(limit: Report.maximumItems, scaled: scaled) { usage.append($0) } }
             ended += table.takeSettled()
-            table.clear(4, scaled: scaled)
         }
         for use in usage {
             // A key that was replaced in the cache has no demand to report.
             guard let entry = keys[use.id], let owner = owners[entry.bucket.range.index] else { continue }
             let interval = entry.bucket.terms.emissionInterval
+            if use.used > 0 { settleSpent(of: use.id, store: store, now: now) }
             if use.refused > 0 { keys.noteRefusal(of: use.id, now: now) }
             let spent = Amount(use.used / entry.bucket.terms.unit) * interval
             // Refusals count as demand for one whole bucket at most.
             let refused = min((Amount(Int64(use.refused)) * interval).value, entry.bucket.room)
             keys.count(use.id, admitted: use.used, refused: Int64(use.refused), asked: (spent + refused).value)
             let i = conversation(with: owner, now: now)
-            // If an owner does not answer for long, the rest is dropped: usage is for statistics only.
+            // If an owner stays silent for a long time, the rest is dropped: usage is for statistics only.
             if conversations[i].usage.count < Holder.maximumUsage { conversations[i].usage.append(use) }
         }
         settle(ended, now: now)

@@ -4,19 +4,21 @@ public import LimiterCore
 /// A holder's conversations with owners: requests that the table could not decide, reports to the owners, and what
 /// their answers bring (design, sections 4 and 5).
 ///
-/// A value without clock or I/O. `now` is this process's clock, read after the bytes of the event it comes with.
+/// It has no clock and does no I/O. `now` is this process's clock, read after the event's bytes arrived.
 public struct Holder: ~Copyable {
     /// A request that waits for its decision.
     struct Waiting {
         var request: PendingRequest
         var sink: Int
         var deadline: ClockTime
-        /// The request is not asked again before this time, because the last answer was "not mine".
+        /// The request is not resent before this time, because the last answer was "not mine".
         var notBefore: ClockTime
         /// The owner that was asked; nil before that.
         var askedOf: Tenant?
         /// When the report with this request was first sent.
         var sent = ClockTime(ns: 0)
+        /// Whether it has skipped a report in order to travel with its bucket's settlement.
+        var wasHeldBack = false
     }
 
     /// The conversation with one owner.
@@ -48,8 +50,8 @@ public struct Holder: ~Copyable {
         var lastHeard: ClockTime
     }
 
-    /// An upper limit of a range's axis, from the best exchange of its newest epoch. With `scaled` the stretched clock,
-    /// the axis is at most `base + scaled`.
+    /// An upper limit of a range's axis, from the best exchange of its newest epoch. The axis is at most
+    /// `base + scaled`, where `scaled` is the drift-adjusted clock.
     package struct Bracket {
         package var epoch: UInt64 = 0
         package var base: Int64 = 0
@@ -58,7 +60,7 @@ public struct Holder: ~Copyable {
         package var width: Int64 = 0
         /// When that reading came.
         package var readAt = ClockTime(ns: 0)
-        /// Whether an embedded client has it from a node to which it is no longer connected.
+        /// Whether an embedded client got it from a node to which it is no longer connected.
         var isFromEarlierNode = false
     }
 
@@ -69,15 +71,15 @@ public struct Holder: ~Copyable {
         public var decision: Decision
         /// The span that an admitted request gathered, if it asked for that.
         public var span: HeldSpan?
+        /// When the request was submitted.
+        public var arrived = ClockTime(ns: 0)
     }
 
     let role: Role
     var generator: SplitMix64
     package internal(set) var drift = DriftBound.standard
     /// The rules in force; nil until they are known.
-    public var directory: RuleDirectory? {
-        didSet { keys.renumber(from: oldValue?.rules ?? [], to: directory?.rules ?? []) }
-    }
+    public var directory: RuleDirectory?
     var conversations: [Conversation] = []
     /// Requests that have been sent and wait for a verdict, by ticket.
     var tickets: [UInt64: Waiting] = [:]
@@ -86,7 +88,7 @@ public struct Holder: ~Copyable {
     var deadlines = Deadlines()
     /// Requests whose range has no known owner.
     var unrouted: [Waiting] = []
-    /// When ``unrouted`` is looked at next.
+    /// When to retry ``unrouted`` next.
     var nextLook = ClockTime(ns: .min)
     /// The process that answers for each range, as far as is known: for a node the range's owner, for a client the node
     /// that it is connected to.
@@ -95,14 +97,16 @@ public struct Holder: ~Copyable {
     /// The newest epoch of each range in this node's own log; a client has none.
     var epochs = [UInt64](repeating: 0, count: RangeID.count)
     var brackets = Array(repeating: Bracket(), count: RangeID.count)
-    /// Whether the other side knows settlements, charges and requests that give back.
+    /// Whether the other side supports settlements, charges and requests that give back.
     public package(set) var canSettle = false
-    /// How often the tables have been emptied, as in ``HeldSpan/generation``.
+    /// Whether the other side wants to know which parts of allowances were spent.
+    package var canReportSpent = false
+    /// How many times the tables have been emptied, as in ``HeldSpan/generation``.
     var generation: UInt32 = 0
     var keys: HotKeys
     var shares: IsolationShares
     var decided: [Decided] = []
-    /// Decided requests of this process's own callers, for those who watch their buckets.
+    /// Decided requests of this process's own callers, for their buckets' watchers.
     var watched: [WatchedRequest] = []
     public internal(set) var counters = Counters()
     /// Decision counts by rule. They include verdicts, `onIsolation`, and this node's decisions for its clients.
@@ -121,8 +125,8 @@ public struct Holder: ~Copyable {
     }
 
     /// How long a request waits for its owner before the rule's `onIsolation` decides, in nanoseconds.
-    let patience: Int64
-    /// A node that has not heard an owner for this long is cut off from it. It is longer than a failover takes.
+    let requestTimeout: Int64
+    /// A node that has not heard from an owner for this long is cut off from it. It is longer than a failover takes.
     let isolationAfter: Int64
 
     /// The maximum number of requests that wait at a node.
@@ -140,17 +144,17 @@ public struct Holder: ~Copyable {
     static let repeatAfter: Int64 = 50_000_000
     /// The longest time between two repeats.
     static let maximumRepeatAfter: Int64 = 200_000_000
-    /// How often requests without an owner are looked at, in nanoseconds.
+    /// How often requests without an owner are retried, in nanoseconds.
     static let lookInterval: Int64 = 50_000_000
-    /// How long a request waits after the answer "not mine" before it is asked again.
+    /// How long a request waits after the answer "not mine" before it is resent.
     static let notOwnerPause: Int64 = 20_000_000
     /// How far an axis may be ahead of its bracket before the bracket is replaced, in nanoseconds. What a client hears
     /// from its node is only an upper limit, and may lie a little above the client's own.
     static let maximumClockError: Int64 = 10_000_000
-    /// How far ahead demand is provided for, in nanoseconds.
+    /// How far ahead an allowance should cover demand, in nanoseconds.
     static let demandHorizon: Double = 100_000_000
 
-    public init(_ role: Role, seed: UInt64, patience: Int64, isolationAfter: Int64) {
+    public init(_ role: Role, seed: UInt64, requestTimeout: Int64, isolationAfter: Int64) {
         if case .client(let weight) = role {
             precondition((1...Report.maximumClientWeight).contains(weight), "a client of weight \(weight)")
         }
@@ -158,7 +162,7 @@ public struct Holder: ~Copyable {
         generator = SplitMix64(seed: seed)
         keys = HotKeys(capacity: role.hotKeys)
         shares = role.shares
-        self.patience = patience
+        self.requestTimeout = requestTimeout
         self.isolationAfter = isolationAfter
         owners = Array(repeating: nil, count: RangeID.count)
         ownerlessSince = Array(repeating: nil, count: RangeID.count)
@@ -170,17 +174,17 @@ public struct Holder: ~Copyable {
     /// The decisions made since the last call.
     public mutating func takeDecided() -> [Decided] { decided.takeAll() }
 
-    /// Tells those who watch a bucket what was decided about it since the last call.
+    /// Reports the decisions since the last call to their buckets' watchers.
     package mutating func tellWatchers(on store: some AllowanceStore) {
         for request in watched.takeAll() { store.tell(request) }
     }
 
-    /// The keys with the most decisions lately, of those whose buckets match.
+    /// The busiest keys whose buckets match.
     package mutating func hotKeys(
         _ count: Int, now: ClockTime, where matches: (RequestedBucket) -> Bool
     ) -> [(bucket: RequestedBucket, key: [UInt8], tokens: Int64, admittedPerSecond: Double, refusedPerSecond: Double)] {
         keys.top(count, now: now) { matches($0.bucket) }.map {
-            ($0.bucket, $0.key, $0.tokens, $0.admittedPerSecond, $0.refusedPerSecond)
+            ($0.bucket, $0.key, $0.tokens(now: now), $0.admittedPerSecond, $0.refusedPerSecond)
         }
     }
 
@@ -189,8 +193,8 @@ public struct Holder: ~Copyable {
         keys.refresh(id, now: now).map { ($0.admittedPerSecond, $0.refusedPerSecond) } ?? (0, 0)
     }
 
-    /// Calls `body` for each key that was asked for lately, with the tokens that its owner last said were left.
-    package func forEachBusyKey(now: ClockTime, _ body: (RequestedBucket, _ tokens: Int64) -> Void) {
-        keys.forEachBusy(now: now) { body($0.bucket, $0.tokens) }
+    /// Calls `body` for each key that it remembers, with the tokens that the last verdict implies.
+    package func forEachKey(now: ClockTime, _ body: (RequestedBucket, _ tokens: Int64) -> Void) {
+        keys.forEachEntry { body($0.bucket, $0.tokens(now: now)) }
     }
 }

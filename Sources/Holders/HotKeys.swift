@@ -2,8 +2,9 @@ import LimiterCore
 
 /// The busiest keys of a holder, with their demand.
 ///
-/// This is a direct-mapped cache of fixed size, in which busy keys replace idle ones. A key that is not in it gets no
-/// allowance, so its owner decides each request. That costs speed and nothing else.
+/// This is a cache of fixed size, in which busy keys replace idle ones. A key that is not in it gets no allowance, so
+/// its owner decides each request, and operators do not see it. Each key has two places: with one, two of a hundred
+/// busy keys would often share it.
 struct HotKeys {
     struct Entry {
         var bucket: RequestedBucket
@@ -19,12 +20,22 @@ struct HotKeys {
         var refused: Amount
         var admittedPerSecond: Double
         var refusedPerSecond: Double
-        var tokens: Int64
-        /// The sum of the weights of the node's clients that go short, and when that was reported.
+        /// The bucket's time to refill according to the last verdict, and when that verdict arrived.
+        var refill: (time: Int64, since: ClockTime)
+        /// The total weight of the node's hungry clients, and when it was reported.
         var clientWeight: UInt32 = 0
         var weighedAt: ClockTime
         /// When a request of this process's own callers was last refused.
         var refusedAt: ClockTime
+        /// The spans last seen in the table; nil unless spent spans are reported to the owner.
+        var spans: [HeldSpan]?
+
+        /// The tokens that are left if nobody has taken any since the last verdict.
+        func tokens(now: ClockTime) -> Int64 {
+            let missing = refill.time - max(0, now - refill.since)
+            return missing > 0
+                ? bucket.terms.tokens(in: bucket.terms.tolerance - missing) : bucket.with(.critical).burst
+        }
 
         mutating func refresh(now: ClockTime) {
             let elapsed = Double(now - updatedAt)
@@ -53,16 +64,18 @@ struct HotKeys {
     private static let memory: Double = 50_000_000
     /// A key that nobody has asked for in this time can be replaced by any other.
     private static let idle: Int64 = 200_000_000
-    /// How long after a refusal somebody counts as going short.
+    /// How long a refused key keeps its place if nothing updates its figures.
+    private static let refusalLasts: Int64 = 3_000_000_000
+    /// How long a caller counts as hungry after a refusal.
     private static let hungerLasts: Int64 = Report.presenceLasts
 
     private var entries: [Entry?]
     /// The identity of each entry. With many quiet keys, most look-ups find another key and touch only this.
     private var ids: [BucketID?]
 
-    /// `capacity` is a power of two.
+    /// `capacity` is a power of two, and at least 2.
     init(capacity: Int = HotKeys.capacity) {
-        precondition(capacity > 0 && capacity & (capacity - 1) == 0, "\(capacity) is not a power of two")
+        precondition(capacity > 1 && capacity & (capacity - 1) == 0, "\(capacity) is not a power of two")
         entries = Array(repeating: nil, count: capacity)
         ids = Array(repeating: nil, count: capacity)
     }
@@ -71,75 +84,97 @@ struct HotKeys {
         Int(truncatingIfNeeded: id.high ^ (id.low >> 6)) & (entries.count - 1)
     }
 
-    private func find(_ id: BucketID) -> Int? { ids[cell(id)] == id ? cell(id) : nil }
+    private func find(_ id: BucketID) -> Int? {
+        let first = cell(id)
+        return ids[first] == id ? first : ids[first ^ 1] == id ? first ^ 1 : nil
+    }
+
+    /// The place for a new key: a free one, or else that of the key that has been idle longer; nil if both are busy.
+    private func room(for id: BucketID, now: ClockTime) -> Int? {
+        let first = cell(id)
+        // Operators want to see refused keys, even amid many others. At most one of the two places is kept for them.
+        let keepsFirst = isRefused(first, now: now)
+        if keepsFirst != isRefused(first ^ 1, now: now) {
+            let cell = keepsFirst ? first ^ 1 : first
+            return idleSince(cell, now: now) == nil ? nil : cell
+        }
+        guard let one = idleSince(first, now: now) else {
+            return idleSince(first ^ 1, now: now) == nil ? nil : first ^ 1
+        }
+        guard let other = idleSince(first ^ 1, now: now), other < one else { return first }
+        return first ^ 1
+    }
+
+    /// Whether the key in this place was refused in the last few seconds.
+    private func isRefused(_ cell: Int, now: ClockTime) -> Bool {
+        guard let there = entries[cell], now - there.windowStart < HotKeys.refusalLasts else { return false }
+        return there.refused > .zero || there.refusedPerSecond > 0
+    }
+
+    /// Nil if a busy key has the place.
+    private func idleSince(_ cell: Int, now: ClockTime) -> ClockTime? {
+        guard let there = entries[cell] else { return ClockTime(ns: .min) }
+        let isBusy = now - there.updatedAt < HotKeys.idle && (there.demand > 0.001 || there.asked > .zero)
+        return isBusy ? nil : there.updatedAt
+    }
 
     subscript(id: BucketID) -> Entry? { find(id).flatMap { entries[$0] } }
 
     /// The bucket of a key, without a copy of its whole entry.
     func bucket(_ id: BucketID) -> RequestedBucket? { find(id).map { entries[$0]!.bucket } }
 
-    /// Notes that `asked` nanoseconds of virtual time were asked for. Adds the key if its place is free or taken by a
-    /// less busy one.
+    /// Notes that `asked` nanoseconds of virtual time were asked for. Adds the key if there is room.
     mutating func ask(_ bucket: RequestedBucket, key: [UInt8], asked: Int64, now: ClockTime) {
-        let cell = cell(bucket.id)
-        if ids[cell] == bucket.id {
-            // Its rule may have been deleted and added again.
-            entries[cell]!.bucket.ruleIndex = bucket.ruleIndex
+        if let cell = find(bucket.id) {
             entries[cell]!.asked += asked
             return
         }
-        if let there = entries[cell], now - there.updatedAt < HotKeys.idle, there.demand > 0.001 || there.asked > .zero
-        {
-            return
-        }
+        guard let cell = room(for: bucket.id, now: now) else { return }
         let longAgo = now + -2 * HotKeys.hungerLasts
         ids[cell] = bucket.id
         entries[cell] = Entry(
             bucket: bucket.with(.normal), key: key, demand: 0, asked: Amount(asked), updatedAt: now, windowStart: now,
             admitted: .zero, refused: .zero, admittedPerSecond: 0, refusedPerSecond: 0,
-            tokens: bucket.with(.critical).burst,
-            weighedAt: longAgo,
-            refusedAt: longAgo)
+            refill: (0, now), weighedAt: longAgo, refusedAt: longAgo)
     }
 
-    /// Notes that a request of this process's own callers was refused.
+    /// Records that a request of this process's own callers was refused.
     mutating func noteRefusal(of id: BucketID, now: ClockTime) {
         guard let cell = find(id) else { return }
         entries[cell]!.refusedAt = now
     }
 
-    /// Notes the sum of the weights of the clients that go short.
+    /// Records the total weight of the hungry clients.
     mutating func weigh(_ id: BucketID, clients weight: UInt32, now: ClockTime) {
         guard let cell = find(id) else { return }
         entries[cell]!.clientWeight = weight
         entries[cell]!.weighedAt = now
     }
 
-    /// The weight of all that go short here: that of the clients, and 1 for this process's own callers together. At
-    /// least 1.
+    /// The total weight of hungry callers, at least 1. Each client adds its weight, and all local callers together add
+    /// 1.
     func weight(of id: BucketID, now: ClockTime) -> UInt32 {
         guard let entry = self[id] else { return 1 }
         let clients = now - entry.weighedAt < HotKeys.hungerLasts ? Int64(entry.clientWeight) : 0
         return UInt32(clamping: max(1, clients + (now - entry.refusedAt < HotKeys.hungerLasts ? 1 : 0)))
     }
 
-    /// Keeps each key with its rule when rules change their places. Keys of deleted rules get a place that no rule has.
-    mutating func renumber(from old: [VersionedRule], to new: [VersionedRule]) {
-        let places = old.map { new.place(ofRule: $0.rule.name) ?? RuleDirectory.maximumRules }
-        guard !places.elementsEqual(old.indices) else { return }
-        for cell in ids.indices where ids[cell] != nil {
-            let place = Int(entries[cell]!.bucket.ruleIndex)
-            if places.indices.contains(place) { entries[cell]!.bucket.ruleIndex = Int32(places[place]) }
-        }
+    /// The key's spans as last seen in the table; nil unless spent spans are reported to the owner.
+    subscript(spansOf id: BucketID) -> [HeldSpan]? {
+        get { find(id).flatMap { entries[$0]!.spans } }
+        set { if let cell = find(id) { entries[cell]!.spans = newValue } }
     }
 
     /// Counts decisions.
-    mutating func count(_ id: BucketID, admitted: Int64, refused: Int64, asked: Int64 = 0, tokens: Int64? = nil) {
+    mutating func count(
+        _ id: BucketID, admitted: Int64, refused: Int64, asked: Int64 = 0,
+        refill: (time: Int64, since: ClockTime)? = nil
+    ) {
         guard let cell = find(id) else { return }
         entries[cell]!.admitted += admitted
         entries[cell]!.refused += refused
         entries[cell]!.asked += asked
-        if let tokens { entries[cell]!.tokens = tokens }
+        if let refill { entries[cell]!.refill = refill }
     }
 
     /// Brings a key's demand up to date and returns it.
@@ -154,14 +189,12 @@ struct HotKeys {
         demand(for: id, now: now) == nil ? nil : self[id]
     }
 
-    /// Calls `body` for each key that was asked for in the last second.
-    func forEachBusy(now: ClockTime, _ body: (Entry) -> Void) {
-        for entry in entries {
-            if let entry, now - entry.updatedAt < 1_000_000_000 { body(entry) }
-        }
+    /// Calls `body` for each key.
+    func forEachEntry(_ body: (Entry) -> Void) {
+        for case let entry? in entries { body(entry) }
     }
 
-    /// The keys with the most decisions lately.
+    /// The keys with the most decisions recently.
     mutating func top(_ count: Int, now: ClockTime, where matches: (Entry) -> Bool) -> [Entry] {
         var found: [Entry] = []
         for i in entries.indices {

@@ -3,7 +3,8 @@ import LimiterCore
 /// What a node admits on its own under `onIsolation: share` while it cannot reach a key's owner: its part of the burst
 /// and the rate, by plain GCRA on its own clock.
 struct IsolationShares: ~Copyable {
-    /// The maximum number of buckets. Beyond that the one that is nearest to full is forgotten, which the rule accepts.
+    /// The maximum number of buckets. Beyond that the fullest one is evicted. That is acceptable, because `share` gives
+    /// up the promise.
     static let capacity = 65_536
 
     private var tats: KeyedTable<Int64>
@@ -22,7 +23,7 @@ struct IsolationShares: ~Copyable {
         guard units > 0 else { return nil }
         terms.emissionInterval *= nodes
         terms.tolerance = units * terms.emissionInterval
-        terms.reserve = 0
+        terms.criticalReserve = 0
         return RequestedBucket(id: bucket.id, range: bucket.range, terms: terms)
     }
 

@@ -1,9 +1,9 @@
 public import LimiterCore
 
-/// Notes the requests of a process while somebody records the cluster's traffic.
+/// Collects a process's requests during a recording of the cluster's traffic.
 ///
-/// If there are too many keys, it halves the part of the keys that it records. So a key's requests are either all
-/// recorded or all skipped. Requests for which there is no room until the next batch are only counted.
+/// If there are too many keys, it halves the fraction that it records. So a key's requests are either all recorded or
+/// all skipped. Requests that do not fit into the current batch are only counted.
 public struct Recorder: Sendable {
     /// The maximum number of keys that a process records.
     public static let maximumKeys = 65_536
@@ -19,7 +19,7 @@ public struct Recorder: Sendable {
     private var numbers: [BucketID: (number: UInt32, sample: UInt32)] = [:]
     private var nextKey: UInt32 = 0
     private var keys: [RecordedBatch.Key] = []
-    /// The requests, with the times of their arrival as ages.
+    /// The requests. The age field holds the arrival time.
     private var requests: [RecordedBatch.Request] = []
 
     /// `process` is a random number. Keys with a sample number above `sampled` are not recorded.
@@ -29,7 +29,7 @@ public struct Recorder: Sendable {
         self.sampled = sampled
     }
 
-    /// Notes a request. Those that only look, and tokens that come back, are left out.
+    /// Records a request. Skips read-only requests and returned tokens.
     public mutating func note(_ request: borrowing WatchedRequest, by directory: RuleDirectory) {
         guard request.cost > 0, request.purpose != .giveBack, let key = number(of: request, by: directory) else {
             return
@@ -40,15 +40,15 @@ public struct Recorder: Sendable {
         let outcome: RecordedBatch.Outcome =
             switch decision.outcome {
             case .allowed: decision.isShadowed ? .shadowed : .allowed
-            case .limited: request.bucket.shadow ? .shadowed : .limited
+            case .limited: request.bucket.isShadow ? .shadowed : .limited
             case .unavailable: .unavailable
             }
-        requests.append(
-            RecordedBatch.Request(
-                key: key, age: request.arrived.ns, cost: request.cost, outcome: outcome,
-                priority: request.purpose == .charge ? .normal : request.bucket.priority,
-                isCharge: request.purpose == .charge,
-                waited: request.purpose == .take && decision.isAllowed ? max(0, decision.dueIn) : 0))
+        var recorded = RecordedBatch.Request(
+            key: key, age: request.arrived.ns, cost: request.cost, outcome: outcome,
+            priority: request.purpose == .charge ? .normal : request.bucket.priority,
+            isCharge: request.purpose == .charge)
+        recorded.waited = request.purpose == .take && decision.isAllowed ? max(0, decision.dueIn) : 0
+        requests.append(recorded)
     }
 
     /// The number of the request's key; nil if that is not recorded.
@@ -69,7 +69,7 @@ public struct Recorder: Sendable {
         nextKey += 1
         numbers[request.bucket.id] = (number, sample)
         var terms = request.bucket.terms
-        (terms.reserve, terms.exact) = (0, false)
+        (terms.criticalReserve, terms.isExact) = (0, false)
         keys.append(
             RecordedBatch.Key(
                 rule: rule, name: request.key, sample: sample, terms: terms,
@@ -80,7 +80,7 @@ public struct Recorder: Sendable {
     /// The virtual time that the bucket had before the request.
     private static func timeLeft(before request: borrowing WatchedRequest) -> Int64 {
         let (terms, decision) = (request.bucket.terms, request.decision)
-        // Nobody knows it if no owner was asked.
+        // It is unknown if no owner was asked.
         guard decision.outcome != .unavailable, !decision.isIsolated else { return terms.tolerance }
         let isSpent = decision.isAllowed && !decision.isShadowed
         let spent = isSpent ? terms.time(ofCharge: request.cost) ?? 0 : 0
@@ -90,14 +90,15 @@ public struct Recorder: Sendable {
 
     /// What was noted since the last batch.
     public mutating func takeBatch(now: ClockTime) -> RecordedBatch {
-        let batch = RecordedBatch(
+        var batch = RecordedBatch(
             process: process, isClient: isClient, madeAt: now, sampled: sampled, total: total,
-            firstKey: nextKey - UInt32(keys.count), keys: keys,
-            requests: requests.map { request in
-                var request = request
-                request.age = max(0, now.ns - request.age)
-                return request
-            })
+            firstKey: nextKey - UInt32(keys.count))
+        batch.keys = keys
+        batch.requests = requests.map { request in
+            var request = request
+            request.age = max(0, now.ns - request.age)
+            return request
+        }
         (keys, requests) = ([], [])
         return batch
     }

@@ -1,7 +1,7 @@
 public import LimiterCore
 import Synchronization
 
-/// Records what a process decides, on all of its threads, as long as somebody wants it.
+/// Collects the decisions from all threads of a process while a recording is active.
 public final class TrafficRecorder: Sendable {
     private let path: DecisionPath
     private let isClient: Bool
@@ -27,6 +27,6 @@ public final class TrafficRecorder: Sendable {
         recorder.withLock { $0 = nil }
     }
 
-    /// What was decided since the last batch; nil if nobody records.
+    /// What was decided since the last batch; nil if no recording is active.
     public func takeBatch(now: ClockTime) -> RecordedBatch? { recorder.withLock { $0?.takeBatch(now: now) } }
 }

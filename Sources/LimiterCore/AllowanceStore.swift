@@ -7,10 +7,10 @@ public protocol AllowanceStore {
     func withTable<Result>(for id: BucketID, _ body: (inout AllowanceTable) -> Result) -> Result
     /// Runs `body` on each table in turn.
     func withEachTable(_ body: (inout AllowanceTable) -> Void)
-    /// Tokens of an allowance were spent; `clock` is the reading with which it was decided. Only the tests' decision
-    /// log needs it.
+    /// Records that tokens were spent from an allowance. `clock` is the reading used for the decision. Only the tests'
+    /// decision log needs this.
     func spent(_ cost: Int64, of bucket: borrowing RequestedBucket, at clock: ClockTime)
-    /// Tells those who watch the bucket of a request what was decided.
+    /// Reports a decided request to its bucket's watchers.
     func tell(_ request: WatchedRequest)
 }
 
@@ -20,7 +20,7 @@ extension AllowanceStore {
 
     /// Decides from the allowances if that is possible; nil means that the owner has to be asked, with a ``Question``.
     ///
-    /// `now` must have been read after the request was. A cost of 0, or above the burst, is never decided here.
+    /// `now` must be read after the request arrives. A cost of 0, or above the burst, is never decided here.
     public func decide(_ bucket: borrowing RequestedBucket, cost: Int64, drift: DriftBound, now: ClockTime) -> Decision?
     {
         decideFromTable(bucket, cost: cost, drift: drift, now: now)
@@ -33,14 +33,14 @@ extension AllowanceStore {
         guard let time = bucket.time(of: cost) else { return nil }
         let (scaled, tolerance) = (drift.longest(now.ns), bucket.room)
         let id = bucket.id
-        let (rule, version, isShadow) = (bucket.ruleIndex, bucket.ruleVersion, bucket.shadow)
+        let (rule, hash, isShadow) = (bucket.ruleIndex, bucket.ruleHash, bucket.isShadow)
         let mayWait = bucket.maximumWait > 0
         let finding = withTable(for: id) { table in
             let finding = table.decide(id, time: time, tokens: cost, tolerance: tolerance, scaled: scaled)
             switch finding {
-            case .allowed: table.decisions.noteAllowed(rule, version)
+            case .allowed: table.decisions.noteAllowed(rule, hash)
             // If it may wait for its turn, the owner decides, and the holder counts.
-            case .limited where !mayWait: table.decisions.noteLimited(rule, version, isShadowed: isShadow)
+            case .limited where !mayWait: table.decisions.noteLimited(rule, hash, isShadowed: isShadow)
             case .limited, .unknown: break
             }
             return finding
@@ -61,7 +61,7 @@ extension Decision {
             // If it may wait for its turn, only the owner can say when that is.
             if bucket.maximumWait > 0 { return nil }
             var decision = bucket.decision(allowed: false, cost: cost, tat: tat, at: axis)
-            if bucket.shadow {
+            if bucket.isShadow {
                 decision.outcome = .allowed
                 decision.isShadowed = true
             }

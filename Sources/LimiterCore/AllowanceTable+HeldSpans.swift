@@ -29,7 +29,7 @@ extension AllowanceTable {
     public struct Standing: Equatable, Sendable {
         /// The owner's `tat` for us, as last heard; `.never` if it may have fallen since.
         public var tat: AxisTime
-        /// The same, although it may have fallen since: good enough to tell a caller what is left.
+        /// The last known `tat`, even if it may have fallen since. It is good enough to tell a caller what is left.
         public var lastTat: AxisTime
         /// Whether the `tat` may fall, because tokens may come back.
         public var mayFall: Bool
@@ -51,9 +51,10 @@ extension AllowanceTable {
     }
 
     /// Takes a span out of one of the bucket's spans: as long as possible, from `minimum` to `maximum` nanoseconds, in
-    /// whole `unit`s. Returns nil if no span has so much left. With a `tag`, only spans of that epoch count.
+    /// whole `unit`s. Returns nil if no span has enough left. With a `tag`, only spans of that epoch count.
     ///
-    /// `scaled` is the holder's stretched clock, as for a decision. The span counts neither as usage nor as demand.
+    /// `scaled` is the holder's drift-adjusted clock, as for a decision. The span counts neither as usage nor as
+    /// demand.
     public mutating func take(
         _ id: BucketID, from minimum: Int64, to maximum: Int64, unit: Int64, tag: UInt16? = nil, scaled: Int64
     ) -> HeldSpan? {
@@ -66,6 +67,7 @@ extension AllowanceTable {
             let length = min(maximum, table[at].end &- x) / unit &* unit
             if length >= minimum {
                 table[at].start = x &+ length
+                table[at].wasOnlySpent = false
                 return HeldSpan(
                     start: AxisTime(ns: x), end: AxisTime(ns: x &+ length), base: table[at].base, tag: table[at].tag,
                     generation: generation)
@@ -82,6 +84,7 @@ extension AllowanceTable {
             guard length >= minimum else { continue }
             // An emptied span stays in the list: the next pass over it removes it.
             extras[place].start = x &+ length
+            table[at].wasOnlySpent = false
             return HeldSpan(
                 start: AxisTime(ns: x), end: AxisTime(ns: x &+ length), base: extra.base, tag: extra.tag,
                 generation: generation)
@@ -89,8 +92,10 @@ extension AllowanceTable {
         return nil
     }
 
-    /// Puts back a span that was taken out of this table, or a part of it. Returns false if there was no room.
+    /// Puts back a span that was taken out of this table, or a part of it. Returns false if there was no room, and for
+    /// a receipt.
     public mutating func putBack(_ span: HeldSpan, of id: BucketID, scaled: Int64) -> Bool {
+        guard !span.end.isReceipt else { return false }
         guard span.end > span.start else { return true }
         guard span.generation == generation else { return false }
         guard let at = table.find(id) else {
@@ -113,8 +118,8 @@ extension AllowanceTable {
             id, span: (span.start, span.end), tat: .never, base: span.base, tag: span.tag, scaled: scaled)
     }
 
-    /// How the bucket stands if it would surely refuse a request for `time` nanoseconds; nil if the request may pass.
-    /// It counts as refused.
+    /// The bucket's state if it is certain to refuse a request for `time` nanoseconds; nil if the request may pass.
+    /// This counts the refusal.
     mutating func refusal(_ id: BucketID, time: Int64, tolerance: Int64, scaled: Int64) -> (
         tat: AxisTime, axis: AxisTime
     )? {

@@ -1,11 +1,11 @@
 // Tokens that come back to a bucket, at any node.
 
 extension AllowanceTable {
-    /// For how long a `tat` that may fall again counts, in units of 2^27 ns (0.13 s): at most half a second. Later
-    /// requests ask the owner.
+    /// How long to trust a `tat` that may fall, in units of 2^27 ns (0.13 s): at most half a second. Later requests ask
+    /// the owner.
     private static let lifetime: UInt8 = 3
 
-    /// The stretched clock in these units, from 1 to 255. It starts again after 34 s, but ``clear(_:scaled:)`` has
+    /// The drift-adjusted clock in these units, from 1 to 255. It wraps around after 34 s, but ``clear(_:scaled:)`` has
     /// removed the record by then.
     private static func moment(_ scaled: Int64) -> UInt8 { UInt8((scaled >> 27) % 255 + 1) }
 
@@ -23,22 +23,23 @@ extension AllowanceTable {
         table[at].heard = AllowanceTable.moment(scaled)
     }
 
-    /// Notes tokens that go back to their owner with the next report.
+    /// Records tokens that go back to their owner with the next report.
     mutating func settle(_ reservation: SettledReservation) {
         guard reservation.span.generation == generation, settled.count < AllowanceTable.maximumSettled else { return }
         settled.append(reservation)
     }
 
-    /// Whether a span is to go back to its owner; for the simulator.
+    /// Whether a span is queued to go back to its owner; for the simulator.
     package func isSettled(_ span: HeldSpan) -> Bool { settled.contains { $0.span == span } }
 
     /// Returns the reservations that have ended since the last call.
     public mutating func takeSettled() -> [SettledReservation] { settled.isEmpty ? [] : settled.takeAll() }
 
-    /// Takes out what is left of a span that was put back. Nil if that is nothing, or if it lies in the middle of
+    /// Takes out what is left of a span that was put back. Nil if nothing is left, or if it lies in the middle of
     /// another one.
     public mutating func takeOut(_ span: HeldSpan, of id: BucketID, scaled: Int64) -> HeldSpan? {
         guard span.generation == generation, let at = table.find(id) else { return nil }
+        table[at].wasOnlySpent = false
         if table[at].tag == span.tag {
             var own = (start: table[at].start, end: table[at].end)
             let rest = AllowanceTable.cut(span, outOf: &own, after: table[at].base &+ scaled)
@@ -58,7 +59,24 @@ extension AllowanceTable {
         return nil
     }
 
-    /// Takes the common part out of a stored span, if it lies at one of its ends.
+    /// Compares a bucket's spans with `known`, the spans from the last call, and updates `known`. Returns the parts
+    /// that were spent or have expired since, so that nobody holds them. If a span was taken out meanwhile, it returns
+    /// none.
+    package mutating func spentSpans(of id: BucketID, since known: inout [HeldSpan]) -> [HeldSpan] {
+        var gone = known.takeAll()
+        guard let at = table.find(id) else { return [] }
+        if !table[at].wasOnlySpent { gone = [] }
+        table[at].wasOnlySpent = true
+        for stored in contents(of: id)?.spans ?? [] where stored.start < stored.end {
+            let (start, end) = (AxisTime(ns: stored.start), AxisTime(ns: stored.end))
+            known.append(HeldSpan(start: start, end: end, base: stored.base, tag: stored.tag, generation: generation))
+            // Spans are spent from their beginning.
+            for i in gone.indices where gone[i].start < end { gone[i].end = min(gone[i].end, start) }
+        }
+        return gone.filter { $0.start < $0.end }
+    }
+
+    /// Takes the overlap out of a stored span, if it lies at one of its ends.
     private static func cut(
         _ span: HeldSpan, outOf stored: inout (start: Int64, end: Int64), after axis: Int64
     ) -> HeldSpan? {
@@ -68,6 +86,8 @@ extension AllowanceTable {
         rest.end = AxisTime(ns: min(stored.end, span.end.ns))
         guard rest.start < rest.end else { return nil }
         if rest.start.ns == start {
+            // The bracket is ahead of the axis. The owner knows better how much has expired.
+            rest.start = AxisTime(ns: max(stored.start, span.start.ns))
             stored.start = rest.end.ns
         } else if rest.end.ns == stored.end {
             stored.end = rest.start.ns

@@ -1,15 +1,15 @@
 /// What a holder may spend without asking, and what it knows to be over the limit: one shard of a node's or a client's
 /// table.
 ///
-/// For each bucket it keeps allowances (spans `[start, end)` on a range's axis), the bracket by which they are spent,
-/// and the owner's `tat` as last heard. From the `tat` it refuses what surely cannot pass yet. A bracket is stored
-/// ready for use: with `scaled`, the holder's own clock stretched by ``DriftBound/longest(_:)``, the axis is at most
-/// `base + scaled` (design, section 4).
+/// For each bucket it keeps allowances (spans `[start, end)` on a range's axis), the bracket for spending them, and the
+/// owner's last known `tat`. It uses the `tat` to refuse requests that are certain to fail. A bracket is stored ready
+/// for use: the axis is at most `base + scaled`. Here `scaled` is the holder's clock, adjusted for drift by
+/// ``DriftBound/longest(_:)`` (design, section 4).
 ///
 /// Every mistake here is on the safe side: a span that is dropped, forgotten or not installed wastes tokens and never
 /// adds any.
 public struct AllowanceTable: ~Copyable, Sendable {
-    /// One bucket's record: with its identity 64 bytes, a cache line.
+    /// One bucket's record. With its identity, it fills one 64-byte cache line.
     struct Record: BitwiseCopyable, Sendable {
         var start: Int64
         var end: Int64
@@ -17,18 +17,30 @@ public struct AllowanceTable: ~Copyable, Sendable {
         var base: Int64
         /// The owner's `tat` for this holder, as last heard. It only grows, unless tokens come back.
         var tat: Int64
-        /// Tokens spent from allowances since the last report; stops at its largest value.
+        /// Tokens spent from allowances since the last report; saturates on overflow.
         var used: Int64
-        /// Requests refused from ``tat`` since the last report; stops at its largest value.
+        /// Requests refused from ``tat`` since the last report; saturates on overflow.
         var refused: UInt16
-        /// The first of further spans in ``extras``, 1-based; 0 for none.
+        /// The 1-based index of its first span in ``extras``; 0 for none.
         var extra: UInt16
         /// Which of the range's epochs the span belongs to, as the holder numbers them.
         var tag: UInt16
-        /// Whether the bucket is in ``dirty``.
-        var isDirty: Bool
+        /// The bits of ``isDirty`` and ``wasOnlySpent``.
+        var flags: UInt8
         /// When ``tat`` was heard, if it may fall again: see ``AllowanceTable/isOutdated(_:scaled:)``. Otherwise 0.
         var heard: UInt8
+
+        /// Whether the bucket is in ``dirty``.
+        var isDirty: Bool {
+            get { flags & 1 != 0 }
+            set { flags = newValue ? flags | 1 : flags & ~1 }
+        }
+
+        /// Whether no span was taken out since ``AllowanceTable/spentSpans(of:since:)`` last saw this record.
+        var wasOnlySpent: Bool {
+            get { flags & 2 != 0 }
+            set { flags = newValue ? flags | 2 : flags & ~2 }
+        }
     }
 
     struct ExtraSpan: BitwiseCopyable, Sendable {
@@ -42,9 +54,9 @@ public struct AllowanceTable: ~Copyable, Sendable {
 
     /// What the table knows about one request.
     public enum Finding: Equatable, Sendable {
-        /// The tokens are spent. `tat` and `axis` say how the whole bucket stands afterwards.
+        /// The tokens are spent. `tat` and `axis` give the state of the whole bucket afterwards.
         case allowed(tat: AxisTime, axis: AxisTime)
-        /// The owner would surely refuse it, too.
+        /// The owner would certainly refuse it, too.
         case limited(tat: AxisTime, axis: AxisTime)
         /// Only the owner can tell.
         case unknown
@@ -65,7 +77,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
         }
     }
 
-    /// The maximum number of spans of a bucket: the one in its record and those behind it.
+    /// The maximum number of spans of a bucket: the one in its record and its extra spans.
     public static let maximumSpans = 5
 
     var table: KeyedTable<Record>
@@ -73,7 +85,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
     private var freeExtra: UInt16
     /// What this shard has decided, by rule.
     public var decisions = DecisionCounts()
-    /// How often everything was discarded.
+    /// How many times everything was discarded.
     var generation: UInt32 = 0
     /// Buckets with something to report, each listed once. The ring is as large as the table, so that all get their
     /// turn although reports have a limited size.
@@ -105,7 +117,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
 
     // MARK: Deciding
 
-    /// Decides a request for `time` nanoseconds of virtual time (`tokens` tokens) at the holder's stretched clock
+    /// Decides a request for `time` nanoseconds of virtual time (`tokens` tokens) at the holder's drift-adjusted clock
     /// `scaled`.
     ///
     /// No allocation; one cache line unless the bucket has several spans.
@@ -134,8 +146,8 @@ public struct AllowanceTable: ~Copyable, Sendable {
             noteUse(at, id, tokens)
             return .allowed(tat: AxisTime(ns: max(table[at].tat, axis)), axis: AxisTime(ns: axis))
         }
-        // The axis is at most `axis`, and the owner's `tat` at least the known one. A request that fails by these would
-        // fail at the owner, too.
+        // The axis is at most `axis`, and the owner's `tat` at least the known one. A request that fails against these
+        // values would fail at the owner, too.
         if time > 0, axis &+ tolerance &- time < table[at].tat,
             !AllowanceTable.isOutdated(table[at].heard, scaled: scaled)
         {
@@ -146,7 +158,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
         return .unknown
     }
 
-    /// Tries the spans behind the record's own. The one that is used takes the record's place if that one is used up.
+    /// Tries the extra spans. If the record's own span is used up, the span that served the request replaces it.
     private mutating func spendFromExtras(_ at: Int, time: Int64, scaled: Int64) -> Bool {
         var previous: UInt16 = 0
         var index = table[at].extra
@@ -215,7 +227,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
         dirtyCount &+= 1
     }
 
-    // MARK: What answers bring
+    // MARK: Installing answers
 
     /// Stores what an answer says of a bucket: its `tat`, and possibly an allowance. `base` and `tag` are the bracket
     /// of the answer's epoch. Returns false if there was no room: then the allowance is lost.
@@ -230,7 +242,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
         let axis = table[at].base &+ scaled
         let isLive = table[at].end > max(table[at].start, axis)
         if table[at].tag == tag {
-            // All brackets of an epoch are right; the lowest is the best.
+            // All brackets of an epoch are valid, and the lowest is the tightest.
             table[at].base = min(table[at].base, base)
         } else if !isLive {
             // A span that has expired by its own epoch's bracket must stay expired, even if the other epoch's bracket
@@ -285,7 +297,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
             id,
             Record(
                 start: 0, end: 0, base: base, tat: AxisTime.never.ns, used: 0, refused: 0, extra: 0, tag: tag,
-                isDirty: false, heard: 0))
+                flags: 0, heard: 0))
     }
 
     /// Looks at `steps` cells and removes the records that are no longer needed: with nothing to spend, to refuse or to
@@ -375,7 +387,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
         freeExtra = 1
     }
 
-    /// A span of a bucket; for tests.
+    /// A span of a bucket.
     package struct StoredSpan: Equatable, Sendable {
         package var start: Int64
         package var end: Int64
@@ -383,8 +395,8 @@ public struct AllowanceTable: ~Copyable, Sendable {
         package var tag: UInt16
     }
 
-    /// The record's own span (possibly empty), then those behind it, and the known `tat`; nil if the bucket is not in
-    /// the table. For tests.
+    /// The record's own span (possibly empty), then its extra spans, and the known `tat`; nil if the bucket is not in
+    /// the table.
     package func contents(of id: BucketID) -> (spans: [StoredSpan], tat: Int64)? {
         guard let at = table.find(id) else { return nil }
         let own = table[at]

@@ -1,7 +1,7 @@
 /// Nanoseconds of virtual time, or tokens, that are added up or multiplied.
 ///
-/// The operands come from messages, from callers and from outages of any length. A result that does not fit stops at
-/// the edge of `Int64`, since nothing from outside may end the process.
+/// The operands come from messages, from callers and from outages of any length. The arithmetic saturates, because
+/// external input must never crash the process.
 public struct Amount: Hashable, Comparable, Sendable, BitwiseCopyable {
     public var value: Int64
 
@@ -28,7 +28,7 @@ public struct Amount: Hashable, Comparable, Sendable, BitwiseCopyable {
 
     @inlinable public static func += (a: inout Amount, b: Int64) { a = a + b }
 
-    /// `part / total` of it, rounded towards zero: exact, since the product in between has 128 bits.
+    /// `part / total` of it, rounded towards zero: exact, since the intermediate product has 128 bits.
     ///
     /// `part` is from 0 to `total`, and `total` is at least 1.
     @inlinable public func share(_ part: Int64, of total: Int64) -> Int64 {

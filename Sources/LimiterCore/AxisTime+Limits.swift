@@ -1,4 +1,5 @@
-// What an axis can show. Messages and log entries with other times are refused: no correct node can have sent them.
+// The valid range of axis times. Messages and log entries with other times are refused: no correct node could have sent
+// them.
 
 extension AxisTime {
     /// Whether an axis can read this: it starts at 0 and counts nanoseconds, for 73 years at most.

@@ -28,7 +28,7 @@ public struct BucketID: Hashable, Comparable, Sendable, BitwiseCopyable, CustomS
     /// The identity for a hash of a bucket with tolerance `tau`.
     @inline(__always)
     init(hash: (UInt64, UInt64), tau: Int64) {
-        // 0 marks an empty cell in a table, so one hash value in 2^64 is moved out of its way.
+        // 0 marks an empty cell in a table, so one hash value in 2^64 is remapped.
         high = hash.0 == 0 ? 1 : hash.0
         low = (hash.1 & ~63) | UInt64(BucketID.toleranceClass(of: tau))
     }
@@ -40,8 +40,8 @@ public struct BucketID: Hashable, Comparable, Sendable, BitwiseCopyable, CustomS
     /// The class of this bucket's tolerance: `tau` is at most `1 << toleranceClass`.
     @inlinable public var toleranceClass: Int { Int(low & 63) }
 
-    /// The part of a full bucket of this class that `time` nanoseconds of virtual time are: in units of 2^-40, at most
-    /// four full buckets, and 0 for a negative time.
+    /// `time` nanoseconds of virtual time as a fraction of a full bucket of this class, in units of 2^-40. The result
+    /// is clamped to between zero and four full buckets.
     public func part(of time: Int64) -> Int64 {
         let kind = toleranceClass
         let time = min(max(0, time), kind < 61 ? 4 << kind : .max)

@@ -9,35 +9,41 @@ public struct BucketTerms: Hashable, Sendable, BitwiseCopyable {
     /// Tokens that the arithmetic counts as one.
     public var unit: Int64
     /// Whether every grant must be in the log.
-    public var exact: Bool
+    public var isExact: Bool
     /// The part of ``tolerance`` that is kept for critical requests, in nanoseconds; 0 for none.
-    public var reserve: Int64
+    public var criticalReserve: Int64
 
-    public init(emissionInterval: Int64, tolerance: Int64, unit: Int64, exact: Bool, reserve: Int64 = 0) {
+    public init(emissionInterval: Int64, tolerance: Int64, unit: Int64, isExact: Bool, criticalReserve: Int64 = 0) {
         self.emissionInterval = emissionInterval
         self.tolerance = tolerance
         self.unit = unit
-        self.exact = exact
-        self.reserve = reserve
+        self.isExact = isExact
+        self.criticalReserve = criticalReserve
     }
 
-    /// A bucket with this limit; `reserve` nanoseconds of it are kept for critical requests.
-    public init(_ limit: Limit, exact: Bool = false, reserve: Int64 = 0) {
+    /// A bucket with this limit; `criticalReserve` nanoseconds of it are kept for critical requests.
+    public init(_ limit: Limit, isExact: Bool = false, criticalReserve: Int64 = 0) {
         self.init(
-            emissionInterval: limit.emissionInterval, tolerance: limit.tolerance, unit: limit.unit, exact: exact,
-            reserve: reserve)
+            emissionInterval: limit.emissionInterval, tolerance: limit.tolerance, unit: limit.unit, isExact: isExact,
+            criticalReserve: criticalReserve)
     }
 
     /// What requests of this priority can use of the bucket, in nanoseconds of virtual time.
     @inline(__always)
-    public func room(for priority: Priority) -> Int64 { priority == .critical ? tolerance : tolerance &- reserve }
+    public func room(for priority: Priority) -> Int64 {
+        priority == .critical ? tolerance : tolerance &- criticalReserve
+    }
+
+    /// The `tat` of a bucket that is exactly empty at `axis`. A later one means debt, or requests that wait.
+    @inline(__always)
+    package func emptyTat(at axis: AxisTime) -> AxisTime { axis + tolerance }
 
     /// How far charges can take a bucket into debt, in nanoseconds of virtual time: an hour, or a whole bucket if that
     /// is more.
     public var maximumDebt: Int64 { max(Rule.maximumDelay, tolerance) }
 
-    /// The virtual time of tokens that were used already; nil if they are more than a full bucket and the largest debt
-    /// (or `cost` is negative).
+    /// The virtual time of tokens that were used already; nil if they exceed a full bucket plus the maximum debt (or
+    /// `cost` is negative).
     public func time(ofCharge cost: Int64) -> Int64? {
         guard cost >= 0 else { return nil }
         let units = cost / unit + (cost % unit == 0 ? 0 : 1)
@@ -55,7 +61,7 @@ public struct BucketTerms: Hashable, Sendable, BitwiseCopyable {
         return overflow || time > room(for: priority) ? nil : time
     }
 
-    /// The whole tokens in `time` nanoseconds of virtual time; 0 for negative ones.
+    /// The whole tokens in `time` nanoseconds of virtual time; 0 if `time` is negative.
     @inline(__always)
     public func tokens(in time: Int64) -> Int64 { time <= 0 ? 0 : time / emissionInterval &* unit }
 
@@ -72,14 +78,15 @@ public struct BucketTerms: Hashable, Sendable, BitwiseCopyable {
 
     /// Whether a caller's own ``Limit`` can have these terms. Other terms could share their ``identity``.
     var canBeOfCaller: Bool {
-        !exact && reserve == 0 && tolerance % emissionInterval == 0
+        !isExact && criticalReserve == 0 && tolerance % emissionInterval == 0
             && (unit == 1 || emissionInterval <= 2 * Limit.minimumInterval && unit < 1 << 54)
     }
 
-    /// Whether only the reserve may differ. A change of the reserve makes no new version of a rule.
+    /// Whether the terms are equal apart from the reserve. Changing the reserve does not create a new version of a
+    /// rule.
     package func hasSameArithmetic(as other: BucketTerms) -> Bool {
         var other = other
-        other.reserve = reserve
+        other.criticalReserve = criticalReserve
         return self == other
     }
 
@@ -90,8 +97,10 @@ public struct BucketTerms: Hashable, Sendable, BitwiseCopyable {
         else {
             throw InvalidValue("emission interval \(emissionInterval), tolerance \(tolerance), unit \(unit)")
         }
-        guard reserve >= 0, reserve <= tolerance - emissionInterval, reserve % emissionInterval == 0 else {
-            throw InvalidValue("a reserve of \(reserve) ns of \(tolerance) ns")
+        guard criticalReserve >= 0, criticalReserve <= tolerance - emissionInterval,
+            criticalReserve % emissionInterval == 0
+        else {
+            throw InvalidValue("a reserve of \(criticalReserve) ns of \(tolerance) ns")
         }
     }
 }

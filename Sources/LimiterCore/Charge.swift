@@ -17,7 +17,7 @@ extension AllowanceStore {
     public func charge(
         _ cost: Int64, to bucket: RequestedBucket, key: [UInt8], drift: DriftBound, now: ClockTime
     ) -> Charge {
-        // A debt concerns the whole bucket, also the part for critical requests.
+        // Debt applies to the whole bucket, including the part for critical requests.
         let bucket = bucket.with(.critical)
         if let (held, decision) = hold(bucket, key: key, cost: cost, drift: drift, now: now) {
             var tokens = held

@@ -1,6 +1,6 @@
 /// How many requests for a key may be in progress at a time: its slots (design, section 9).
 public struct Concurrency: Hashable, Sendable {
-    /// The weight of one client. Others have the weight 1.
+    /// The weight of one client. Unlisted clients have a weight of 1.
     public struct Weight: Hashable, Sendable {
         public var client: String
         public var weight: Int
@@ -22,7 +22,7 @@ public struct Concurrency: Hashable, Sendable {
     public static let maximumSlots = 65_536
     /// How long a lease may be, in nanoseconds: from a second to an hour.
     public static let leases: ClosedRange<Int64> = 1_000_000_000...3_600_000_000_000
-    /// The lease of rules that name none, in nanoseconds.
+    /// The default lease, in nanoseconds.
     public static let defaultLease: Int64 = 30_000_000_000
     /// The maximum number of clients of a rule with a weight of their own.
     public static let maximumWeights = 1024
@@ -36,7 +36,7 @@ public struct Concurrency: Hashable, Sendable {
             throw RuleError("a key can have 1 to \(Concurrency.maximumSlots) slots, not \(slots)")
         }
         guard Concurrency.leases.contains(lease) else {
-            throw RuleError("a lease lasts from a second to an hour, not \(lease) ns")
+            throw RuleError("a lease must last from a second to an hour, not \(lease) ns")
         }
         guard weights.count <= Concurrency.maximumWeights else {
             throw RuleError("\(weights.count) clients have weights, and the maximum is \(Concurrency.maximumWeights)")
@@ -45,7 +45,7 @@ public struct Concurrency: Hashable, Sendable {
         let sorted = weights.sorted { $0.client.utf8.lexicographicallyPrecedes($1.client.utf8) }
         for (i, weight) in sorted.enumerated() {
             guard (1...Concurrency.maximumClientBytes).contains(weight.client.utf8.count) else {
-                throw RuleError("a client's name has 1 to \(Concurrency.maximumClientBytes) bytes")
+                throw RuleError("a client's name must have 1 to \(Concurrency.maximumClientBytes) bytes")
             }
             guard (1...Concurrency.maximumWeight).contains(weight.weight) else {
                 throw RuleError(
@@ -68,7 +68,7 @@ public struct Concurrency: Hashable, Sendable {
 }
 
 extension Limit {
-    /// What a rule has that limits only slots: more tokens than anybody can use.
+    /// The effectively unlimited rate of a rule that limits only slots.
     public static let unlimited = try! Limit(tokens: 1_000_000_000, per: 1_000_000_000, burst: 1_000_000_000)
 }
 

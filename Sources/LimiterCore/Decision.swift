@@ -20,17 +20,17 @@ public struct Decision: Equatable, Sendable {
         case overloaded
         /// The cluster has not been formed yet.
         case starting
-        /// Some nodes run an older version, which does not know such requests.
+        /// Some nodes run an older version, which does not support such requests.
         case notUpgraded
     }
 
     public var outcome: Outcome
     /// Why the outcome is ``Outcome/unavailable``.
-    public var cause: Cause
+    public var cause: Cause = .none
     /// True if the node was cut off from the owner and the rule's `onIsolation` decided.
-    public var isIsolated: Bool
+    public var isIsolated = false
     /// True if the rule is a shadow rule that would have refused.
-    public var isShadowed: Bool
+    public var isShadowed = false
     /// Tokens in a full bucket.
     public var limit: Int64
     /// Whole tokens left, as far as the deciding node knows.
@@ -44,13 +44,10 @@ public struct Decision: Equatable, Sendable {
     public var dueIn: Int64
 
     public init(
-        outcome: Outcome, cause: Cause = .none, isIsolated: Bool = false, isShadowed: Bool = false, limit: Int64,
-        remaining: Int64 = 0, retryAfter: Int64 = -1, resetAfter: Int64 = 0, dueIn: Int64 = 0
+        outcome: Outcome, limit: Int64, remaining: Int64 = 0, retryAfter: Int64 = -1, resetAfter: Int64 = 0,
+        dueIn: Int64 = 0
     ) {
         self.outcome = outcome
-        self.cause = cause
-        self.isIsolated = isIsolated
-        self.isShadowed = isShadowed
         self.limit = limit
         self.remaining = remaining
         self.retryAfter = retryAfter
@@ -62,6 +59,8 @@ public struct Decision: Equatable, Sendable {
 
     /// A request that nobody could decide, with the reason.
     public static func unavailable(_ cause: Cause, limit: Int64) -> Decision {
-        Decision(outcome: .unavailable, cause: cause, limit: limit)
+        var decision = Decision(outcome: .unavailable, limit: limit)
+        decision.cause = cause
+        return decision
     }
 }

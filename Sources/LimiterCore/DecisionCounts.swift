@@ -5,7 +5,7 @@ public struct RuleDecisions: Equatable, Sendable, BitwiseCopyable {
     /// Over the limit, and allowed because the rule is a shadow rule.
     public var shadowed: UInt64 = 0
     public var unavailable: UInt64 = 0
-    /// Tokens that embedded clients have spent from their allowances. They do not say how many requests that were.
+    /// Tokens that embedded clients have spent from their allowances.
     public var clientTokens: UInt64 = 0
 
     public init(
@@ -19,7 +19,7 @@ public struct RuleDecisions: Equatable, Sendable, BitwiseCopyable {
         self.clientTokens = clientTokens
     }
 
-    /// Wraps instead of trapping, because one number comes from messages.
+    /// Wraps instead of trapping, because numbers come from messages.
     public static func &+ (a: RuleDecisions, b: RuleDecisions) -> RuleDecisions {
         RuleDecisions(
             allowed: a.allowed &+ b.allowed, limited: a.limited &+ b.limited, shadowed: a.shadowed &+ b.shadowed,
@@ -33,24 +33,32 @@ public struct RuleDecisions: Equatable, Sendable, BitwiseCopyable {
 /// Counts decisions by rule, for one shard or one thread.
 ///
 /// Counting costs one addition on memory that the deciding thread has locked already. The counters follow a rule when
-/// its place changes, and end with it.
+/// its index changes, and are deleted with it.
 public struct DecisionCounts: ~Copyable {
     private struct Row: BitwiseCopyable {
-        var version: UInt64 = 0
+        var hash: UInt64 = 0
         var decisions = RuleDecisions()
+    }
+
+    /// Identifies a rule's counters, even after the rules have changed.
+    package struct RuleReference: Sendable {
+        let index: Int32
+        let hash: UInt64
     }
 
     /// Where the counters go when the rules have changed.
     public struct Renumbering: Sendable {
-        /// The version of each rule.
-        fileprivate var versions: [UInt64]
-        /// For each of the rules before the change, its place among those after it; nil if it is gone.
+        /// The hash of each rule's name.
+        fileprivate var hashes: [UInt64]
+        /// The new index of each old rule; nil if the rule is gone.
         fileprivate var places: [Int?]
+        fileprivate var rowsByHash: [UInt64: Int]
 
-        /// The way from the rules of `old` to those of `new`.
+        /// Maps the rules of `old` to those of `new`.
         public init(from old: RuleDirectory?, to new: RuleDirectory) {
-            versions = new.rules.map(\.version)
+            hashes = new.ruleHashes
             places = []
+            rowsByHash = Dictionary(zip([0] + new.ruleHashes, 0...)) { first, _ in first }
             // Both are sorted by name.
             var next = 0
             for versioned in old?.rules ?? [] {
@@ -61,11 +69,13 @@ public struct DecisionCounts: ~Copyable {
         }
     }
 
-    /// Only this value uses the memory: an array would check that with every decision. First come the limits that
-    /// callers bring, then the rules. The row at ``last`` is for versions of rules that are no longer in force, and for
-    /// everything until the rules are known.
+    /// Raw memory, because an array would check for uniqueness on every decision. The first row is for caller-supplied
+    /// limits, and the rules follow. The row at ``last`` is for deleted rules, and for all requests until the rules are
+    /// known.
     private var rows: UnsafeMutablePointer<Row>
     private var last = 0
+    /// Finds the row of a rule whose index has changed. All shards share its storage.
+    private var rowsByHash: [UInt64: Int] = [:]
 
     public init() {
         rows = .allocate(capacity: 1)
@@ -76,10 +86,10 @@ public struct DecisionCounts: ~Copyable {
 
     /// The rules have changed.
     public mutating func follow(_ change: Renumbering) {
-        let newLast = change.versions.count + 1
+        let newLast = change.hashes.count + 1
         let new = UnsafeMutablePointer<Row>.allocate(capacity: newLast + 1)
         new.initialize(repeating: Row(), count: newLast + 1)
-        for (i, version) in change.versions.enumerated() { new[i + 1].version = version }
+        for (i, hash) in change.hashes.enumerated() { new[i + 1].hash = hash }
         new[newLast].decisions = rows[last].decisions
         if last > 0 { new[0].decisions = rows[0].decisions }
         for (i, place) in change.places.enumerated() where i + 1 < last {
@@ -87,32 +97,50 @@ public struct DecisionCounts: ~Copyable {
         }
         rows.deallocate()
         (rows, last) = (new, newLast)
+        rowsByHash = change.rowsByHash
     }
 
     /// The row of a rule. A request may have been decided by a directory that was replaced a moment ago.
     @inline(__always)
-    private func row(_ index: Int32, _ version: UInt64) -> Int {
+    private func row(_ index: Int32, _ hash: UInt64) -> Int {
         let row = Int(index) &+ 1
-        return UInt(bitPattern: row) < UInt(bitPattern: last) && rows[row].version == version ? row : last
+        return UInt(bitPattern: row) < UInt(bitPattern: last) && rows[row].hash == hash ? row : movedRow(hash)
     }
 
-    /// Counts an allowed request for the rule with this place and version.
+    @inline(never)
+    private func movedRow(_ hash: UInt64) -> Int { rowsByHash[hash] ?? last }
+
+    /// Counts an allowed request for the rule with this place and hash.
     @inline(__always)
-    mutating func noteAllowed(_ index: Int32, _ version: UInt64) {
-        rows[row(index, version)].decisions.allowed &+= 1
+    mutating func noteAllowed(_ index: Int32, _ hash: UInt64) {
+        rows[row(index, hash)].decisions.allowed &+= 1
     }
 
     /// Counts a request over the limit.
     @inline(__always)
-    mutating func noteLimited(_ index: Int32, _ version: UInt64, isShadowed: Bool) {
-        let row = row(index, version)
+    mutating func noteLimited(_ index: Int32, _ hash: UInt64, isShadowed: Bool) {
+        let row = row(index, hash)
         if isShadowed { rows[row].decisions.shadowed &+= 1 } else { rows[row].decisions.limited &+= 1 }
     }
 
     /// Counts what was decided about requests for `bucket`.
     public mutating func add(_ decisions: RuleDecisions, for bucket: borrowing RequestedBucket) {
-        let row = row(bucket.ruleIndex, bucket.ruleVersion)
+        add(decisions, for: RuleReference(index: bucket.ruleIndex, hash: bucket.ruleHash))
+    }
+
+    package mutating func add(_ decisions: RuleDecisions, for rule: RuleReference) {
+        let row = row(rule.index, rule.hash)
         rows[row].decisions = rows[row].decisions &+ decisions
+    }
+
+    /// Counts decisions of the rule at `place` in the newest directory; -1 is for limits that callers supply.
+    mutating func add(_ decisions: RuleDecisions, at place: Int) {
+        precondition((0..<last).contains(place + 1), "no rule at place \(place)")
+        rows[place + 1].decisions = rows[place + 1].decisions &+ decisions
+    }
+
+    mutating func reset() {
+        for i in 0...last { rows[i].decisions = RuleDecisions() }
     }
 
     /// Adds the counts of another shard, which has followed the same changes.
@@ -121,8 +149,7 @@ public struct DecisionCounts: ~Copyable {
         for i in 0...last { rows[i].decisions = rows[i].decisions &+ other.rows[i].decisions }
     }
 
-    /// What was decided by each rule of `directory`, which is the newest one that was followed. Rules without any
-    /// request are left out.
+    /// The decisions of each rule in `directory`, which must be the last one followed. Omits rules without requests.
     public func byRule(of directory: RuleDirectory) -> [(rule: String, decisions: RuleDecisions)] {
         (0...last).compactMap { i in
             guard rows[i].decisions != RuleDecisions() else { return nil }
@@ -135,5 +162,5 @@ public struct DecisionCounts: ~Copyable {
     }
 }
 
-/// Only one thread at a time has the value, and nobody else has its memory.
+/// Only one thread owns the value at a time, and its memory is never shared.
 extension DecisionCounts: @unchecked Sendable {}

@@ -3,36 +3,34 @@ import Synchronization
 /// A request that the table could not decide, on its way to the node's runtime.
 public struct PendingRequest: Sendable {
     public var bucket: RequestedBucket
-    /// The key's bytes, for its rule's earlier versions and for people. The bucket is already known.
+    /// The key's bytes, for its rule's earlier versions and for display. The bucket is already known.
     public var key: [UInt8]
-    /// Tokens; 0 only looks.
+    /// The number of tokens; 0 for a read-only request.
     public var cost: Int64
     public var purpose: Purpose
     /// How long the caller would wait for its turn, in nanoseconds: at most the rule's own delay.
     public var maximumWait: Int64
     /// Whether the caller may want to put the tokens back. Then the decision comes with its ``HeldSpan``.
-    public var gathers: Bool
+    public var gathers = false
     /// The part of the bucket that it cannot use, in nanoseconds of virtual time, because it comes from a client that
     /// has had more than its share.
-    public var closed: Int64
+    public var closed: Int64 = 0
     /// The caller's own number for the request, returned with the decision.
     public var number: UInt64
 
     public init(
         bucket: RequestedBucket, key: [UInt8], cost: Int64, purpose: Purpose = .take, maximumWait: Int64 = 0,
-        gathers: Bool = false, closed: Int64 = 0, number: UInt64
+        number: UInt64
     ) {
         self.bucket = bucket
         self.key = key
         self.cost = cost
         self.purpose = purpose
         self.maximumWait = maximumWait
-        self.gathers = gathers
-        self.closed = closed
         self.number = number
     }
 
-    /// The virtual time that it is about, in nanoseconds; nil if no such request can ever succeed.
+    /// Its cost in virtual time, in nanoseconds; nil if no such request can ever succeed.
     public var time: Int64? {
         switch purpose {
         case .take: bucket.time(of: cost)
@@ -62,7 +60,7 @@ public protocol PendingRequestHandler: AnyObject, Sendable {
     func submit(_ requests: [PendingRequest], to sink: any DecisionSink)
 }
 
-/// Hears of every admission from the table; only for the decision log of tests (a debug flag).
+/// Observes every admission from the table; only for the decision log of tests (a debug flag).
 public protocol AdmissionObserver: Sendable {
     func admitted(_ bucket: RequestedBucket, cost: Int64, at clock: ClockTime)
 }
@@ -84,14 +82,14 @@ public final class DecisionPath: Sendable {
     private nonisolated(unsafe) let shards: UnsafeMutablePointer<Shard>  // never reassigned; each shard locks itself
     private let shardMask: Int
     private let directoryBox: Mutex<RuleDirectory?>
-    private let recorder = Mutex<Recorder?>(nil)
+    private let recorder = Callback<(WatchedRequest, RuleDirectory)>()
     private let directoryGeneration: Atomic<Int>
     private let observer: (any AdmissionObserver)?
     /// Checking the optional existential would cost a quarter of a decision; a flag does not.
     private let hasObserver: Bool
 
     public let trials = Trials()
-    /// Hears of every decided request, with the rules in force.
+    /// Receives every decided request, with the rules in force.
     public typealias Recorder = @Sendable (WatchedRequest, RuleDirectory) -> Void
     /// Reads this process's clock.
     public let clock: @Sendable () -> ClockTime
@@ -121,8 +119,7 @@ public final class DecisionPath: Sendable {
 
     // MARK: Rules
 
-    /// The rules in force; nil until the cluster has been formed. Keep it and ask ``generation`` whether there is a
-    /// newer one.
+    /// The rules in force; nil until the cluster has been formed. Cache it, and check ``generation`` for a newer one.
     public var directory: RuleDirectory? { directoryBox.withLock { $0 } }
 
     /// Grows with every new ``directory``.
@@ -130,19 +127,19 @@ public final class DecisionPath: Sendable {
 
     /// Replaces the rules in force.
     public func setDirectory(_ directory: RuleDirectory) {
-        let isRecorded = recorder.withLock { $0 != nil }
+        let isRecorded = recorder.isSet
         replaceDirectory(by: isRecorded ? RuleDirectory(directory, isRecorded: true) : directory)
     }
 
-    /// From now on, `recorder` hears of all requests; nil ends that. Call it where the rules are set, too.
+    /// Sends all future requests to `recorder`; nil stops recording. Call it from the same context that sets the rules.
     public func record(to recorder: Recorder?) {
-        self.recorder.withLock { $0 = recorder }
+        if let recorder { self.recorder.set { recorder($0.0, $0.1) } } else { self.recorder.set(nil) }
         if let directory { replaceDirectory(by: RuleDirectory(directory, isRecorded: recorder != nil)) }
     }
 
-    /// Reports a request to whoever records.
+    /// Reports a request to the recorder, if there is one.
     func record(_ request: WatchedRequest, _ directory: RuleDirectory) {
-        if let recorder = recorder.withLock({ $0 }) { recorder(request, directory) }
+        recorder.call((request, directory))
     }
 
     private func replaceDirectory(by directory: RuleDirectory) {
@@ -155,13 +152,31 @@ public final class DecisionPath: Sendable {
     }
 
     /// What was decided here without asking an owner, by rule.
-    public var decisionsByRule: [(rule: String, decisions: RuleDecisions)] {
+    public var decisionsByRule: [(rule: String, decisions: RuleDecisions)] { sumDecisions(resetting: false) }
+
+    /// The local decisions since the last call, for a client that passes it on to its node.
+    package func takeDecisions() -> [(rule: String, decisions: RuleDecisions)] { sumDecisions(resetting: true) }
+
+    /// Counts what a client has decided without asking. An unknown rule is ignored.
+    package func count(_ decisions: RuleDecisions, ofRule name: String) {
+        directoryBox.withLock { directory in
+            guard let rules = directory?.rules,
+                let place = name == RuleDirectory.adHocName ? -1 : rules.place(ofRule: name)
+            else { return }
+            withTable(for: .none) { $0.decisions.add(decisions, at: place) }
+        }
+    }
+
+    private func sumDecisions(resetting: Bool) -> [(rule: String, decisions: RuleDecisions)] {
         // Under this lock, all shards have followed the same change.
         directoryBox.withLock { directory in
             guard let directory else { return [] }
             var sum = DecisionCounts()
             sum.follow(DecisionCounts.Renumbering(from: nil, to: directory))
-            withEachTable { sum.add($0.decisions) }
+            withEachTable { table in
+                sum.add(table.decisions)
+                if resetting { table.decisions.reset() }
+            }
             return sum.byRule(of: directory)
         }
     }
@@ -180,8 +195,8 @@ extension DecisionPath: AllowanceStore {
         for i in 0...shardMask { shards[i].table.withLock { body(&$0) } }
     }
 
-    /// Does what every store does, in code that is compiled for this one. From another module, the generic function
-    /// would take twice as long.
+    /// A specialised copy of the function that all stores share. From another module, the generic function would take
+    /// twice as long.
     public func decide(_ bucket: borrowing RequestedBucket, cost: Int64, drift: DriftBound, now: ClockTime) -> Decision?
     {
         decideFromTable(bucket, cost: cost, drift: drift, now: now)

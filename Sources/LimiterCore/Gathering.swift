@@ -24,29 +24,43 @@ public struct Gathering: Sendable {
         }
     }
 
-    public let permits: [Permit]
+    public private(set) var permits: [Permit]
     private let drift: DriftBound
     /// What was decided about each permit.
     public private(set) var decisions: [Decision?]
     private var held: [HeldTokens] = []
-    /// Whether the request was refused before anything was gathered. Then only some permits have a decision.
-    public private(set) var isRefusedAtOnce = false
+    /// What the table said about each permit, if that refused the request before anything was gathered.
+    private var refusals: [Decision?] = []
+    /// Whether each permit gets a decision, even if the request is refused at once.
+    private let decidesAll: Bool
 
-    /// Takes what the allowances have; the others are ``missing``. No cost may be above its burst: that must cost
-    /// nothing. Without `needsAll`, the caller decides whether one refusal refuses the request.
+    /// Takes what the allowances can supply. The remaining permits are ``missing``. No cost may exceed its burst,
+    /// because such a request must not take any tokens.
+    ///
+    /// One refusal fails the whole request, unless the caller has a rule of its own. `failsWith` gets the table's
+    /// refusal of each permit, or nil. If it returns true, all costs become 0, and the buckets are only read.
     public init(
-        _ permits: [Permit], from store: some AllowanceStore, drift: DriftBound, now: ClockTime, needsAll: Bool = true
+        _ permits: [Permit], from store: some AllowanceStore, drift: DriftBound, now: ClockTime,
+        failsWith: (([Decision?]) -> Bool)? = nil
     ) {
         precondition(!permits.isEmpty, "nothing to gather")
         self.permits = permits
         self.drift = drift
+        decidesAll = failsWith != nil
         decisions = Array(repeating: nil, count: permits.count)
-        if needsAll {
-            decisions = permits.map { store.refusal(of: $0.cost, by: $0.bucket, drift: drift, now: now) }
-            isRefusedAtOnce = decisions.contains { $0 != nil }
+        // If the owner of the only permit is asked in any case, it knows better than the table.
+        let known =
+            decidesAll && permits.count == 1
+            ? decisions : permits.map { store.refusal(of: $0.cost, by: $0.bucket, drift: drift, now: now) }
+        if failsWith?(known) ?? known.contains(where: { $0 != nil }) {
+            refusals = known
+            guard decidesAll else {
+                decisions = known
+                return
+            }
+            for i in permits.indices { self.permits[i].cost = 0 }
         }
-        guard !isRefusedAtOnce else { return }
-        for (i, permit) in permits.enumerated() {
+        for (i, permit) in self.permits.enumerated() {
             guard
                 let (tokens, decision) = store.hold(
                     permit.bucket, key: permit.key, cost: permit.cost, drift: drift, now: now)
@@ -56,13 +70,23 @@ public struct Gathering: Sendable {
         }
     }
 
+    /// Whether the request was refused before anything was gathered. It stays refused, whatever the owners answer.
+    public var isRefusedAtOnce: Bool { !refusals.isEmpty }
+
+    private var asksOwners: Bool { decidesAll || !isRefusedAtOnce }
+
+    /// The table's refusal of a permit, if the request was refused at once. The owner may have tokens again by now.
+    package func refusal(of index: Int) -> Decision? { isRefusedAtOnce ? refusals[index] : nil }
+
     /// The permits that are not decided yet: their owners have to be asked.
-    public var missing: [Int] { isRefusedAtOnce ? [] : decisions.indices.filter { decisions[$0] == nil } }
+    public var missing: [Int] { asksOwners ? decisions.indices.filter { decisions[$0] == nil } : [] }
 
     /// What to ask the owner of a missing permit.
     public func request(for index: Int, number: UInt64) -> PendingRequest {
         let permit = permits[index]
-        return PendingRequest(bucket: permit.bucket, key: permit.key, cost: permit.cost, gathers: true, number: number)
+        var request = PendingRequest(bucket: permit.bucket, key: permit.key, cost: permit.cost, number: number)
+        request.gathers = true
+        return request
     }
 
     /// The owner's answer, and the span that came with it.
@@ -87,17 +111,18 @@ public struct Gathering: Sendable {
 
     private var isRefused: Bool { decisions.contains { $0.map { !$0.isAllowed } ?? false } }
 
-    // MARK: Ending it, in one of four ways, once
+    // MARK: Finishing (exactly once)
 
-    /// Spends all that was gathered, or puts it back. Returns the permit that decided, with its decision: of the
-    /// refused ones the one with the longest wait, otherwise the one with the smallest part of its bucket left.
+    /// Spends all gathered tokens, or puts them back. Returns the deciding permit and its decision. That is the refused
+    /// permit with the longest wait. If none was refused, it is the permit with the smallest fraction of its bucket
+    /// left.
     public func finish(on store: some AllowanceStore, now: ClockTime) -> (index: Int, decision: Decision) {
         precondition(isComplete, "a gathering was finished before each permit was decided")
         let isAllowed = !isRefused
         finish(isAdmitted: isAllowed, on: store, now: now)
         let decided = decisions.enumerated().compactMap { i, decision in decision.map { (index: i, decision: $0) } }
         let deciding = isAllowed ? decided : decided.filter { !$0.decision.isAllowed }
-        // The first of equals.
+        // Ties go to the first permit.
         return deciding.dropFirst().reduce(deciding[0]) { chosen, next in
             let isNext =
                 isAllowed
@@ -112,7 +137,7 @@ public struct Gathering: Sendable {
         finish(isAdmitted: false, on: store, now: now)
     }
 
-    /// Spends all that was gathered, or puts it back, as the caller has decided by ``decisions``.
+    /// Spends all that was gathered, or puts it back, as the caller has decided from ``decisions``.
     public func finish(isAdmitted: Bool, on store: some AllowanceStore, now: ClockTime) {
         for tokens in held {
             // Tokens that an owner has just granted go back to that owner. What came from an allowance stays in it.
@@ -122,10 +147,10 @@ public struct Gathering: Sendable {
         if !isAdmitted { tellRefusal(on: store, now: now) }
     }
 
-    /// Tells those who watch a bucket that it has refused the whole request. If others have refused it as well, it does
-    /// not matter what this one says.
+    /// Notifies a bucket's watchers if that bucket alone refused the request. If others refused too, its decision made
+    /// no difference.
     private func tellRefusal(on store: some AllowanceStore, now: ClockTime) {
-        let refusals = permits.indices.filter { decisions[$0].map { !$0.isAllowed } ?? !isRefusedAtOnce }
+        let refusals = permits.indices.filter { decisions[$0].map { !$0.isAllowed } ?? asksOwners }
         guard refusals.count == 1, let decision = decisions[refusals[0]] else { return }
         let permit = permits[refusals[0]]
         store.tell(decision, about: permit.bucket, key: permit.key, cost: permit.cost, at: now)
@@ -143,8 +168,14 @@ public struct Gathering: Sendable {
         return (decision, held.first.map { Reservation($0, drift: drift, deadline: deadline) })
     }
 
+    /// Keeps all that was gathered until `deadline`, because the caller has admitted the request based on
+    /// ``decisions``.
+    package func reserveAll(until deadline: ClockTime) -> [Reservation] {
+        held.map { Reservation($0, drift: drift, deadline: deadline) }
+    }
+
     private static func isScarcer(_ a: Decision, _ b: Decision) -> Bool {
-        // remaining / limit, in whole numbers.
+        // remaining / limit, in integer arithmetic.
         let (x, y) = (
             a.remaining.multipliedFullWidth(by: max(1, b.limit)), b.remaining.multipliedFullWidth(by: max(1, a.limit))
         )

@@ -10,11 +10,11 @@ struct HeldTokens: Sendable {
     var span: HeldSpan?
     /// When they were taken out of an allowance here; nil if they came from the owner, which has counted them.
     var takenAt: ClockTime?
-    /// What the caller heard when it got them.
+    /// The decision that the caller got with them.
     var decision: Decision?
     var purpose = Purpose.take
 
-    /// Spends `used` of them, and puts the others among the allowances. With `returns`, or if there is no room, the
+    /// Spends `used` of them, and puts the rest back into the allowances. With `returns`, or if there is no room, the
     /// next report takes them to the owner, so that any node can use them.
     func settle(
         used: Int64, returns: Bool = false, on store: some AllowanceStore, drift: DriftBound, now: ClockTime
@@ -24,7 +24,8 @@ struct HeldTokens: Sendable {
         let scaled = drift.longest(now.ns)
         store.withTable(for: bucket.id) { table in
             if used > 0, takenAt != nil { table.noteUse(of: used, bucket.id) }
-            guard used < cost, let span, let time = bucket.time(of: used) else { return }
+            // The owner keeps a receipt until it is settled, even if nothing is left.
+            guard let span, used < cost || span.end.isReceipt, let time = bucket.time(of: used) else { return }
             var settled = SettledReservation(bucket: bucket, key: key, span: span, used: time)
             settled.isStored = table.putBack(settled.rest, of: bucket.id, scaled: scaled)
             if returns || !settled.isStored { table.settle(settled) }
@@ -51,7 +52,7 @@ extension AllowanceStore {
                 let standing = table.standing(bucket.id, scaled: scaled)
             else { return nil }
             let tat = AxisTime(ns: max(standing.lastTat.ns, standing.axis.ns) - standing.held)
-            table.decisions.noteAllowed(bucket.ruleIndex, bucket.ruleVersion)
+            table.decisions.noteAllowed(bucket.ruleIndex, bucket.ruleHash)
             let decision = bucket.decision(allowed: true, cost: cost, tat: tat, at: standing.axis)
             return (
                 HeldTokens(bucket: bucket, key: key, cost: cost, span: span, takenAt: now, decision: decision),
@@ -60,17 +61,17 @@ extension AllowanceStore {
         }
     }
 
-    /// The decision about a request that its bucket would surely refuse; nil if it may pass. It takes no tokens.
+    /// The decision about a request that its bucket would certainly refuse; nil if it may pass. It takes no tokens.
     public func refusal(
         of cost: Int64, by bucket: RequestedBucket, drift: DriftBound, now: ClockTime
     ) -> Decision? {
-        guard !bucket.shadow, let time = bucket.time(of: cost) else { return nil }
+        guard !bucket.isShadow, let time = bucket.time(of: cost) else { return nil }
         return withTable(for: bucket.id) { table in
             guard
                 let (tat, axis) = table.refusal(
                     bucket.id, time: time, tolerance: bucket.room, scaled: drift.longest(now.ns))
             else { return nil }
-            table.decisions.noteLimited(bucket.ruleIndex, bucket.ruleVersion, isShadowed: false)
+            table.decisions.noteLimited(bucket.ruleIndex, bucket.ruleHash, isShadowed: false)
             return bucket.decision(allowed: false, cost: cost, tat: tat, at: axis)
         }
     }

@@ -10,17 +10,21 @@ public struct HotKey: Decodable, Equatable, Sendable {
     public var holders: Int
     public var admittedPerSecond: Double
     public var refusedPerSecond: Double
+    /// The number of the key's range.
+    public var range = 0
+    /// The node that owns the range; nil if none does.
+    public var owner: Int?
 
     public init(
-        key: String, rule: String, tokens: Int64, limit: Int64, holders: Int, admittedPerSecond: Double,
-        refusedPerSecond: Double
+        key: String, rule: String, tokens: Int64, limit: Int64, holders: Int,
+        perSecond: (admitted: Double, refused: Double)
     ) {
         self.key = key
         self.rule = rule
         self.tokens = tokens
         self.limit = limit
         self.holders = holders
-        self.admittedPerSecond = admittedPerSecond
-        self.refusedPerSecond = refusedPerSecond
+        admittedPerSecond = perSecond.admitted
+        refusedPerSecond = perSecond.refused
     }
 }

@@ -1,8 +1,9 @@
 /// A keyed hash. Without the secret, nobody can construct collisions: SipHash-1-3 with 128 bits of result (Aumasson and
 /// Bernstein, "SipHash: a fast short-input PRF", 2012; its reference code's 128-bit variant).
 ///
-/// One pass over the key gives two results: the range, which depends on (rule, key) alone, so that all versions of a
-/// bucket live with one owner, and the identity, which depends on the version or the caller's own parameters as well.
+/// One pass over the key gives the range and the identity. The range depends only on the rule and the key, so all
+/// versions of a bucket have the same owner. The identity also depends on the version, or on the caller's own
+/// parameters.
 public struct KeyedHash: Sendable, BitwiseCopyable {
     /// The 128-bit secret.
     public let secret: (UInt64, UInt64)
@@ -26,13 +27,13 @@ public struct KeyedHash: Sendable, BitwiseCopyable {
         return state.finish64()
     }
 
-    /// The bucket of `key` under the rule with hash `seed`, whose arithmetic is told apart by `identity`.
+    /// The bucket of `key` under the rule with hash `seed`. `identity` separates buckets with different arithmetic.
     @inline(__always)
     public func bucket(rule seed: UInt64, key: RawSpan, identity: (UInt64, UInt64), tau: Int64) -> (RangeID, BucketID) {
         KeyedHash.bucket(prefix(ofRule: seed), key: key, identity: identity) { _ in tau }
     }
 
-    /// What all buckets of a rule start from: worth keeping beside the rule.
+    /// The hash state that all buckets of a rule start from. Cache it with the rule.
     @inline(__always)
     func prefix(ofRule seed: UInt64) -> SipState {
         var state = SipState(secret)
@@ -59,8 +60,7 @@ public struct KeyedHash: Sendable, BitwiseCopyable {
     }
 }
 
-/// SipHash's four words, with the number of rounds of SipHash-1-3 unless a test asks for those of the published
-/// vectors.
+/// SipHash's four state words. It runs SipHash-1-3, unless a test asks for the round counts of the published vectors.
 package struct SipState: BitwiseCopyable {
     private var v0, v1, v2, v3: UInt64
 
@@ -93,7 +93,7 @@ package struct SipState: BitwiseCopyable {
         v0 ^= word
     }
 
-    /// The bytes, then a word of the last up to seven with the length on top.
+    /// Absorbs the bytes. The final word holds the remaining 0 to 7 bytes, with the length in its top byte.
     @inline(__always)
     package mutating func absorb(_ bytes: RawSpan, rounds: Int = 1) {
         let count = bytes.byteCount
@@ -108,7 +108,7 @@ package struct SipState: BitwiseCopyable {
         }
     }
 
-    /// The up to seven bytes from `offset` on, in at most three loads and no loop.
+    /// Reads the remaining 0 to 7 bytes at `offset`, with at most three loads and no loop.
     @inline(__always)
     static func rest(of bytes: UnsafeRawBufferPointer, from offset: Int) -> UInt64 {
         let left = bytes.count &- offset
@@ -131,7 +131,7 @@ package struct SipState: BitwiseCopyable {
 
     @inline(__always)
     package mutating func finish64(rounds: Int = 3) -> UInt64 {
-        // 0xff as in SipHash-64: a finish of its own kind, so that it says nothing about the 128-bit one.
+        // 0xff as in SipHash-64. The finalisation differs, so this result reveals nothing about the 128-bit one.
         v2 ^= 0xff
         for _ in 0..<rounds { round() }
         return v0 ^ v1 ^ v2 ^ v3

@@ -29,7 +29,7 @@ public struct KeyedTable<Value: BitwiseCopyable>: ~Copyable {
     /// How many values fit.
     public let capacity: Int
 
-    /// An empty table for at most `capacity` values, from 1 upwards, with room for `reserved` of them from the start.
+    /// An empty table for up to `capacity` values (at least 1). It preallocates room for `reserved` of them.
     public init(capacity: Int, reserved: Int = 0) {
         precondition(capacity >= 1, "a table needs room for at least one value")
         self.capacity = capacity
@@ -117,7 +117,7 @@ public struct KeyedTable<Value: BitwiseCopyable>: ~Copyable {
         var hole = position
         var i = (hole + 1) & mask
         while cells[i].id.high != 0 {
-            // May the value at i stand in the hole? Only if its home is not strictly between the hole and i.
+            // The value at i can move into the hole only if its home is not strictly between the hole and i.
             if (i - home(cells[i].id)) & mask >= (i - hole) & mask {
                 cells[hole] = cells[i]
                 hole = i
@@ -131,8 +131,8 @@ public struct KeyedTable<Value: BitwiseCopyable>: ~Copyable {
     /// Looks at the next `steps` cells, starting where the last sweep ended, and removes the values for which
     /// `removing` is true.
     ///
-    /// Returns the identity and the `rank` of the value with the lowest rank among those that it saw and kept, so that
-    /// a full table can forget it; nil if it saw none. The cost is `steps`, whatever the size of the table.
+    /// Returns the identity and the `rank` of the lowest-ranked value that it visited and kept, so that a full table
+    /// can evict it; nil if it saw none. The cost is `steps`, whatever the size of the table.
     @inlinable
     public mutating func sweep(
         _ steps: Int, rank: (BucketID, Value) -> Int64? = { _, _ in nil }, removing: (BucketID, Value) -> Bool
@@ -157,7 +157,7 @@ public struct KeyedTable<Value: BitwiseCopyable>: ~Copyable {
         used = 0
     }
 
-    /// Calls `body` with each identity and value, in the order of their cells: the same for the same operations.
+    /// Calls `body` with each identity and value, in cell order. The order is deterministic.
     @inlinable
     public func forEach(_ body: (BucketID, Value) -> Void) {
         for i in 0...mask where cells[i].id.high != 0 { body(cells[i].id, cells[i].value) }

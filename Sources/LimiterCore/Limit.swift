@@ -1,4 +1,4 @@
-/// Why there is no such limit. The text says what to change.
+/// Why a limit is invalid. The text says what to change.
 public struct LimitError: Error, Equatable, CustomStringConvertible {
     public var description: String
 
@@ -11,9 +11,9 @@ public struct LimitError: Error, Equatable, CustomStringConvertible {
 /// multiple of it. So a full bucket holds exactly its burst, and rounding never admits more (ATM Forum Traffic
 /// Management 4.1, section 4.4.2; design, section 2).
 public struct Limit: Hashable, Sendable, BitwiseCopyable {
-    /// Tokens that come back per ``period``.
+    /// The number of tokens refilled per ``period``.
     public let tokens: Int64
-    /// Nanoseconds in which ``tokens`` tokens come back.
+    /// The time to refill ``tokens`` tokens, in nanoseconds.
     public let period: Int64
     /// Tokens in a full bucket.
     public let burst: Int64
@@ -29,7 +29,7 @@ public struct Limit: Hashable, Sendable, BitwiseCopyable {
     /// The shortest emission interval of a unit: 100 ns, that is ten million units a second.
     static let minimumInterval: Int64 = 100
 
-    /// A bucket of `burst` tokens that gets back `tokens` tokens per `period` nanoseconds.
+    /// A bucket of `burst` tokens that refills at `tokens` tokens per `period` nanoseconds.
     ///
     /// Throws if a number is not positive, or if the bucket would take more than 36 years to fill.
     public init(tokens: Int64, per period: Int64, burst: Int64) throws(LimitError) {
@@ -81,7 +81,7 @@ public struct Limit: Hashable, Sendable, BitwiseCopyable {
     /// The virtual time that `cost` tokens take, or nil if no bucket can ever hold that many (or `cost` is negative).
     public func time(of cost: Int64) -> Int64? { BucketTerms(self).time(of: cost, for: .critical) }
 
-    /// The whole tokens in `time` nanoseconds of virtual time; 0 for negative ones.
+    /// The whole tokens in `time` nanoseconds of virtual time; 0 if `time` is negative.
     public func tokens(in time: Int64) -> Int64 { BucketTerms(self).tokens(in: time) }
 
     /// ``BucketTerms/identity`` without its division, which would slow down every request that brings a limit.
@@ -89,6 +89,6 @@ public struct Limit: Hashable, Sendable, BitwiseCopyable {
         BucketTerms(self).identity(burst: unit == 1 ? burst : burst / unit * unit)
     }
 
-    /// The tokens per second, for people.
+    /// The tokens per second, for display.
     public var ratePerSecond: Double { Double(tokens) * 1e9 / Double(period) }
 }

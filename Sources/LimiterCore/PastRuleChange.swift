@@ -1,13 +1,13 @@
-/// Who changed rules, and when. This is information for people: nothing decides by it.
+/// Who changed rules, and when. It is informational only: no decision depends on it.
 public struct ChangeOrigin: Hashable, Sendable {
-    /// The name of a token; `user:NAME` where a node needs no tokens; empty if nobody is known.
+    /// The name of an access token, or `user:NAME` on a node that requires none. Empty if the author is unknown.
     public let author: String
-    /// What the wall clock of the node that accepted the change showed, in milliseconds since 1970.
+    /// The wall-clock time on the node that accepted the change, in milliseconds since 1970.
     public let wallTimeMs: Int64
 
     /// The maximum length of an author, in bytes. The rest is cut off.
     public static let maximumAuthorBytes = 80
-    /// For changes of which nothing is known.
+    /// For changes of unknown origin.
     public static let unknown = ChangeOrigin(author: "", wallTimeMs: 0)
 
     public init(author: String, wallTimeMs: Int64) {
@@ -20,7 +20,7 @@ public struct ChangeOrigin: Hashable, Sendable {
 
 /// A change of one rule, as the cluster remembers it.
 public struct PastRuleChange: Hashable, Sendable {
-    /// The index of the log entry with the change. All rules can be taken back to this version.
+    /// The index of the log entry with the change. All rules can be rolled back to this version.
     public var version: UInt64
     public var name: String
     public var origin: ChangeOrigin

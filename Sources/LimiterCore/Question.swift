@@ -9,13 +9,13 @@
 ///     …                                              // when the answer comes:
 ///     return question.answer(decision)
 public enum Question: Equatable, Sendable {
-    /// Tokens. If they are not due yet, the caller has to wait for its turn.
+    /// Takes tokens. If they are not due yet, the caller has to wait for its turn.
     case take
-    /// The state of the bucket. That takes no tokens, so nobody waits for a turn.
+    /// Reads the state of the bucket. That takes no tokens, so nobody waits for a turn.
     case look
-    /// The state of the bucket, because the request asks for more tokens than it can ever get.
+    /// Only reads the state of the bucket, because the request asks for more tokens than it can ever get.
     case neverPasses
-    /// Nothing: the caller gives tokens back.
+    /// Gives tokens back.
     case giveBack
 
     /// The question of a request for `cost` tokens. A negative number gives tokens back.

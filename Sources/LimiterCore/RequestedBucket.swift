@@ -10,12 +10,15 @@ public struct RequestedBucket: Sendable {
     /// How long a request over the limit may wait, in nanoseconds.
     public var maximumWait: Int64 = 0
     public var onIsolation = OnIsolation.deny
-    public var shadow = false
-    /// Whether somebody wants to hear what is decided about it: see ``WatchedRequest``.
+    public var isShadow = false
+    /// Whether its decisions are reported to watchers: see ``WatchedRequest``.
     public var isWatched = false
-    /// The rule's place in its ``RuleDirectory``; -1 if the caller brought the limit.
+    /// The rule's index in its ``RuleDirectory``; -1 if the caller supplied the limit.
     public var ruleIndex: Int32 = -1
-    /// The rule's version. With ``ruleIndex`` it tells whether another directory has the same rule at the same place.
+    /// The hash of the rule's name, which finds the rule when its place has changed; 0 if the caller supplied the
+    /// limit.
+    var ruleHash: UInt64 = 0
+    /// The rule's version. Rules that were applied together have the same one.
     public var ruleVersion: UInt64 = 0
 
     /// `burst` is the number of tokens in the whole bucket; nil if only the terms are known.
@@ -26,7 +29,7 @@ public struct RequestedBucket: Sendable {
         wholeBurst = burst ?? terms.tokens(in: terms.tolerance)
     }
 
-    /// A bucket whose limit the caller brings.
+    /// A bucket whose limit the caller supplies.
     public init(id: BucketID, range: RangeID, limit: Limit) {
         self.init(id: id, range: range, terms: BucketTerms(limit), burst: limit.burst)
     }
@@ -41,7 +44,7 @@ public struct RequestedBucket: Sendable {
 
     /// The maximum number of tokens that such a request can have at a time.
     @inline(__always)
-    public var burst: Int64 { isPartlyClosed ? wholeBurst &- terms.tokens(in: terms.reserve) : wholeBurst }
+    public var burst: Int64 { isPartlyClosed ? wholeBurst &- terms.tokens(in: terms.criticalReserve) : wholeBurst }
 
     /// What this request can use of the bucket, in nanoseconds of virtual time.
     @inline(__always)
@@ -52,9 +55,9 @@ public struct RequestedBucket: Sendable {
     @inline(__always)
     public func time(of cost: Int64) -> Int64? { terms.time(of: cost, for: priority) }
 
-    /// Whether a part of the bucket is kept from this request, because it is for critical ones.
+    /// Whether part of the bucket is reserved for critical requests and so closed to this one.
     @inline(__always)
-    public var isPartlyClosed: Bool { terms.reserve > 0 && priority == .normal }
+    public var isPartlyClosed: Bool { terms.criticalReserve > 0 && priority == .normal }
 
     /// Whether this request may wait for its turn. Requests that wait use future tokens, which would use up a reserve.
     /// So if there is a reserve, only critical requests may wait.

@@ -26,7 +26,7 @@ public struct Reservation: Sendable {
     /// How many tokens are held.
     public var cost: Int64 { held.cost }
 
-    /// `actual` tokens were used, from 0 upwards; the others go back.
+    /// Ends the reservation with `actual` tokens used (0 or more). The rest go back.
     public func end(actual: Int64, on store: some AllowanceStore, now: ClockTime) -> End {
         precondition(actual >= 0, "\(actual) tokens were used")
         guard now <= deadline else {
@@ -38,7 +38,7 @@ public struct Reservation: Sendable {
         return .returned(held.span == nil ? 0 : cost - actual)
     }
 
-    /// Nobody said in time what was used: all of it counts.
+    /// Ends a reservation that was not settled in time. All of its tokens count as used.
     public func expire(on store: some AllowanceStore, now: ClockTime) {
         held.settle(used: cost, on: store, drift: drift, now: now)
     }

@@ -1,6 +1,6 @@
 package import Basics
 
-// The bytes of rules, limits and buckets, as log entries, snapshots and messages share them.
+// The encoding of rules, limits and buckets, shared by log entries, snapshots and messages.
 
 extension ByteWriter {
     package mutating func write(_ id: BucketID) {

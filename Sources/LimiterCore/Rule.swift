@@ -45,9 +45,10 @@ public struct Rule: Hashable, Sendable {
     public let reserveForCritical: Int
     /// How many requests for a key may be in progress; nil for any number.
     public package(set) var concurrency: Concurrency?
-    /// The rule beside which this one is tried: it counts the same requests and refuses none. Nil for a rule in force.
+    /// The active rule that this trial rule runs alongside; nil if this is not a trial. A trial counts the same
+    /// requests and refuses none.
     public let tries: String?
-    /// Other limits for single keys, sorted by key.
+    /// Limits for individual keys, sorted by key.
     public private(set) var overrides: [Override]
 
     public struct Override: Hashable, Sendable {
@@ -88,7 +89,7 @@ public struct Rule: Hashable, Sendable {
                 throw RuleError("rule '\(name)': it must be tried beside another rule, not '\(tries.prefix(80))'")
             }
             guard concurrency == nil else {
-                throw RuleError("rule '\(name)': slots cannot be tried, only a rate: omit 'concurrency'")
+                throw RuleError("rule '\(name)': a trial rule can limit only the rate: omit 'concurrency'")
             }
         }
         guard (0...Rule.maximumReserve).contains(reserveForCritical) else {
@@ -98,7 +99,7 @@ public struct Rule: Hashable, Sendable {
         }
         if reserveForCritical > 0 {
             if case .delay = onLimit {
-                // A request that waits is given tokens of the future, so none would be left for critical ones.
+                // A waiting request uses future tokens, so none would be left for critical requests.
                 throw RuleError(
                     "rule '\(name)': waiting requests would use what is kept for critical ones: use onLimit: reject, or keep "
                         + "nothing")
@@ -148,7 +149,7 @@ public struct Rule: Hashable, Sendable {
             }
     }
 
-    /// The same rule without other limits for single keys.
+    /// The same rule without its overrides.
     public var withoutOverrides: Rule {
         var rule = self
         rule.overrides = []

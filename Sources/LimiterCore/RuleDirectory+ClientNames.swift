@@ -1,8 +1,8 @@
-// An embedded client names the buckets that it reports, and says what their limits are. If its node believed any limit,
-// the node would hold allowances by it, and admit others from them.
+// An embedded client reports the names and limits of its buckets. The node must check those limits. Otherwise it would
+// hold allowances under a false limit, and admit other callers from them.
 
 extension RuleDirectory {
-    /// The name of a bucket's rule, also if the rule has changed since. Nil if it was deleted or has changed too often.
+    /// The name of a bucket's rule, even if the rule has changed since. Nil if it was deleted or has changed too often.
     package func ruleName(of bucket: RequestedBucket, key: [UInt8]) -> String? {
         if let name = ruleName(of: bucket) { return name }
         return rules.indices.first { predecessors(of: bucket, key: key, ruleIndex: $0) != nil }.map {
@@ -31,10 +31,12 @@ extension RuleDirectory {
         let (range, id) = KeyedHash.bucket(
             hash.prefix(ofRule: hash.seed(ofRule: rule.span.bytes)), key: key.span.bytes, identity: (version, 0)
         ) { _ in reported.terms.tolerance }
-        return (range, id) == (reported.range, reported.id) ? reported : nil
+        var earlier = reported
+        earlier.ruleHash = RuleDirectory.nameHash(rule.span.bytes)
+        return (range, id) == (reported.range, reported.id) ? earlier : nil
     }
 
-    /// The bucket of a key under terms that the caller brings.
+    /// The bucket of a key under terms that the caller supplies.
     package func bucket(terms: BucketTerms, key: [UInt8]) -> (RangeID, BucketID) {
         KeyedHash.bucket(adHocPrefix, key: key.span.bytes, identity: terms.identity) { _ in terms.tolerance }
     }

@@ -1,5 +1,5 @@
-// What was used of a key under earlier versions of its rule counts under the later ones too. A holder names the key's
-// earlier buckets in its reports, and the owner takes over what was used of them (design, section 7; decision 13).
+// A key's usage under earlier versions of its rule also counts under later ones. A holder names the key's earlier
+// buckets in its reports, and the owner carries their usage over (design, section 7; decision 13).
 
 extension RuleDirectory {
     /// A key's bucket under an earlier version of its rule.
@@ -15,19 +15,20 @@ extension RuleDirectory {
         }
     }
 
-    /// The buckets that `key` had under earlier versions of its rule, newest first, without those that have surely
+    /// The buckets that `key` had under earlier versions of its rule, newest first, without those that have certainly
     /// refilled when the range's axis reads `axis`.
     ///
-    /// The bucket may itself be of an earlier version, or its rule may have had another place: rules may change while a
-    /// request waits. Then it takes a look at every rule.
+    /// The bucket may itself be of an earlier version, or its rule may have moved: rules may change while a request
+    /// waits.
     public func predecessors(
         of bucket: RequestedBucket, key: [UInt8], axis: AxisTime = .never
     ) -> [Predecessor] {
         guard remembersVersions, bucket.ruleIndex >= 0 else { return [] }
-        let likely = Int(bucket.ruleIndex)
-        if likely < rules.count, let found = predecessors(of: bucket, key: key, ruleIndex: likely, axis: axis) {
+        if let likely = place(of: bucket), let found = predecessors(of: bucket, key: key, ruleIndex: likely, axis: axis)
+        {
             return found
         }
+        // Two names may have the same hash.
         return rules.indices.lazy.compactMap {
             self.predecessors(of: bucket, key: key, ruleIndex: $0, axis: axis)
         }.first ?? []
@@ -38,7 +39,7 @@ extension RuleDirectory {
         of bucket: RequestedBucket, key: [UInt8], ruleIndex: Int, axis: AxisTime = .never
     ) -> [Predecessor]? {
         let versions = [rules[ruleIndex].current] + rules[ruleIndex].previous
-        // One log entry may have set several rules, so the version alone does not tell that it is the same one.
+        // One log entry may have set several rules, so the version alone does not identify the rule.
         guard let at = versions.firstIndex(where: { $0.version == bucket.ruleVersion }),
             predecessor(versions[at], key, ruleIndex: ruleIndex).id == bucket.id
         else { return nil }

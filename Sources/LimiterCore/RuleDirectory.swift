@@ -3,7 +3,7 @@ public import Descriptors
 /// All rules, in a form that finds a request's bucket in one pass over its key. It is immutable, and a new one is made
 /// when rules change.
 public final class RuleDirectory: Sendable {
-    /// A rule as the fast path needs it. It has only plain values, so that reading it counts no references.
+    /// A rule as the fast path needs it. It has only plain values, so that reading it needs no reference counting.
     private struct Compiled: Sendable {
         var nameHash: UInt64
         /// Where the name lies in ``names``.
@@ -16,11 +16,11 @@ public final class RuleDirectory: Sendable {
         var burst: Int64
         var maximumWait: Int64
         var onIsolation: OnIsolation
-        var shadow: Bool
+        var isShadow: Bool
         var hasOverrides: Bool
-        /// The place of the rule that is tried beside this one; -1 if there is none.
+        /// The index of this rule's trial rule; -1 if there is none.
         var trial: Int32 = -1
-        /// Whether somebody wants to hear of its requests.
+        /// Whether its requests are reported to watchers.
         var isWatched = false
     }
 
@@ -44,14 +44,14 @@ public final class RuleDirectory: Sendable {
     private let cells: [Int32]
     private let mask: Int
     let adHocPrefix: SipState
-    /// Whether somebody wants to hear of all requests, also of those that bring their limit.
+    /// Whether all requests are recorded, including those that supply their own limit.
     package let isRecorded: Bool
 
     /// The maximum number of rules of a cluster.
     public static let maximumRules = 4096
     /// The name under which limits of callers are hashed. No rule can have it.
     public static let adHocName = "CL.THROTTLE"
-    /// The name under which figures for people show all earlier versions of rules.
+    /// The display name for all earlier versions of rules in statistics.
     public static let earlierVersionName = "(an earlier version)"
 
     public init(rules: [VersionedRule], hash: KeyedHash, drift: DriftBound, domains: [Domain] = []) {
@@ -80,7 +80,7 @@ public final class RuleDirectory: Sendable {
                     nameCount: Int32(name.count), prefix: hash.prefix(ofRule: seed), version: versioned.version,
                     terms: RuleDirectory.terms(rule.limit, rule), burst: rule.limit.burst,
                     maximumWait: rule.maximumWait,
-                    onIsolation: rule.onIsolation, shadow: rule.shadow,
+                    onIsolation: rule.onIsolation, isShadow: rule.shadow,
                     hasOverrides: !byKey.isEmpty))
             overrides.append(byKey)
             names += name
@@ -107,7 +107,7 @@ public final class RuleDirectory: Sendable {
         isRecorded = false
     }
 
-    /// The same rules, of which somebody wants to hear all requests, or no longer does.
+    /// A copy of `other` with recording switched on or off.
     init(_ other: RuleDirectory, isRecorded: Bool) {
         (hash, drift, rules, domains) = (other.hash, other.drift, other.rules, other.domains)
         (remembersVersions, overrides, names) = (other.remembersVersions, other.overrides, other.names)
@@ -123,12 +123,12 @@ public final class RuleDirectory: Sendable {
     /// The terms of a rule's bucket with the rule's own limit, or with that of an override.
     private static func terms(_ limit: Limit, _ rule: Rule) -> BucketTerms {
         // A rule is refused where its burst cannot be divided.
-        BucketTerms(limit, exact: rule.exact, reserve: limit.part(percent: rule.reserveForCritical) ?? 0)
+        BucketTerms(limit, isExact: rule.exact, criticalReserve: limit.part(percent: rule.reserveForCritical) ?? 0)
     }
 
     /// A fast hash to find a rule by its name. It needs no secret, since only those who may set rules choose the names.
     @inline(__always)
-    private static func nameHash(_ name: RawSpan) -> UInt64 {
+    static func nameHash(_ name: RawSpan) -> UInt64 {
         name.withUnsafeBytes { bytes in
             var hash = UInt64(truncatingIfNeeded: bytes.count) &* 0x9e37_79b9_7f4a_7c15
             var offset = 0
@@ -203,26 +203,27 @@ public final class RuleDirectory: Sendable {
         var bucket = RequestedBucket(id: id, range: range, terms: terms, burst: burst)
         bucket.maximumWait = compiled[index].maximumWait
         bucket.onIsolation = compiled[index].onIsolation
-        bucket.shadow = compiled[index].shadow
+        bucket.isShadow = compiled[index].isShadow
         bucket.isWatched = compiled[index].isWatched
         bucket.ruleIndex = Int32(index)
+        bucket.ruleHash = compiled[index].nameHash
         bucket.ruleVersion = compiled[index].version
         return bucket
     }
 
-    /// The bucket that the same request has under the rule that is tried beside its own; nil if there is none.
+    /// The request's bucket under the trial rule; nil if its rule has no trial.
     func trial(of request: borrowing WatchedRequest) -> RequestedBucket? {
         guard let index = index(of: request.bucket), compiled[index].trial >= 0 else { return nil }
         let trial = Int(compiled[index].trial)
         var bucket = bucket(ruleIndex: trial, key: request.key.span.bytes).with(request.bucket.priority)
-        // Callers may wait for another time than their rule says, and would do so under the new rule, too.
+        // Callers may override the rule's wait, and would do the same under the trial rule.
         if request.maximumWait != compiled[index].maximumWait { bucket.maximumWait = request.maximumWait }
         if !bucket.mayWait { bucket.maximumWait = 0 }
         bucket.isWatched = false
         return bucket
     }
 
-    /// The bucket of `key` under a limit that the caller brings, which is part of the bucket's identity.
+    /// The bucket of `key` under a limit that the caller supplies, which is part of the bucket's identity.
     public func bucket(limit: Limit, key: RawSpan) -> RequestedBucket {
         let (range, id) = KeyedHash.bucket(adHocPrefix, key: key, identity: limit.identity) { _ in limit.tolerance }
         var bucket = RequestedBucket(id: id, range: range, limit: limit)
@@ -239,29 +240,33 @@ public final class RuleDirectory: Sendable {
 
     /// The name of a bucket's rule; nil if this directory does not have that version of it.
     public func ruleName(of bucket: RequestedBucket) -> String? {
-        bucket.ruleIndex < 0 ? RuleDirectory.adHocName : index(of: bucket).map { rules[$0].rule.name }
+        if bucket.ruleIndex < 0, bucket.ruleHash == 0 { return RuleDirectory.adHocName }
+        return index(of: bucket).map { rules[$0].rule.name }
     }
 
     /// Whether the bucket's rule counts requests, but never refuses any.
     package func isShadow(_ bucket: RequestedBucket) -> Bool {
-        bucket.ruleIndex >= 0 && index(of: bucket).map { compiled[$0].shadow } ?? false
+        bucket.ruleIndex >= 0 && index(of: bucket).map { compiled[$0].isShadow } ?? false
     }
 
-    /// Whether the bucket's rule is only tried beside another one.
+    /// Whether the bucket's rule is a trial rule.
     package func isTried(_ bucket: RequestedBucket) -> Bool {
         bucket.ruleIndex >= 0 && index(of: bucket).map { rules[$0].rule.tries != nil } ?? false
     }
 
-    /// Whether nodes do without allowances for the bucket, so that all its tokens can be given back (decision 18).
-    ///
-    /// Only callers that bring their limit, and Envoy, give tokens back. If their bucket is small and slow, its owner
-    /// has little work with admitting each request.
+    /// Whether nodes do without allowances for the bucket, so that every node can use all that is left (decision 18).
+    /// If a bucket is small and slow, its owner can cheaply admit each request itself.
     package func isNeverLent(_ bucket: RequestedBucket) -> Bool {
         let terms = bucket.terms
         guard terms.emissionInterval > RuleDirectory.slowInterval,
             terms.tokens(in: terms.tolerance) <= RuleDirectory.smallBurst
         else { return false }
-        return bucket.ruleIndex < 0 || ruleName(of: bucket)?.hasPrefix(Domain.ruleNamePrefix) == true
+        return mayGetTokensBack(bucket)
+    }
+
+    /// Whether its callers can give tokens back without a reservation: those that supply their own limit, and Envoy.
+    package func mayGetTokensBack(_ bucket: RequestedBucket) -> Bool {
+        bucket.ruleIndex < 0 || ruleName(of: bucket)?.hasPrefix(Domain.ruleNamePrefix) == true
     }
 
     /// A bucket is slow if a token takes longer than this, in nanoseconds. Steady requests get no allowance then.
@@ -271,10 +276,26 @@ public final class RuleDirectory: Sendable {
     /// The hash's state after the name of a rule.
     func prefix(ofRule index: Int) -> SipState { compiled[index].prefix }
 
-    /// The bucket may come from an older directory than this one.
+    /// The hashes of the names of ``rules``.
+    var ruleHashes: [UInt64] { compiled.map(\.nameHash) }
+
+    /// The index of a bucket's rule, regardless of version. The bucket may come from a different directory.
+    package func place(of bucket: RequestedBucket) -> Int? {
+        let known = Int(bucket.ruleIndex)
+        guard known >= 0 else { return nil }
+        if known < compiled.count, compiled[known].nameHash == bucket.ruleHash { return known }
+        var at = Int(truncatingIfNeeded: bucket.ruleHash) & mask
+        while cells[at] != 0 {
+            let index = Int(cells[at]) - 1
+            if compiled[index].nameHash == bucket.ruleHash { return index }
+            at = (at + 1) & mask
+        }
+        return nil
+    }
+
+    /// The index of a bucket's rule if this directory has the same version of it.
     private func index(of bucket: RequestedBucket) -> Int? {
-        let index = Int(bucket.ruleIndex)
-        return rules.indices.contains(index) && rules[index].version == bucket.ruleVersion ? index : nil
+        place(of: bucket).flatMap { compiled[$0].version == bucket.ruleVersion ? $0 : nil }
     }
 }
 
@@ -282,6 +303,11 @@ extension RuleDirectory {
     /// How a rule limits the requests in progress; nil if there is no such rule, or if it does not.
     package func concurrency(ofRule name: String) -> Concurrency? {
         rules.place(ofRule: name).flatMap { rules[$0].rule.concurrency }
+    }
+
+    /// Where a rule's decisions are counted; nil if there is no such rule.
+    package func reference(toRule name: String) -> DecisionCounts.RuleReference? {
+        rules.place(ofRule: name).map { DecisionCounts.RuleReference(index: Int32($0), hash: compiled[$0].nameHash) }
     }
 
     /// The identity of a key's slots. It does not depend on the rule's version, so that a change frees no slot.

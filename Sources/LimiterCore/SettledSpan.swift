@@ -12,8 +12,8 @@ public struct SettledSpan: Hashable, Sendable, BitwiseCopyable {
     }
 }
 
-/// A reservation that has ended, or a permit of a refused request. The next report takes what was not used to its
-/// owner.
+/// A reservation that has ended, a permit of a refused request, or a part of an allowance. The next report tells its
+/// owner how much of it was used.
 public struct SettledReservation: Sendable {
     public var bucket: RequestedBucket
     public var key: [UInt8]
@@ -21,7 +21,8 @@ public struct SettledReservation: Sendable {
     public var span: HeldSpan
     /// The virtual time that was used, in nanoseconds.
     public var used: Int64
-    /// Whether what was not used is in the table meanwhile. Otherwise there was no room, and nobody here can use it.
+    /// Whether the unused part is stored in the table until the report. If there was no room, no local caller can use
+    /// it.
     public var isStored = true
 
     public init(bucket: RequestedBucket, key: [UInt8], span: HeldSpan, used: Int64) {

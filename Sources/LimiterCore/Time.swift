@@ -22,7 +22,7 @@ public struct ClockTime: Hashable, Comparable, Sendable, BitwiseCopyable, Custom
 /// A range's axis is its owner's clock plus an offset; everybody else knows only limits for it (design, section 4).
 /// There are two types, so that a clock reading is never mistaken for a point on the axis.
 ///
-/// Points come from messages and from the log, so sums and differences stop at the edge of `Int64` instead of trapping.
+/// Points come from messages and from the log, so sums and differences saturate instead of trapping.
 public struct AxisTime: Hashable, Comparable, Sendable, BitwiseCopyable, CustomStringConvertible {
     public var ns: Int64
 
@@ -50,7 +50,7 @@ public struct DriftBound: Hashable, Sendable, BitwiseCopyable {
     /// `rho`, in parts per billion.
     public let partsPerBillion: Int64
 
-    /// 500 ppm: what holds for a cluster unless its log says otherwise.
+    /// 500 ppm: the default, unless the cluster's log says otherwise.
     public static let standard = DriftBound(partsPerBillion: 500_000)
 
     /// `rho + rho^2`, as a fraction of 2^32, rounded up.
@@ -60,7 +60,7 @@ public struct DriftBound: Hashable, Sendable, BitwiseCopyable {
     public init(partsPerBillion: Int64) {
         precondition((0...100_000_000).contains(partsPerBillion), "rho out of range: \(partsPerBillion) ppb")
         self.partsPerBillion = partsPerBillion
-        // In whole numbers: floating point would be off by nanoseconds after a few years.
+        // In integer arithmetic: floating point would be off by nanoseconds after a few years.
         let product = UInt64(partsPerBillion * (1_000_000_000 + partsPerBillion)).multipliedFullWidth(by: 1 << 32)
         let fraction = UInt64(1_000_000_000_000_000_000).dividingFullWidth((product.high, product.low))
         excess = fraction.quotient + (fraction.remainder > 0 ? 1 : 0)

@@ -1,32 +1,32 @@
 import Synchronization
 
-/// The requests for rules that are tried beside others.
+/// The requests for trial rules, which run alongside active ones.
 ///
-/// Whatever the rule in force decides about a request, the same request goes to the bucket of the new rule, which
-/// counts it and refuses nobody. Nobody waits for that: the answers of owners end here.
+/// Whatever the active rule decides, the request also goes to the trial rule's bucket, which counts it but never
+/// refuses it. No caller waits for that, so the owners' answers are discarded here.
 public final class Trials: DecisionSink {
-    /// The maximum number of requests that wait for owners. Further ones are not counted, so that trials never take the
-    /// places of requests for which somebody waits.
+    /// The maximum number of requests that wait for owners. Further ones are not counted, so that trials never crowd
+    /// out real requests.
     public static let maximumWaiting = 4_096
 
     private let waiting = Atomic<Int>(0)
-    private let handler = Mutex<(@Sendable (PendingRequest) -> Void)?>(nil)
+    private let handler = Callback<PendingRequest>()
 
     /// From now on, `handler` gets what only owners can decide, and passes the decisions to ``deliver(_:)``.
     public func ask(_ handler: @escaping @Sendable (PendingRequest) -> Void) {
-        self.handler.withLock { $0 = handler }
+        self.handler.set(handler)
     }
 
     /// The number of requests that wait for owners.
     var waitingCount: Int { waiting.load(ordering: .relaxed) }
 
     fileprivate func submit(_ request: PendingRequest) {
-        guard let handler = handler.withLock({ $0 }) else { return }
+        guard handler.isSet else { return }
         guard waiting.add(1, ordering: .relaxed).newValue <= Trials.maximumWaiting else {
             waiting.subtract(1, ordering: .relaxed)
             return
         }
-        handler(request)
+        handler.call(request)
     }
 
     public func deliver(_ decisions: [(number: UInt64, decision: Decision)]) {
@@ -35,7 +35,7 @@ public final class Trials: DecisionSink {
 }
 
 extension DecisionPath {
-    /// Reports a request to whoever records, and passes it on to the rule that is tried beside its own.
+    /// Passes a request to the recorder and to its trial rule.
     public func tell(_ request: WatchedRequest) {
         guard let directory else { return }
         record(request, directory)
@@ -43,7 +43,7 @@ extension DecisionPath {
     }
 
     private func tryRule(beside request: WatchedRequest, by directory: RuleDirectory) {
-        // If nobody could decide about a request, its caller probably comes again.
+        // If a request could not be decided, its caller will probably retry.
         guard request.cost > 0, request.purpose != .giveBack, request.decision.outcome != .unavailable,
             let bucket = directory.trial(of: request)
         else { return }

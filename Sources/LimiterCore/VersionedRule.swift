@@ -10,7 +10,7 @@ public struct VersionedRule: Hashable, Sendable {
         public var version: UInt64
         public var limit: Limit
         public var overrides: [Rule.Override]
-        /// When an axis reads this, all buckets of this version have refilled; ``unknown`` if nobody has said it.
+        /// The axis time by which all buckets of this version have refilled; ``unknown`` if it was not recorded.
         public var refilled: AxisTime
 
         /// Later than any axis can read.
@@ -29,8 +29,8 @@ public struct VersionedRule: Hashable, Sendable {
         func limit(for key: [UInt8]) -> Limit { overrides.first { $0.key.utf8.elementsEqual(key) }?.limit ?? limit }
     }
 
-    /// The maximum number of earlier versions that are remembered. A rule that has as many cannot change before one of
-    /// them has refilled.
+    /// The maximum number of earlier versions that are remembered. A rule at this limit cannot change until one of them
+    /// has refilled.
     public static let maximumPrevious = 32
     /// The maximum number of earlier versions that embedded clients get, and that a log of the first format remembers.
     public static let maximumRecent = 3
@@ -49,7 +49,7 @@ public struct VersionedRule: Hashable, Sendable {
 }
 
 extension [VersionedRule] {
-    /// The place of a rule; nil if there is none of this name. The rules must be sorted by name.
+    /// The index of a rule; nil if there is none of this name. The rules must be sorted by name.
     package func place(ofRule name: String) -> Int? {
         var (low, high) = (0, count)
         while low < high {

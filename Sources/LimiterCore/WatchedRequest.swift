@@ -1,5 +1,4 @@
-/// A request that has been decided, for those who watch its bucket: a rule that is tried beside its own,
-/// or somebody who records.
+/// A decided request, as reported to its bucket's watchers: a trial rule or a recorder.
 ///
 /// Each request that takes tokens is reported once, by the process whose caller has made it. The front end reports what
 /// the table decides, and the runtime reports the rest. If a request for several permits is admitted, each permit is
@@ -18,21 +17,21 @@ public struct WatchedRequest: Sendable {
     public var arrived: ClockTime
 
     public init(
-        _ bucket: RequestedBucket, key: [UInt8], cost: Int64, purpose: Purpose = .take, maximumWait: Int64? = nil,
-        decision: Decision, arrived: ClockTime
+        _ bucket: RequestedBucket, key: [UInt8], cost: Int64, purpose: Purpose = .take, decision: Decision,
+        arrived: ClockTime
     ) {
         self.bucket = bucket
         self.key = key
         self.cost = cost
         self.purpose = purpose
-        self.maximumWait = maximumWait ?? bucket.maximumWait
+        maximumWait = bucket.maximumWait
         self.decision = decision
         self.arrived = arrived
     }
 }
 
 extension AllowanceStore {
-    /// Tells those who watch the bucket what was decided here about a request. `key` is only read if somebody does.
+    /// Reports a local decision to the bucket's watchers. `key` is read only if there are any.
     @inlinable
     public func tell(
         _ decision: Decision, about bucket: RequestedBucket, key: @autoclosure () -> [UInt8], cost: Int64,

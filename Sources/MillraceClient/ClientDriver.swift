@@ -18,9 +18,9 @@ import SystemTime
 final class ClientDriver: @unchecked Sendable {
     private struct Inbox {
         var requests: [PendingRequest] = []
-        /// Requests for rules that are being tried. Nobody waits for the answers.
+        /// Requests for trial rules. Nobody waits for the answers.
         var trials: [PendingRequest] = []
-        var slotErrands: [SlotErrand] = []
+        var slotCommands: [SlotCommand] = []
         var isScheduled = false
     }
 
@@ -30,18 +30,20 @@ final class ClientDriver: @unchecked Sendable {
     private let lookup: RuleLookup
     let waiters = Waiters<DecidedRequest>()
     let slotWaiters = Waiters<SlotAnswer>()
-    let shelf = SlotShelf()
+    let shelf = Mutex(SlotShelf())
     private let metrics: ClientMetrics
     private let logger: Logger
     private let inbox = Mutex(Inbox())
     private let lastTrouble = Mutex<String?>(nil)
-    /// How often the clock may have stopped or jumped.
+    /// How many times the clock may have stopped or jumped.
     let clockJumps = Atomic<Int>(0)
 
     // Used only on the loop.
     private var runtime: ClientRuntime<DecisionPath>
     private let recorder: TrafficRecorder
     private var recordedAt = ClockTime(ns: 0)
+    private var figures = ClientFigures()
+    private var figuresDue = ClockTime(ns: 0)
     /// The connection to the node that serves this client.
     private var link: NodeLink?
     /// A connection that is being made. It takes the place of ``link`` when its node welcomes the client.
@@ -50,15 +52,15 @@ final class ClientDriver: @unchecked Sendable {
     private(set) var plan = DialPlan()
     private var isLookingUp = false
     private var nextDial: Scheduled<Void>?
-    /// Whether the node has asked this client to go.
+    /// Whether the node has asked this client to move to another node.
     private var isToldToGo = false
     /// Whether any node has ever welcomed this client.
     private var hasBeenConnected = false
     /// Whether the node has answered a report since it was connected.
     private var hasAnswered = false
-    /// When the node was heard the last time.
+    /// When the client last heard from the node.
     private var lastHeard = ClockTime(ns: 0)
-    /// The kernel's random numbers, because a copy of this process must get other ones.
+    /// The kernel's random number generator, so that a copy of this process gets different numbers.
     private var generator = SystemRandomNumberGenerator()
     private var ticker: RepeatedTask?
     private var clockJump = ClockJump()
@@ -70,8 +72,8 @@ final class ClientDriver: @unchecked Sendable {
     private static let connectTime = TimeAmount.seconds(1)
     /// How long a node that sends its rules may pause, in nanoseconds.
     private static let rulesTime: Int64 = 5_000_000_000
-    /// After about this many seconds with one node a client chooses again at random. So clients spread evenly some
-    /// minutes after a restart of nodes, without a moment at which many of them move.
+    /// After about this many seconds with one node, a client picks a node at random again. So clients rebalance within
+    /// a few minutes of a node restart, without all moving at once.
     private static let secondsWithOneNode: ClosedRange<Int64> = 300...900
     /// The same after the client had to leave another node. Many others had to leave it, too, and do not know yet
     /// whether that node is back.
@@ -87,8 +89,8 @@ final class ClientDriver: @unchecked Sendable {
         loop = configuration.eventLoopGroup.next()
         finder = NodeFinder(configuration.nodes.discovered, loop: loop, logger: logger)
         var settings = ClientConfiguration()
-        settings.patience = configuration.patience.nanoseconds
-        settings.isolation = max(settings.isolation, settings.patience)
+        settings.requestTimeout = configuration.requestTimeout.nanoseconds
+        settings.isolation = max(settings.isolation, settings.requestTimeout)
         settings.weight = UInt32(configuration.weight)
         runtime = ClientRuntime(settings, seed: generator.next(), store: path)
         path.trials.ask { [weak self] request in self?.schedule { $0.trials.append(request) } }
@@ -97,7 +99,7 @@ final class ClientDriver: @unchecked Sendable {
     /// The sink of callers, and that of ``Trials``.
     private static let (callers, trials) = (0, 1)
 
-    // MARK: Life
+    // MARK: Lifecycle
 
     func start() {
         loop.preconditionInEventLoop()
@@ -112,8 +114,10 @@ final class ClientDriver: @unchecked Sendable {
         let promise = loop.makePromise(of: Void.self)
         left = promise
         let now = SystemClock.now()
-        for slot in shelf.takeOverdue(now: .now, all: true) { runtime.giveBack(slot, now: now) }
+        emptyShelf(now: now)
         runtime.leave(now: now)
+        sendRecorded(now)
+        sendFigures(now)
         finish(now)
         return promise.futureResult
     }
@@ -138,14 +142,14 @@ final class ClientDriver: @unchecked Sendable {
 
     func submit(_ request: PendingRequest) { schedule { $0.requests.append(request) } }
 
-    /// What the loop should do about a slot for a caller.
-    enum SlotErrand {
-        case ask(SlotRequest, number: UInt64, patience: Int64)
+    /// A caller's slot operation, queued for the loop.
+    enum SlotCommand {
+        case ask(SlotRequest, number: UInt64, timeout: Int64)
         case withdraw(number: UInt64)
         case giveBack(SlotID)
     }
 
-    func submit(_ errand: SlotErrand) { schedule { $0.slotErrands.append(errand) } }
+    func submit(_ command: SlotCommand) { schedule { $0.slotCommands.append(command) } }
 
     /// Puts something into the inbox, and wakes the loop if it is not about to read it.
     private func schedule(_ change: (inout Inbox) -> Void) {
@@ -158,20 +162,20 @@ final class ClientDriver: @unchecked Sendable {
     }
 
     private func readInbox() {
-        let (requests, trials, slotErrands) = inbox.withLock { inbox in
+        let (requests, trials, slotCommands) = inbox.withLock { inbox in
             inbox.isScheduled = false
-            defer { (inbox.requests, inbox.trials, inbox.slotErrands) = ([], [], []) }
-            return (inbox.requests, inbox.trials, inbox.slotErrands)
+            defer { (inbox.requests, inbox.trials, inbox.slotCommands) = ([], [], []) }
+            return (inbox.requests, inbox.trials, inbox.slotCommands)
         }
         guard !isStopped else { return }
         // The clock is read after the requests have been taken from the inbox.
         let now = SystemClock.now()
         runtime.submit(requests, sink: Self.callers, now: now)
         runtime.submit(trials, sink: Self.trials, now: now)
-        for errand in slotErrands {
-            switch errand {
-            case .ask(let request, let number, let patience):
-                runtime.submit(request, number: number, patience: patience, now: now)
+        for command in slotCommands {
+            switch command {
+            case .ask(let request, let number, let timeout):
+                runtime.submit(request, number: number, timeout: timeout, now: now)
             case .withdraw(let number): runtime.withdrawSlotRequest(number, now: now)
             case .giveBack(let id): runtime.giveBack(id, now: now)
             }
@@ -179,7 +183,7 @@ final class ClientDriver: @unchecked Sendable {
         finish(now)
     }
 
-    /// Completes when the rules are known, when the time is over, or when the client stops.
+    /// Completes when the rules are known, when the timeout expires, or when the client stops.
     func rules(within time: TimeAmount) -> EventLoopFuture<Void> {
         loop.flatSubmit { [self] in
             let promise = loop.makePromise(of: Void.self)
@@ -198,7 +202,7 @@ final class ClientDriver: @unchecked Sendable {
         }
     }
 
-    /// Why the client could not connect the last time.
+    /// Why the last connection attempt failed.
     var trouble: String? { lastTrouble.withLock { $0 } }
 
     /// Runs `body` on the loop with the runtime.
@@ -218,11 +222,12 @@ final class ClientDriver: @unchecked Sendable {
                 metadata: ["step_ms": "\(step / 1_000_000)"])
             runtime.distrustClock()
             clockJumps.add(1, ordering: .relaxed)
-            for slot in shelf.takeOverdue(now: .now, all: true) { runtime.giveBack(slot, now: now) }
+            emptyShelf(now: now)
         }
-        for slot in shelf.takeOverdue(now: .now) { runtime.giveBack(slot, now: now) }
+        for slot in shelf.withLock({ $0.takeOverdue(now: now) }) { runtime.giveBack(slot, now: now) }
         runtime.tick(now: now)
-        sendRecorded(now)
+        if now - recordedAt >= Self.recordingPause { sendRecorded(now) }
+        if now >= figuresDue { sendFigures(now) }
         finish(now)
         guard let link else { return }
         if runtime.isNodeSilent(now: now) {
@@ -232,26 +237,44 @@ final class ClientDriver: @unchecked Sendable {
         }
     }
 
+    /// How often the client sends its figures, in nanoseconds.
+    private static let figuresPause: Int64 = 100_000_000
+    /// Summing the counts takes time for each rule. So with many rules, the interval is this long per rule.
+    private static let figuresPausePerRule: Int64 = 200_000
+
+    private func sendFigures(_ now: ClockTime) {
+        guard let link, link.takesFigures, link.isWritable, let rules = runtime.directory?.rules else { return }
+        figuresDue = now + max(Self.figuresPause, Self.figuresPausePerRule * Int64(rules.count))
+        for (rule, decisions) in path.takeDecisions() { figures.add(decisions, ofRule: rule) }
+        guard !figures.isEmpty else { return }
+        link.send(ClientCodec.encode(.figures(figures)))
+        figures = ClientFigures()
+    }
+
     /// How often the client sends what it has recorded, in nanoseconds.
     private static let recordingPause: Int64 = 100_000_000
 
     private func sendRecorded(_ now: ClockTime) {
-        guard now - recordedAt >= Self.recordingPause, let link, link.isWritable,
-            let batch = recorder.takeBatch(now: now)
-        else { return }
+        guard let link, link.isWritable, let batch = recorder.takeBatch(now: now) else { return }
         recordedAt = now
         link.send(ClientCodec.encode(.recorded(batch.bytes)))
     }
 
-    /// Begins or ends to record what this client decides. Its node knows whether somebody wants it.
+    /// Starts or stops recording this client's decisions, as its node requests.
     private func record(_ sampled: UInt32?) {
         if let sampled { recorder.begin(sampled: sampled, process: generator.next()) } else { recorder.end() }
         if let directory = path.directory { lookup.set(directory) }
     }
 
+    private func emptyShelf(now: ClockTime) {
+        for slot in shelf.withLock({ $0.takeAll() }) { runtime.giveBack(slot, now: now) }
+    }
+
     private func finish(_ now: ClockTime) {
         let outputs = runtime.finish(now: now)
+        var unwanted: [SlotID] = []
         if let directory = outputs.directory {
+            unwanted = shelf.withLock { $0.takeAll() }
             path.setDirectory(directory)
             lookup.set(path.directory ?? directory)
             for promise in awaitingRules { promise.succeed() }
@@ -267,6 +290,7 @@ final class ClientDriver: @unchecked Sendable {
                 continue
             }
             metrics.count(decided.decision)
+            figures.add(delay: now - decided.arrived)
             // A cancelled caller no longer waits. Its tokens are never spent, so no limit is exceeded.
             _ = waiters.answer(
                 decided.number, DecidedRequest(decision: decided.decision, span: decided.span))
@@ -275,7 +299,7 @@ final class ClientDriver: @unchecked Sendable {
             // The caller was cancelled a moment ago.
             if case .take(let id, _, _, _, _) = request, case .granted = answer { runtime.giveBack(id, now: now) }
         }
-        let unwanted = outputs.wantedSlots.filter { shelf.want($0) }
+        unwanted += outputs.wantedSlots.filter { slot in shelf.withLock { $0.want(slot) } }
         if !unwanted.isEmpty {
             for slot in unwanted { runtime.giveBack(slot, now: now) }
             finish(now)
@@ -293,8 +317,8 @@ final class ClientDriver: @unchecked Sendable {
 
     // MARK: Connecting
 
-    /// Makes a connection, unless that is under way. The present connection, if any, serves until the new one can take
-    /// its place.
+    /// Opens a connection, unless one is already being opened. The current connection, if any, stays in use until the
+    /// new one is ready.
     private func dial() {
         guard !isStopped, !isLookingUp, newLink == nil else { return }
         isLookingUp = true
@@ -311,7 +335,7 @@ final class ClientDriver: @unchecked Sendable {
                 of: finder.addresses.map { NodeAddress(host: $0.host, port: $0.port) }, using: &generator),
             let target = address.socketAddress
         else { return missed("\(configuration.nodes): no address is known") }
-        // It is the only one, or it was chosen once more.
+        // This is the only node, or it was picked again.
         guard address != link?.address else { return stay(for: Self.secondsWithOneNode) }
         connect(to: address, target, version: ClientHello.version)
     }
@@ -348,18 +372,18 @@ final class ClientDriver: @unchecked Sendable {
         schedule(in: .milliseconds(plan.pause(using: &generator))) { $0.dial() }
     }
 
-    /// Stays with the present node for a random time.
+    /// Stays with the current node for a random time.
     private func stay(for seconds: ClosedRange<Int64>) {
         schedule(in: .seconds(Int64.random(in: seconds, using: &generator))) { $0.move() }
     }
 
-    /// Chooses among all nodes at random. The present one serves until a new one can take its place.
+    /// Picks a random node. The current one stays in use until the new one is ready.
     func move() {
         plan.chooseAmongAll()
         dial()
     }
 
-    /// There is one plan for the next attempt: a new one replaces it.
+    /// Schedules the next attempt, replacing any that is already scheduled.
     private func schedule(in pause: TimeAmount, _ body: @escaping (ClientDriver) -> Void) {
         nextDial?.cancel()
         guard !isStopped else { return }
@@ -370,20 +394,22 @@ final class ClientDriver: @unchecked Sendable {
 extension ClientDriver: NodeLink.Delegate {
     func linkIsUp(_ link: NodeLink, _ welcome: ClientWelcome) {
         guard link === newLink else { return }
+        sendRecorded(SystemClock.now())
         let old = self.link
+        old?.flush()
         let isForced = hasBeenConnected && (old == nil || isToldToGo)
         (self.link, newLink, isToldToGo, hasAnswered, hasBeenConnected) = (link, nil, false, false, true)
         if let old {
             runtime.disconnected()
             old.end(why: "the client has moved to \(link.address)")
         }
-        // The new node says whether somebody records.
+        // The new node will say whether a recording is in progress.
         if recorder.isRecording { record(nil) }
         metrics.connected()
         logger.info("connected", metadata: ["node": "\(welcome.node)", "address": "\(link.address)"])
         lastHeard = SystemClock.now()
         runtime.connected(entropy: generator.next())
-        for slot in shelf.moved() { runtime.giveBack(slot, now: lastHeard) }
+        emptyShelf(now: lastHeard)
         stay(for: isForced ? Self.secondsAfterForcedMove : Self.secondsWithOneNode)
     }
 

@@ -2,7 +2,7 @@ import LimiterCore
 import Slots
 import Tracing
 
-/// The span around one question to the cluster, for the tracer that the application has chosen.
+/// The tracing span around one request to the cluster, for the tracer that the application has chosen.
 ///
 /// Decisions from allowances have none, because a span would take longer than the decision. Keys are left out, because
 /// they often name people.

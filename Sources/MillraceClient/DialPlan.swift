@@ -1,7 +1,7 @@
 /// Decides which node a client tries next, and how long it waits before that.
 ///
-/// The choice is random, so that clients spread over the nodes. Nodes that were tried in vain come last. The waits grow
-/// until a node has *answered* a client's report: a welcome alone costs a busy node the sending of all rules and proves
+/// The choice is random, so that clients spread over the nodes. Nodes that have failed come last. The waits grow until
+/// a node has *answered* a client's report: a welcome alone costs a busy node the sending of all rules and proves
 /// nothing.
 struct DialPlan {
     /// Attempt `n` after the last answer (from 0) waits a random time of up to `firstPause * 2^n` milliseconds.
@@ -19,7 +19,7 @@ struct DialPlan {
     ) -> NodeAddress? {
         var candidates = addresses.filter { !tried.contains($0) }
         if candidates.isEmpty {
-            // A new round, which does not begin with the node that has failed just now.
+            // Start a new round, but not with the node that just failed.
             tried = tried.suffix(1)
             candidates = addresses.filter { !tried.contains($0) }
         }
@@ -38,13 +38,13 @@ struct DialPlan {
 
     /// The next choice is among all nodes, so that clients that choose again spread evenly.
     ///
-    /// The client has a connection that has lasted, so the waits start again.
+    /// The connection was stable, so reset the backoff.
     mutating func chooseAmongAll() {
         tried = []
         failures = 0
     }
 
-    /// An attempt has failed, or a connection was lost: how many milliseconds to wait before the next attempt.
+    /// Returns how many milliseconds to wait after a failed attempt or a lost connection.
     mutating func pause(using generator: inout some RandomNumberGenerator) -> Int64 {
         // 2^10 times the first pause is more than the longest one.
         let ceiling = min(Self.maximumPause, Self.firstPause << Int64(min(failures, 10)))

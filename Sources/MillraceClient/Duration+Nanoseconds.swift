@@ -1,5 +1,5 @@
 extension Duration {
-    /// Whole nanoseconds. A duration that does not fit becomes the longest or shortest that does.
+    /// The duration in whole nanoseconds, clamped on overflow.
     package var nanoseconds: Int64 {
         let (seconds, attoseconds) = components
         let (high, overflow) = seconds.multipliedReportingOverflow(by: 1_000_000_000)

@@ -85,7 +85,7 @@ extension MillraceClient {
         }
 
         private static func look(_ client: MillraceClient, _ rule: String, _ key: String, _ generation: Int) -> Found {
-            guard case .found(let bucket, let drift) = client.lookup.bucket(rule: rule, key: key) else {
+            guard let (bucket, drift) = client.lookup.bucket(rule: rule, key: key) else {
                 return Found(generation: generation, bucket: nil)
             }
             return Found(generation: generation, bucket: (bucket, drift))

@@ -3,7 +3,7 @@ import LimiterCore
 extension MillraceClient {
     /// The answer of ``charge(_:key:cost:)``.
     public enum ChargeResult: Sendable {
-        /// The bucket has paid, or will: requests are refused until the debt is paid, after this time.
+        /// The bucket was charged. If it is in debt, it refuses requests for this long.
         case charged(debt: Duration)
         /// Nothing was charged: the bucket's debt would be too large, or the cluster could not be asked.
         case refused(Decision)

@@ -11,8 +11,8 @@ extension MillraceClient {
         public var token: String?
         /// The client's name in the nodes' logs, and in its own metrics.
         public var name = "client"
-        /// This client's share of a key's limit, from 1 to 100, in proportion to the weights of the others that want
-        /// more than there is.
+        /// This client's weight, from 1 to 100. When demand exceeds a key's limit, clients share it in proportion to
+        /// their weights.
         ///
         /// A client that wants less than its share gets all it wants.
         public var weight = 1
@@ -20,7 +20,7 @@ extension MillraceClient {
         /// Requests for further keys take a round trip to the node.
         public var capacity = 65_536
         /// How long a request waits for the cluster's answer before the rule's `onIsolation` decides.
-        public var patience: Duration = .milliseconds(1_250)
+        public var requestTimeout: Duration = .milliseconds(1_250)
         /// How long the first requests wait for a connection before they fail.
         public var startTimeout: Duration = .seconds(5)
         /// The maximum number of open reservations.
@@ -54,7 +54,7 @@ extension MillraceClient {
                 try fail("the weight must be from 1 to \(Report.maximumClientWeight), not \(weight)")
             }
             if maximumReservations < 1 { try fail("maximumReservations must be at least 1") }
-            if patience <= .zero { try fail("the patience must be longer than 0") }
+            if requestTimeout <= .zero { try fail("the request timeout must be longer than 0") }
             if name.utf8.count > 128 { try fail("the client's name has more than 128 bytes") }
         }
     }

@@ -10,18 +10,19 @@ extension MillraceClient {
     public struct Decision: Sendable, Equatable, CustomStringConvertible {
         /// What was decided.
         public enum Outcome: Sendable, Equatable {
-            /// The tokens were spent, so the request may go on.
+            /// The tokens were spent, so the request may proceed.
             case allowed
             /// The bucket does not hold enough tokens now.
             case limited
             /// The cluster did not decide in time, so nobody knows whether the request is over its limit. The caller
             /// has to choose.
             ///
-            /// A rule with `onIsolation: allow` never answers this while the cluster is away: it allows the request.
+            /// A rule with `onIsolation: allow` never answers this while the cluster is unreachable: it allows the
+            /// request.
             case unavailable(Reason)
         }
 
-        /// Why nobody decided.
+        /// Why there is no decision.
         public enum Reason: Sendable, Equatable {
             /// The cluster, or the part of it that owns the key, cannot be reached.
             case isolated
@@ -61,7 +62,7 @@ extension MillraceClient {
         public var limit: Int { Int(core.limit) }
         /// The number of whole tokens left, as far as this process knows.
         public var remaining: Int { Int(core.remaining) }
-        /// How long until the same request could pass. Nil if it was allowed, or if nobody knows.
+        /// How long until the same request could pass. Nil if it was allowed, or if the time is unknown.
         public var retryAfter: Duration? {
             core.outcome == .limited && core.retryAfter >= 0 ? .nanoseconds(core.retryAfter) : nil
         }
@@ -69,8 +70,8 @@ extension MillraceClient {
         public var resetAfter: Duration { .nanoseconds(core.resetAfter) }
         /// How long the request waited for its turn. Zero if it did not have to.
         public var waited: Duration { .nanoseconds(core.dueIn) }
-        /// Whether the rule's `onIsolation` decided because the cluster was away. The cluster's promise does not cover
-        /// such a decision.
+        /// Whether the rule's `onIsolation` decided because the cluster was unreachable. The cluster's promise does not
+        /// cover such a decision.
         public var isIsolated: Bool { core.isIsolated || outcome == .unavailable(.isolated) }
         /// Whether the request was over the limit and passed only because the rule has `shadow: true`.
         public var isShadowed: Bool { core.isShadowed }
@@ -79,7 +80,7 @@ extension MillraceClient {
             switch outcome {
             case .allowed: "allowed by '\(rule)', \(remaining) of \(limit) left"
             case .limited: "limited by '\(rule)', retry after \(retryAfter ?? .zero)"
-            case .unavailable(let reason): "'\(rule)' could not be asked: \(reason)"
+            case .unavailable(let reason): "'\(rule)' could not be checked: \(reason)"
             }
         }
     }

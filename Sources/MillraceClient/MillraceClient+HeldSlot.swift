@@ -1,7 +1,7 @@
 import Synchronization
 
 extension MillraceClient {
-    /// A slot that its caller has until it calls ``end()``, or drops the last reference to it.
+    /// A slot that its caller holds until it calls ``end()``, or drops the last reference to it.
     public final class HeldSlot: Sendable {
         /// The task that works with the slot. It is only cancelled while ``work(_:)`` runs in it, so it exists.
         private struct Worker: @unchecked Sendable {
@@ -68,7 +68,7 @@ extension MillraceClient {
             if let loss = state.withLock({ $0.loss }) { throw loss }
         }
 
-        /// Gives the slot back, unless that has happened before.
+        /// Releases the slot. Further calls do nothing.
         public func end() {
             let isFirst = state.withLock { state in
                 defer { state.hasEnded = true }

@@ -20,7 +20,7 @@ extension MillraceClient.Configuration {
             Nodes(source: .addresses(addresses))
         }
 
-        /// The same from a setting of your application: addresses as `HOST:PORT`, such as those of `--clients`.
+        /// Some or all nodes as `HOST:PORT` strings, such as the addresses of `--clients`.
         public static func list(_ addresses: [String]) -> Nodes { Nodes(source: .texts(addresses)) }
 
         /// A name whose addresses are all nodes. It is looked up again before each connection.

@@ -31,8 +31,8 @@ extension MillraceClient {
     /// ```
     ///
     /// All permits have the same priority, and there may be ``maximumPermits`` of them. Throws as
-    /// ``tryAcquire(_:key:cost:priority:)`` does. Only tokens whose answers were under way at that moment may have been
-    /// spent then.
+    /// ``tryAcquire(_:key:cost:priority:)`` does. If it throws, only the tokens of requests still in flight may have
+    /// been spent.
     public func acquireAll(_ permits: [Permit], priority: Priority = .normal) async throws -> Decision {
         guard (1...Self.maximumPermits).contains(permits.count) else {
             throw MillraceClientError(
@@ -61,7 +61,7 @@ extension MillraceClient {
                 for try await (i, answer) in group { gathering.answer(i, answer.decision, answer.span) }
             }
         } catch {
-            // The tokens gathered so far are put back. Those still under way are lost.
+            // The tokens gathered so far are put back. Those still in flight are lost.
             gathering.giveUp(on: path, now: path.clock())
             throw error
         }

@@ -9,7 +9,7 @@ extension MillraceClient {
 
     /// Gives a key an allowance that never ends; false if there is no room for it.
     package func preload(_ rule: String, key: String) -> Bool {
-        guard case .found(let bucket, let drift) = lookup.bucket(rule: rule, key: key) else { return false }
+        guard let (bucket, drift) = lookup.bucket(rule: rule, key: key) else { return false }
         let scaled = drift.longest(path.clock().ns)
         return path.withTable(for: bucket.id) { table in
             table.install(

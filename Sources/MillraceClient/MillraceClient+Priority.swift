@@ -5,7 +5,7 @@ extension MillraceClient {
     public enum Priority: Sendable, Hashable, CaseIterable {
         /// May use a bucket down to the part that its rule reserves for critical requests.
         case normal
-        /// May use the whole bucket: for payments, health checks, and whatever must go on while the rest has to wait.
+        /// May use the whole bucket: for payments, health checks, and other work that must continue under load.
         case critical
 
         var core: LimiterCore.Priority { self == .critical ? .critical : .normal }

@@ -4,7 +4,7 @@ import Synchronization
 extension MillraceClient {
     /// The answer of ``reserve(_:key:cost:priority:for:)``.
     public enum ReserveResult: Sendable {
-        /// The tokens are held until they are committed or cancelled, or until the time is over.
+        /// The tokens are held until they are committed or cancelled, or until the reservation expires.
         case reserved(Reservation)
         /// There were not enough tokens, or the cluster could not be asked.
         case refused(Decision)
@@ -33,7 +33,7 @@ extension MillraceClient {
 
         deinit {
             client.openReservations.subtract(1, ordering: .relaxed)
-            // Nobody has ended it, so all of it counts as used.
+            // The reservation was never settled, so all its tokens count as used.
             if case .open(let reservation) = state.withLock({ $0 }) {
                 reservation.expire(on: client.path, now: client.path.clock())
             }
@@ -105,7 +105,7 @@ extension MillraceClient {
             )
         }
         var isMade = false
-        // A reservation that was made gives its place back itself.
+        // A successful reservation frees its own place.
         defer { if !isMade { openReservations.subtract(1, ordering: .relaxed) } }
         let (permit, drift) = try await permit(rule, key: key, cost: Int64(cost), priority: priority)
         if cost == 0 {

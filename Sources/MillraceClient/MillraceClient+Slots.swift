@@ -1,10 +1,12 @@
 import LimiterCore
 import Slots
+import Synchronization
+import SystemTime
 
 extension MillraceClient {
-    /// The right to be in progress, which ``withSlot(_:key:client:within:_:)`` has taken.
+    /// Permission to run one piece of concurrent work, taken by ``withSlot(_:key:client:within:_:)``.
     public struct Slot: Sendable {
-        /// From 0. No two callers of a key have the same number at a time.
+        /// The slot's number, starting at 0. No two callers of a key have the same number at a time.
         public let number: Int
         /// Grows with every caller of the same slot. A service that remembers the highest one can refuse a caller that
         /// was paused for longer than its lease.
@@ -36,12 +38,12 @@ extension MillraceClient {
         _ body: @escaping @Sendable (Slot) async throws -> Result
     ) async throws -> Result {
         let held = try await takeSlot(rule, key: key, client: client, within: time)
-        // A task of its own: if the slot is lost, only the work is cancelled.
+        // Use a separate task, so that losing the slot cancels only the work.
         async let result = held.work { try await body(held.slot) }
         return try await result
     }
 
-    /// Takes a slot for work that another task cannot do, or that no closure can hold.
+    /// Takes a slot for work that must stay in the current task, or does not fit into a closure.
     ///
     /// ```swift
     /// let held = try await client.takeSlot("render", key: "gpu")
@@ -59,47 +61,55 @@ extension MillraceClient {
     {
         if lookup.directory == nil { try await waitUntilReady() }
         try validate(rule, key: key)
+        guard client.utf8.count <= Concurrency.maximumClientBytes else {
+            throw MillraceClientError(
+                .invalidKey,
+                "the client's name has \(client.utf8.count) bytes: use at most \(Concurrency.maximumClientBytes)")
+        }
         let wait = min(max(0, time.nanoseconds), Rule.maximumDelay)
         let place = SlotShelf.Place(rule: rule, key: key, client: client)
-        if let lease = shelf.take(place, now: .now) { return lease }
-        let deadline = ContinuousClock.now + .nanoseconds(wait)
+        if let lease = driver.shelf.withLock({ $0.take(place, now: SystemClock.now()) }) {
+            path.count(RuleDecisions(allowed: 1), ofRule: rule)
+            return lease
+        }
+        let deadline = SystemClock.now() + wait
         var generator = SystemRandomNumberGenerator()
         repeat {
             let id = SlotID(from: &generator)
             var lease: SlotShelf.Lease?
-            shelf.expect(id)
-            defer { if lease == nil { shelf.forget(id) } }
+            driver.shelf.withLock { $0.expect(id) }
+            defer { if lease == nil { driver.shelf.withLock { $0.forget(id) } } }
             lease = try await claim(id, of: place, until: deadline)
             if let lease { return lease }
-        } while ContinuousClock.now < deadline + configuration.patience * 2
+        } while SystemClock.now() < deadline + configuration.requestTimeout.nanoseconds * 2
         throw MillraceClientError(
             .notAvailable, "no node could hand out a slot in time: check that a majority of the nodes is up")
     }
 
     /// Asks one node for a slot; nil if the caller should ask again.
-    private func claim(_ id: SlotID, of place: SlotShelf.Place, until deadline: ContinuousClock.Instant) async throws
+    private func claim(_ id: SlotID, of place: SlotShelf.Place, until deadline: ClockTime) async throws
         -> SlotShelf.Lease?
     {
         let (rule, key, client) = (place.rule, place.key, place.client)
-        let sent = ContinuousClock.now
-        let wait = max(Duration.zero, deadline - sent).nanoseconds
-        let patience = wait + 2 * configuration.patience.nanoseconds
+        let sent = SystemClock.now()
+        let wait = max(0, deadline - sent)
+        let timeout = wait + 2 * configuration.requestTimeout.nanoseconds
         let span = ClientSpan(slotOf: rule)
         let answer = try await span.endingIfThrown {
-            try await ask(.take(id, rule: rule, key: Array(key.utf8), client: client, wait: wait), patience: patience)
+            try await ask(.take(id, rule: rule, key: key, client: client, wait: wait), timeout: timeout)
         }
         span.end(answer)
         switch answer {
-        case .granted(let number, let generation, let lease):
-            let end = sent + .nanoseconds(lease)
-            let left = end - ContinuousClock.now
-            guard left > .zero else {
+        case .granted(let number, let generation, let left, _):
+            let lease = SlotShelf.Lease(
+                id: id, slot: number, generation: generation, place: place, end: sent + max(0, left),
+                now: SystemClock.now())
+            guard lease.duration > 0 else {
                 // The answer came after the end of the lease. Somebody else may have the slot by now.
                 driver.submit(.giveBack(id))
                 return nil
             }
-            return SlotShelf.Lease(
-                id: id, slot: Slot(number: number, generation: generation), place: place, end: end, duration: left)
+            return lease
         case .refused(.forgotten): return nil
         case .refused(.noSlots):
             throw MillraceClientError(
@@ -107,7 +117,8 @@ extension MillraceClient {
         case .refused, .givenBack, .unknown:
             throw MillraceClientError(
                 .noFreeSlot,
-                "all slots of '\(key)' under the rule '\(rule)' are taken: try again later, or wait for longer")
+                "all slots of '\(String(decoding: key, as: UTF8.self))' under the rule '\(rule)' are taken: try again later, or wait for longer"
+            )
         case .unavailable(let cause):
             throw MillraceClientError(
                 .notAvailable,
@@ -115,11 +126,11 @@ extension MillraceClient {
         }
     }
 
-    func ask(_ request: SlotRequest, patience: Int64) async throws -> SlotAnswer {
+    func ask(_ request: SlotRequest, timeout: Int64) async throws -> SlotAnswer {
         try Task.checkCancellation()
         let number = slotWaiters.makeNumber()
         let answer = await slotWaiters.wait(for: number) {
-            driver.submit(.ask(request, number: number, patience: patience))
+            driver.submit(.ask(request, number: number, timeout: timeout))
         }
         slotWaiters.forget(number)
         guard let answer else {

@@ -30,7 +30,6 @@ public final class MillraceClient: Service {
     let driver: ClientDriver
     var waiters: Waiters<DecidedRequest> { driver.waiters }
     var slotWaiters: Waiters<SlotAnswer> { driver.slotWaiters }
-    var shelf: SlotShelf { driver.shelf }
     private let life = Mutex(Life.made)
     let openReservations = Atomic<Int>(0)
 
@@ -46,7 +45,7 @@ public final class MillraceClient: Service {
         try self.init(configuration, logger: logger, observer: nil)
     }
 
-    /// For tests that write down each admission.
+    /// For tests that record each admission.
     package init(
         _ configuration: Configuration, logger: Logger, observer: (any AdmissionObserver)?
     ) throws(MillraceClientError) {
@@ -56,7 +55,7 @@ public final class MillraceClient: Service {
         driver = ClientDriver(configuration, path: path, lookup: lookup, logger: logger)
     }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
     /// Keeps the client connected until it is shut down gracefully or cancelled, and then reports the last usage.
     ///
@@ -128,7 +127,7 @@ public final class MillraceClient: Service {
     private func acquireNow(
         _ rule: String, key: String, cost: Int, priority: Priority, within time: Int64?
     ) throws(MillraceClientError) -> Decision? {
-        guard case .found(let bucket, let drift) = lookup.bucket(rule: rule, key: key) else {
+        guard let (bucket, drift) = lookup.bucket(rule: rule, key: key) else {
             try validate(rule, key: key)
             return nil
         }
@@ -140,15 +139,15 @@ public final class MillraceClient: Service {
         return decision
     }
 
-    /// Tells those who watch the bucket what was decided.
+    /// Reports the decision to the bucket's watchers.
     @inline(never)
     func tell(
         _ decision: Decision, about cost: Int64, of bucket: RequestedBucket, key: String, within time: Int64? = nil
     ) {
-        path.tell(
-            WatchedRequest(
-                bucket, key: Array(key.utf8), cost: cost, maximumWait: time, decision: decision.core,
-                arrived: path.clock()))
+        var watched = WatchedRequest(
+            bucket, key: Array(key.utf8), cost: cost, decision: decision.core, arrived: path.clock())
+        if let time { watched.maximumWait = time }
+        path.tell(watched)
     }
 
     /// Decides from the allowances; nil if there is none.
@@ -235,14 +234,14 @@ public final class MillraceClient: Service {
         try await ask(rule, key: key, cost: 0, maximumWait: 0)
     }
 
-    // MARK: The way to the cluster
+    // MARK: Requests to the cluster
 
     /// Finds the bucket of a request. Throws if the request can never pass.
     func permit(
         _ rule: String, key: String, cost: Int64, priority: Priority
     ) async throws -> (permit: Gathering.Permit, drift: DriftBound) {
         if lookup.directory == nil { try await waitUntilReady() }
-        guard case .found(let found, let drift) = lookup.bucket(rule: rule, key: key) else {
+        guard let (found, drift) = lookup.bucket(rule: rule, key: key) else {
             try validate(rule, key: key)
             throw MillraceClientError.stopped
         }
@@ -269,7 +268,7 @@ public final class MillraceClient: Service {
         return Decision(rule: rule, core: decision)
     }
 
-    /// Asks the cluster, within a span.
+    /// Asks the cluster, within a tracing span.
     func ask(_ request: PendingRequest) async throws -> DecidedRequest {
         let span = ClientSpan(request, rule: lookup.directory?.ruleName(of: request.bucket))
         let answer = try await span.endingIfThrown { try await submit(request) }
@@ -283,7 +282,7 @@ public final class MillraceClient: Service {
         var request = request
         request.number = waiters.makeNumber()
         let answer = await waiters.wait(for: request.number, submit: { [request] in driver.submit(request) })
-        // The task may have been cancelled after the answer: that must not be remembered.
+        // Discard any cancellation that arrived after the answer.
         waiters.forget(request.number)
         guard let answer else {
             try Task.checkCancellation()

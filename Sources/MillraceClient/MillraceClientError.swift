@@ -26,7 +26,7 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
         public static let stopped = Code(kind: .stopped)
         /// There is no rule of this name.
         public static let unknownRule = Code(kind: .unknownRule)
-        /// A key must have 1 to 4,096 bytes of UTF-8.
+        /// A key must have 1 to 4,096 bytes of UTF-8, and the name of a slot's client at most 256.
         public static let invalidKey = Code(kind: .invalidKey)
         /// A cost must not be negative.
         public static let invalidCost = Code(kind: .invalidCost)
@@ -55,9 +55,9 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
         public var description: String { kind.rawValue }
     }
 
-    /// The kind of error, for programs.
+    /// The machine-readable kind of error.
     public var code: Code
-    /// What happened and what to do, for people.
+    /// A human-readable explanation of what happened and what to do.
     public var message: String
 
     /// Makes an error, for instance in a stand-in for the client.
@@ -105,7 +105,7 @@ extension MillraceClientError {
     static func notConnected(_ nodes: String, last: String?) -> MillraceClientError {
         MillraceClientError(
             .notConnected,
-            "no node of \(nodes) has been reached yet\(last.map { " (\($0))" } ?? ""): check that the nodes run, and that these are "
+            "no node of \(nodes) has been reached yet\(last.map { " (\($0))" } ?? ""): check that they are up, and that these are "
                 + "the addresses that they were given with --clients")
     }
 }

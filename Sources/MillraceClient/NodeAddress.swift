@@ -4,7 +4,7 @@ import NIOCore
 typealias NodeAddress = MillraceClient.NodeAddress
 
 extension MillraceClient {
-    /// Where a node listens for clients: its address of `--clients`.
+    /// Where a node listens for clients: its `--clients` address.
     ///
     /// ```swift
     /// let addresses: [MillraceClient.NodeAddress] = [
@@ -41,7 +41,7 @@ extension MillraceClient {
             address = Address(host: host, port: port)
         }
 
-        /// Throws if nobody can listen there.
+        /// Throws if the host or the port is invalid.
         func validate() throws(MillraceClientError) {
             guard !host.isEmpty, (1...65_535).contains(port) else {
                 throw MillraceClientError(
@@ -50,7 +50,7 @@ extension MillraceClient {
             }
         }
 
-        /// The address as a socket takes it; nil if the host is a name that has to be looked up first.
+        /// The socket address; nil if the host is a name that has to be looked up first.
         var socketAddress: SocketAddress? { try? SocketAddress(ipAddress: host, port: port) }
 
         /// `HOST:PORT` or `[IPV6]:PORT`.

@@ -12,7 +12,7 @@ final class NodeLink: ChannelInboundHandler {
         func linkIsUp(_ link: NodeLink, _ welcome: ClientWelcome)
         func link(_ link: NodeLink, received message: ArraySlice<UInt8>)
         func linkBurstEnded(_ link: NodeLink)
-        /// Called once, however the connection ended. `why` is for people.
+        /// Called once, however the connection ended. `why` is human-readable.
         func linkIsDown(_ link: NodeLink, why: String)
     }
 
@@ -61,6 +61,9 @@ final class NodeLink: ChannelInboundHandler {
         guard case .established = state else { return }
         output.append(.message, body: message)
     }
+
+    /// Whether the node supports the statistics message.
+    var takesFigures: Bool { hello.version > ClientHello.oldestVersion }
 
     /// Whether the node reads what it is sent.
     var isWritable: Bool { context?.channel.isWritable ?? false }

@@ -1,6 +1,6 @@
 import LimiterCore
 
-/// What decides whether a request may go on: a ``MillraceClient``, or a stand-in in the tests of your application.
+/// A rate limiter: a ``MillraceClient``, or a stand-in in the tests of your application.
 ///
 /// ```swift
 /// struct Never: RateLimiting {

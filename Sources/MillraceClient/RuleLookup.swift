@@ -46,28 +46,24 @@ final class RuleLookup: Sendable {
         withExtendedLifetime(old) {}
     }
 
-    enum Result {
-        case found(RequestedBucket, DriftBound)
-        case unknownRule
-        case noRules
-    }
-
-    /// The bucket of a key under a rule.
+    /// The bucket of a key under a rule; nil if there is no such rule, or no rules yet.
     @inline(__always)
-    func bucket(rule: String, key: String) -> Result {
-        let rule = rule.utf8Span.span.bytes
-        let key = key.utf8Span.span.bytes
-        return cells[Self.cell].directory.withLock { unmanaged in
-            guard let unmanaged else { return .noRules }
-            return unmanaged._withUnsafeGuaranteedRef { directory in
-                guard let bucket = directory.bucket(rule: rule, key: key) else { return .unknownRule }
-                return .found(bucket, directory.drift)
+    func bucket(rule: String, key: String) -> (RequestedBucket, DriftBound)? {
+        // Unlike `utf8Span`, `withUTF8` is inlined.
+        var (rule, key) = (rule, key)
+        return rule.withUTF8 { rule in
+            key.withUTF8 { key in
+                cells[Self.cell].directory.withLock { unmanaged in
+                    unmanaged?._withUnsafeGuaranteedRef { directory in
+                        directory.bucket(rule: rule.span.bytes, key: key.span.bytes).map { ($0, directory.drift) }
+                    }
+                }
             }
         }
     }
 
     /// The cell of the calling thread. Stacks lie far apart, so the place of a local variable tells threads apart on
-    /// every platform. Should a thread change its cell, or two share one, they are still correct.
+    /// every platform. It is harmless if a thread changes cells or two threads share one.
     @inline(__always)
     private static var cell: Int {
         var local: UInt8 = 0

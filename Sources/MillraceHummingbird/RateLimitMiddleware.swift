@@ -15,9 +15,10 @@ public import MillraceClient
 ///     .get("quotes") { _, _ in "…" }
 /// ```
 public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
-    /// What requests are counted by.
+    /// How to derive a request's key.
     public struct Key: Sendable {
         let extract: @Sendable (Request, Context) -> String?
+        var client: @Sendable (Request, Context) -> String? = { _, _ in nil }
 
         /// Counts by whatever `extract` returns. If it returns nil, the request is not limited.
         public init(_ extract: @escaping @Sendable (Request, Context) -> String?) { self.extract = extract }
@@ -29,6 +30,15 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
 
         /// Uses one bucket for all requests.
         public static func shared(_ key: String) -> Key { Key { _, _ in key } }
+
+        /// Also names the client that asks. The clients of a key share its slots by the rule's `weights`.
+        ///
+        /// All requests for which `name` returns nil count as one client.
+        public func withClient(_ name: @escaping @Sendable (Request, Context) -> String?) -> Key {
+            var key = self
+            key.client = name
+            return key
+        }
     }
 
     /// What happens while the cluster cannot decide.
@@ -47,7 +57,7 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
     /// Takes a slot for each request; nil if only the rate is limited.
     private var slots: (any SlotTaking)?
     /// How long a request waits for a free slot.
-    private var patience = Duration.zero
+    private var maximumWait = Duration.zero
 
     /// Limits requests by `key` under `rule`. Each request takes `cost` tokens.
     public init(
@@ -63,16 +73,16 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
     }
 
     /// Also limits how many requests are in progress, as the rule's `concurrency` says. A request waits for a free slot
-    /// for at most `patience`, and is then refused with 429. A response of unknown length keeps the slot until it is
+    /// for at most `maximumWait`, and is then refused with 429. A response of unknown length keeps the slot until it is
     /// written.
     public init(
-        _ limiter: some RateLimiting & SlotTaking, rule: String, key: Key, waitingForSlot patience: Duration,
+        _ limiter: some RateLimiting & SlotTaking, rule: String, key: Key, waitingForSlot maximumWait: Duration,
         cost: @escaping @Sendable (Request, Context) -> Int = { _, _ in 1 },
         whenUnavailable: WhenUnavailable = .refuse
     ) {
         self.init(limiter, rule: rule, key: key, cost: cost, whenUnavailable: whenUnavailable)
         slots = limiter
-        self.patience = patience
+        self.maximumWait = maximumWait
     }
 
     /// Passes the request on if there are enough tokens, and otherwise answers with a problem document (RFC 9457).
@@ -91,20 +101,24 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
             guard whenUnavailable == .pass else { return LimitedResponse.unavailable(decision.rule) }
             return try await next(request, context)
         case .allowed:
-            var response = try await work(key) { try await next(request, context) }
+            var response = try await work(key, for: self.key.client(request, context) ?? "") {
+                try await next(request, context)
+            }
             LimitedResponse.addFields(of: decision, to: &response.headers)
             return response
         }
     }
 
-    /// Handles the request while it has a slot, if the rule's slots are to be respected.
-    private func work(_ key: String, _ body: () async throws -> Response) async throws -> Response {
+    /// Handles the request while holding a slot, if concurrency is limited.
+    private func work(_ key: String, for client: String, _ body: () async throws -> Response) async throws -> Response {
         guard let slots else { return try await body() }
         let held: MillraceClient.HeldSlot
         do {
-            held = try await slots.takeSlot(rule, key: key, client: "", within: patience)
+            held = try await slots.takeSlot(rule, key: key, client: client, within: maximumWait)
         } catch let error as MillraceClientError where error.code == .noFreeSlot {
             return LimitedResponse.tooManyInProgress(rule)
+        } catch let error as MillraceClientError where error.code == .invalidKey {
+            throw HTTPError(.badRequest, message: error.description)
         } catch let error as MillraceClientError where error.code == .notAvailable {
             guard whenUnavailable == .pass else { return LimitedResponse.unavailable(rule) }
             return try await body()
@@ -115,7 +129,7 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
             var response = try await held.watch(body)
             isStreamed = response.body.contentLength == nil
             if isStreamed {
-                // If nobody writes this body, the slot ends with its last reference.
+                // If this body is never written, the slot is released with its last reference.
                 let stream = response.body
                 response.body = ResponseBody { writer in
                     try await held.work { [writer] in try await stream.write(writer) }

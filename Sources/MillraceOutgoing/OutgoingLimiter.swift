@@ -2,22 +2,23 @@ public import HTTPTypes
 public import MillraceClient
 import Synchronization
 
-/// Keeps calls to somebody else's service within its quota, over all processes that share the quota.
+/// Keeps calls to a third-party service within its quota, across all processes that share the quota.
 ///
 /// Wrap it around your HTTP client: each call takes tokens first, and waits for its turn if necessary. If the service
 /// still refuses a call with 429 or 503 and `Retry-After`, this process makes no further calls until that time has
 /// passed.
 ///
 /// ```swift
-/// let partner = OutgoingLimiter(client, rule: "partner-api", key: .host, patience: .seconds(5))
+/// let partner = OutgoingLimiter(client, rule: "partner-api", key: .host, maximumWait: .seconds(5))
 /// let (response, body) = try await partner.send(request) { request in
 ///     try await http.execute(request)  // any HTTP client that uses HTTPTypes
 /// }
 /// ```
 public final class OutgoingLimiter: Sendable {
-    /// What calls are counted by.
+    /// How to derive a call's key.
     public struct Key: Sendable {
         let extract: @Sendable (HTTPRequest) -> String
+        var client: @Sendable (HTTPRequest) -> String? = { _ in nil }
 
         /// Counts by whatever `extract` returns.
         public init(_ extract: @escaping @Sendable (HTTPRequest) -> String) { self.extract = extract }
@@ -27,6 +28,15 @@ public final class OutgoingLimiter: Sendable {
 
         /// Uses one quota for all calls, for instance that of an API key.
         public static func shared(_ key: String) -> Key { Key { _ in key } }
+
+        /// Also names the client that asks. The clients of a key share its slots by the rule's `weights`.
+        ///
+        /// All requests for which `name` returns nil count as one client.
+        public func withClient(_ name: @escaping @Sendable (HTTPRequest) -> String?) -> Key {
+            var key = self
+            key.client = name
+            return key
+        }
     }
 
     /// A call that was not made.
@@ -38,7 +48,7 @@ public final class OutgoingLimiter: Sendable {
 
         public var description: String {
             decision.map { "the call was not made: \($0)" }
-                ?? retryAfter.map { "the call was not made: the service asked for a pause, of which \($0) are left" }
+                ?? retryAfter.map { "the call was not made: the service asked for a pause, which ends in \($0)" }
                 ?? "the call was not made: too many others are in progress"
         }
     }
@@ -46,43 +56,43 @@ public final class OutgoingLimiter: Sendable {
     private let limiter: any RateLimiting
     private let rule: String
     private let key: Key
-    private let patience: Duration
+    private let maximumWait: Duration
     private let clock: any Clock<Duration>
     private let pause: any Pausing
     /// Takes a slot for each call; nil if only the rate is limited.
     private let slots: (any SlotTaking)?
 
-    /// Counts calls by `key` under `rule`. A call waits for its turn for at most `patience`.
-    public convenience init(_ limiter: some RateLimiting, rule: String, key: Key, patience: Duration = .seconds(5)) {
-        self.init(limiter, rule: rule, key: key, patience: patience, clock: ContinuousClock())
+    /// Counts calls by `key` under `rule`. A call waits for its turn for at most `maximumWait`.
+    public convenience init(_ limiter: some RateLimiting, rule: String, key: Key, maximumWait: Duration = .seconds(5)) {
+        self.init(limiter, rule: rule, key: key, maximumWait: maximumWait, clock: ContinuousClock())
     }
 
-    /// Limits also how many calls are in progress, as the rule's `concurrency` says. A call waits for a free slot for
-    /// at most `patience`, too.
+    /// Also limits how many calls are in progress, as the rule's `concurrency` says. A call waits for a free slot for
+    /// at most `maximumWait`, too.
     public convenience init(
-        _ limiter: some RateLimiting & SlotTaking, rule: String, key: Key, patience: Duration = .seconds(5),
+        _ limiter: some RateLimiting & SlotTaking, rule: String, key: Key, maximumWait: Duration = .seconds(5),
         takingSlots: Bool
     ) {
         self.init(
-            limiter, slots: takingSlots ? limiter : nil, rule: rule, key: key, patience: patience,
+            limiter, slots: takingSlots ? limiter : nil, rule: rule, key: key, maximumWait: maximumWait,
             clock: ContinuousClock())
     }
 
     /// Does the same with another clock, for tests.
     public convenience init<C: Clock>(
-        _ limiter: some RateLimiting, rule: String, key: Key, patience: Duration, clock: C
+        _ limiter: some RateLimiting, rule: String, key: Key, maximumWait: Duration, clock: C
     ) where C.Duration == Duration {
-        self.init(limiter, slots: nil, rule: rule, key: key, patience: patience, clock: clock)
+        self.init(limiter, slots: nil, rule: rule, key: key, maximumWait: maximumWait, clock: clock)
     }
 
     private init<C: Clock>(
-        _ limiter: any RateLimiting, slots: (any SlotTaking)?, rule: String, key: Key, patience: Duration, clock: C
+        _ limiter: any RateLimiting, slots: (any SlotTaking)?, rule: String, key: Key, maximumWait: Duration, clock: C
     ) where C.Duration == Duration {
         self.limiter = limiter
         self.slots = slots
         self.rule = rule
         self.key = key
-        self.patience = patience
+        self.maximumWait = maximumWait
         self.clock = clock
         pause = Pause(clock)
     }
@@ -94,13 +104,14 @@ public final class OutgoingLimiter: Sendable {
         _ request: HTTPRequest, cost: Int = 1, _ call: (HTTPRequest) async throws -> (HTTPResponse, Body)
     ) async throws -> (HTTPResponse, Body) {
         if let left = pause.left() {
-            guard left <= patience else { throw Refused(decision: nil, retryAfter: left) }
+            guard left <= maximumWait else { throw Refused(decision: nil, retryAfter: left) }
             try await clock.sleep(for: left)
         }
         let key = self.key.extract(request)
         // The slot comes first. Calls that waited for slots with their tokens would bunch up and exceed the rate.
-        let (response, body) = try await work(key) { () async throws -> (HTTPResponse, Body) in
-            let decision = try await limiter.acquire(rule, key: key, cost: cost, priority: .normal, within: patience)
+        let (response, body) = try await work(key, for: self.key.client(request) ?? "") {
+            () async throws -> (HTTPResponse, Body) in
+            let decision = try await limiter.acquire(rule, key: key, cost: cost, priority: .normal, within: maximumWait)
             guard decision.isAllowed else { throw Refused(decision: decision, retryAfter: decision.retryAfter) }
             return try await call(request)
         }
@@ -110,15 +121,19 @@ public final class OutgoingLimiter: Sendable {
         return (response, body)
     }
 
-    /// Makes a call while it has a slot, if the rule's slots are to be respected.
-    private func work<Answer>(_ key: String, _ call: () async throws -> Answer) async throws -> Answer {
+    /// Makes a call while holding a slot, if concurrency is limited.
+    private func work<Answer>(_ key: String, for client: String, _ call: () async throws -> Answer) async throws
+        -> Answer
+    {
         guard let slots else { return try await call() }
-        return try await take(slots, key).work(call)
+        return try await take(slots, key, for: client).work(call)
     }
 
-    private func take(_ slots: any SlotTaking, _ key: String) async throws -> MillraceClient.HeldSlot {
+    private func take(_ slots: any SlotTaking, _ key: String, for client: String) async throws
+        -> MillraceClient.HeldSlot
+    {
         do {
-            return try await slots.takeSlot(rule, key: key, client: "", within: patience)
+            return try await slots.takeSlot(rule, key: key, client: client, within: maximumWait)
         } catch let error as MillraceClientError where error.code == .noFreeSlot {
             throw Refused(decision: nil, retryAfter: nil)
         }
@@ -142,7 +157,7 @@ private protocol Pausing: Sendable {
     func begin(for duration: Duration)
 }
 
-/// A pause by one kind of clock.
+/// A pause measured with a specific clock.
 private final class Pause<C: Clock>: Pausing where C.Duration == Duration {
     private let clock: C
     private let end = Mutex<C.Instant?>(nil)

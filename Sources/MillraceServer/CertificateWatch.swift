@@ -7,7 +7,7 @@ struct CertificateWatch: Service {
     let identity: TLSIdentity
     let logger: Logger
 
-    /// How often the files are looked at.
+    /// How often the files are checked.
     private static let interval = Duration.seconds(5)
 
     func run() async throws {

@@ -3,8 +3,7 @@ import Logging
 import NIOCore
 import ServiceLifecycle
 
-/// Looks for the other nodes where `--cluster` or `--join` says. It looks again and again, because names and files
-/// change.
+/// Looks for the other nodes where `--cluster` or `--join` says. It repeats the search, because names and files change.
 struct ClusterSearch: Service {
     let source: NodeSource
     let driver: NodeDriver

@@ -6,7 +6,7 @@ import Basics
 struct ClusterSurvey {
     /// The names at which this node looks for others, with their addresses; nil if its list has only the founders.
     var names: [(name: Address, addresses: [Address])]?
-    /// Whether the node at an address belongs to a cluster. Those that have not said it are missing.
+    /// Whether the node at an address belongs to a cluster. Those that have not answered are missing.
     var answers: [Address: Bool] = [:]
     /// The nodes that have named a cluster on a connection, whether they are listed or not.
     var nodesWithCluster: [NodeID] = []
@@ -26,8 +26,8 @@ struct ClusterSurvey {
             + "start the nodes there, or take them off the list if they have never been members"
     }
 
-    /// The addresses of one name that still have to answer. A name may give each machine's IPv4 and IPv6 address, while
-    /// the nodes listen at only one kind. So a kind at which nobody answers does not count, if the other one is in use.
+    /// The addresses of one name that have yet to answer. A name may resolve to each machine's IPv4 and IPv6 address
+    /// while the nodes listen on only one. So a silent address family is ignored if the other one is in use.
     private func unanswered(_ addresses: [Address]) -> [Address] {
         func isIPv6(_ address: Address) -> Bool { address.host.contains(":") }
         let kindsInUse = addresses.filter { answers[$0] != nil }.map(isIPv6)

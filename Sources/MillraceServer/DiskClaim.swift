@@ -2,11 +2,11 @@ import Glibc
 
 /// Keeps two processes of one machine from running with copies of one data folder.
 ///
-/// Both would vote and acknowledge with the promises of the same disk. So two leaders could be elected, and each would
-/// hand out the same tokens. The folder's own lock does not help, because a copy is another folder.
+/// Both would vote and acknowledge under the same disk identity. So two leaders could be elected, and each would hand
+/// out the same tokens. The folder's own lock does not help, because a copy is another folder.
 ///
 /// The claim is the name of a local socket, which the kernel frees at the end of the process. The name contains the
-/// random number of the disk, so nobody can take it who cannot read the folder.
+/// random number of the disk, so only a process that can read the folder can take it.
 final class DiskClaim: Sendable {
     private let descriptor: Int32
 

@@ -17,10 +17,10 @@ struct DiskWatchdog: Sendable {
 
     init(maximumTime: Int64) { self.maximumTime = maximumTime }
 
-    /// Says that a write was given to the log.
+    /// Records that a write was given to the log.
     mutating func submit(_ number: UInt64) { submitted = number }
 
-    /// Says that this write and all earlier ones are durable.
+    /// Records that this write and all earlier ones are durable.
     mutating func finish(_ number: UInt64) {
         guard number > durable else { return }
         durable = number

@@ -7,7 +7,7 @@ struct EncodedRules {
     private struct Part {
         var rules: [VersionedRule]
         var bytes: ByteBuffer
-        /// The same without what older clients do not know.
+        /// The rules without the features that older clients do not support.
         var older: ByteBuffer
     }
 
@@ -27,7 +27,7 @@ struct EncodedRules {
         // The rules have changed, and may need fewer parts now.
         parts = parts.filter { $0.key < message.parts }
         let bytes = ByteBuffer(bytes: ClientCodec.encode(message.rules))
-        // An older client would take a rule that is tried for a broken message, and close the connection.
+        // An older client would treat a trial rule as a malformed message and close the connection.
         let known = message.rules.filter { $0.rule.tries == nil }
         let older = known.count == message.rules.count ? bytes : ByteBuffer(bytes: ClientCodec.encode(known))
         let part = Part(rules: message.rules, bytes: bytes, older: older)

@@ -20,7 +20,7 @@ final class FrontEnds: Service {
     private static let closingSeconds = 1
     /// How long Redis clients wait for a node that has just started. After that, they get an error that says what is
     /// wrong.
-    private static let startPatience = Duration.seconds(5)
+    private static let startTimeout = Duration.seconds(5)
 
     init(node: Node, handler: NodeDriver, group: any EventLoopGroup) {
         self.node = node
@@ -28,30 +28,29 @@ final class FrontEnds: Service {
         http = node.options.http.map { address in
             var configuration = HTTPServer.Configuration(
                 host: address.host, port: address.port,
-                access: node.access(password: node.options.token, setting: "--token"),
-                budget: node.budget,
-                shutdownSeconds: FrontEnds.closingSeconds, prepareConnection: node.tls?.prepare)
+                access: node.access(password: node.options.token, setting: "--token"), budget: node.budget,
+                shutdownSeconds: FrontEnds.closingSeconds)
+            configuration.prepareConnection = node.tls?.prepare
             configuration.names = node.options.httpNames
             return HTTPServer(
                 configuration, path: node.path, handler: handler, control: node, group: group, logger: node.logger)
         }
         resp = node.options.resp.map { address in
-            RESPServer(
-                RESPServer.Options(
-                    host: address.host, port: address.port,
-                    access: node.access(password: node.options.respPassword, setting: "--resp-password"),
-                    budget: node.budget, shutdownTime: .seconds(Int64(FrontEnds.closingSeconds)),
-                    prepareConnection: node.tls?.prepare),
-                path: node.path, handler: handler, group: group, logger: node.logger)
+            var options = RESPServer.Options(
+                host: address.host, port: address.port,
+                access: node.access(password: node.options.respPassword, setting: "--resp-password"),
+                budget: node.budget, shutdownTime: .seconds(Int64(FrontEnds.closingSeconds)))
+            options.prepareConnection = node.tls?.prepare
+            return RESPServer(options, path: node.path, handler: handler, group: group, logger: node.logger)
         }
         grpc = node.options.grpc.map { address in
-            GRPCServer(
-                GRPCServer.Options(
-                    host: address.host, port: address.port,
-                    access: node.access(password: node.options.token, setting: "--token"), budget: node.budget,
-                    isReady: { node.isReady == .ready }, shutdownTime: .seconds(Int64(FrontEnds.closingSeconds)),
-                    prepareConnection: node.tls?.prepareHTTP2),
-                path: node.path, handler: handler, network: handler, group: group, logger: node.logger)
+            var options = GRPCServer.Options(
+                host: address.host, port: address.port,
+                access: node.access(password: node.options.token, setting: "--token"), budget: node.budget,
+                isReady: { node.isReady == .ready }, shutdownTime: .seconds(Int64(FrontEnds.closingSeconds)))
+            options.prepareConnection = node.tls?.prepareHTTP2
+            return GRPCServer(
+                options, path: node.path, handler: handler, network: handler, group: group, logger: node.logger)
         }
     }
 
@@ -63,7 +62,7 @@ final class FrontEnds: Service {
                 tasks.addTask {
                     // Until the node knows the rules, it could only refuse its first callers.
                     await cancelWhenGracefulShutdown {
-                        await self.handler.firstReady.wait(atMost: FrontEnds.startPatience)
+                        await self.handler.firstReady.wait(atMost: FrontEnds.startTimeout)
                     }
                     try await self.open(resp)
                 }

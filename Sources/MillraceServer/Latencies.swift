@@ -3,7 +3,7 @@ import Observations
 
 /// How long requests took, to within 1 %, in an HdrHistogram. All times are in nanoseconds.
 struct Latencies: Sendable {
-    /// Longer durations count as this one, except in the sum.
+    /// Longer durations are clamped to this value, except in the sum.
     private static let longest: UInt64 = 60_000_000_000
 
     private var histogram = Histogram<UInt64>(
@@ -18,7 +18,8 @@ struct Latencies: Sendable {
         sum += Double(max(0, duration)) * Double(count)
     }
 
-    /// How many durations fall into the buckets with these ends. Each end must be at least 2 % above the one before.
+    /// Counts the durations in the histogram buckets with these upper limits. Each limit must be at least 2 % above the
+    /// previous one.
     ///
     /// The library's iterators are of no use here: they add up all durations, and trap when that overflows.
     func counts(endingAt ends: [UInt64]) -> [UInt64] {

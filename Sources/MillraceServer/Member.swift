@@ -31,7 +31,7 @@ public struct Member: Hashable, Sendable, CustomStringConvertible {
             guard sides.count == 2, let id = UInt32(sides[0]), id > 0 else {
                 throw StartFailure(
                     .configuration,
-                    "'\(part)' is not a valid member: write NUMBER=HOST:PORT with a number from 1, as in 1=127.0.0.1:7101"
+                    "'\(part)' is not a valid member: write NUMBER=HOST:PORT with a positive number, as in 1=127.0.0.1:7101"
                 )
             }
             members.append(Member(id: id, address: try Address(String(sides[1]))))

@@ -1,6 +1,7 @@
 /// Builds Prometheus' text format (version 0.0.4).
 struct MetricsText {
-    /// The ends of a histogram's buckets in nanoseconds: 1, 2.5 and 5 times each power of ten, from 10 us to 5 s.
+    /// The upper limits of a histogram's buckets in nanoseconds: 1, 2.5 and 5 times each power of ten, from 10 us to 5
+    /// s.
     private static let bucketEnds: [UInt64] = [
         10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 2_500_000, 5_000_000, 10_000_000, 25_000_000,
         50_000_000, 100_000_000, 250_000_000, 500_000_000, 1_000_000_000, 2_500_000_000, 5_000_000_000,
@@ -32,7 +33,7 @@ struct MetricsText {
         append(text, to: name, "histogram", help)
     }
 
-    /// Durations of which only the sum and the number are known.
+    /// Adds durations for which only the sum and the count are known.
     mutating func summary(_ name: String, _ help: String, sum: Double, count: UInt64) {
         append("\(name)_sum \(sum)\n\(name)_count \(count)\n", to: name, "summary", help)
     }

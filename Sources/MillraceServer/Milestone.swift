@@ -21,7 +21,7 @@ final class Milestone: Sendable {
 
     private func end(_ outcome: Bool) {
         let waiters = state.withLock { state in
-            // What was reached stays reached.
+            // A milestone cannot be undone once it is reached.
             if state.outcome != true { state.outcome = outcome }
             defer { state.waiters = [:] }
             return state.waiters.values
@@ -29,7 +29,7 @@ final class Milestone: Sendable {
         for waiter in waiters { waiter.resume(returning: outcome) }
     }
 
-    /// Waits until it is reached; false if it is abandoned or the task is cancelled before.
+    /// Waits until it is reached; false if it is abandoned or the task is cancelled first.
     func wait() async -> Bool {
         let number = state.withLock { state in
             state.nextWaiter += 1
@@ -52,10 +52,10 @@ final class Milestone: Sendable {
     }
 
     /// Waits until it is reached, for at most this long.
-    func wait(atMost patience: Duration) async {
+    func wait(atMost timeout: Duration) async {
         await withTaskGroup { group in
             group.addTask { _ = await self.wait() }
-            group.addTask { try? await Task.sleep(for: patience) }
+            group.addTask { try? await Task.sleep(for: timeout) }
             await group.next()
             group.cancelAll()
         }

@@ -13,7 +13,7 @@ import WriteAheadLog
 
 /// The HTTP front end's access to the node, except for decisions.
 extension Node: NodeControl {
-    public var isReady: Readiness { unreadiness.map { .notReady($0) } ?? .ready }
+    public var isReady: Readiness { notReadyReason.map { .notReady($0) } ?? .ready }
 
     public func submit(_ request: SlotRequest, reply: @escaping @Sendable (SlotAnswer) -> Void) {
         driver.submit(request, reply: reply)
@@ -25,19 +25,22 @@ extension Node: NodeControl {
         guard let view = try? await driver.withRuntime({ runtime, _ in runtime.view }),
             let (_, connected) = try? await driver.transportStatistics()
         else { return stoppedStatus }
-        return ClusterStatus(
-            node: Int(options.node), leader: view.raft.leader.map { Int($0.rawValue) }, term: view.raft.term,
-            members: knownMembers(view).map { member in
-                ClusterStatus.Member(
-                    id: Int(member.node.rawValue), address: "\(member.address)",
-                    role: role(of: member.node, in: view.raft),
-                    reachable: member.node == NodeID(options.node) || connected.contains(member.node))
-            },
-            ranges: view.ranges.map {
-                ClusterStatus.Range(id: $0.range.index, owner: $0.owner.map { Int($0.rawValue) }, epoch: $0.epoch)
-            }, commitIndex: view.raft.commitIndex, clusterTimeMs: view.newestStamp.ns / 1_000_000,
-            incarnation: incarnation,
-            version: Node.version, health: unreadiness ?? "ok")
+        var status = ClusterStatus(
+            node: Int(options.node), incarnation: incarnation, version: Node.version, health: notReadyReason ?? "ok")
+        status.leader = view.raft.leader.map { Int($0.rawValue) }
+        status.term = view.raft.term
+        status.members = knownMembers(view).map { member in
+            ClusterStatus.Member(
+                id: Int(member.node.rawValue), address: "\(member.address)",
+                role: role(of: member.node, in: view.raft),
+                reachable: member.node == NodeID(options.node) || connected.contains(member.node))
+        }
+        status.ranges = view.ranges.map {
+            ClusterStatus.Range(id: $0.range.index, owner: $0.owner.map { Int($0.rawValue) }, epoch: $0.epoch)
+        }
+        status.commitIndex = view.raft.commitIndex
+        status.clusterTimeMs = view.newestStamp.ns / 1_000_000
+        return status
     }
 
     private func role(of id: NodeID, in raft: Status) -> String {
@@ -53,8 +56,7 @@ extension Node: NodeControl {
     /// The status of a node that is stopping.
     private var stoppedStatus: ClusterStatus {
         ClusterStatus(
-            node: Int(options.node), leader: nil, term: 0, members: [], ranges: [], commitIndex: 0, clusterTimeMs: 0,
-            incarnation: incarnation, version: Node.version, health: "stopping")
+            node: Int(options.node), incarnation: incarnation, version: Node.version, health: "stopping")
     }
 
     /// The node that owns the range of a `CL.THROTTLE` key with this limit, as far as this node knows.
@@ -130,8 +132,8 @@ extension Node: NodeControl {
         (try? await driver.observe(following: key)) ?? []
     }
 
-    public func record(sampled: UInt32) async -> [RecordingDesk.Part] {
-        (try? await driver.record(sampled: sampled)) ?? []
+    public func record(_ request: RecordingRequest) async -> [RecordingDesk.Part] {
+        (try? await driver.record(request)) ?? []
     }
 
     /// The program's version.

@@ -6,8 +6,8 @@ import Raft
 
 /// The HTTP front end's access to the members.
 extension Node {
-    /// How long a new leader may take. After that, the old one goes on (`LeadershipTransfer`).
-    private static let transferPatience = Duration.seconds(3)
+    /// The timeout for a leadership transfer. After it, the old leader stays in charge (`LeadershipTransfer`).
+    private static let transferTimeout = Duration.seconds(3)
 
     public func members() async -> MemberList {
         guard let view = try? await driver.withRuntime({ runtime, _ in runtime.view }),
@@ -37,9 +37,11 @@ extension Node {
     private func state(of node: NodeID, _ view: NodeView, isReached: Bool) -> MemberList.State {
         let (wanted, now) = (view.members, view.membership)
         guard wanted.all.isEmpty || wanted[node] != nil else { return .leaving }
-        // While two majorities decide, a new voter is only in one of them.
+        // During joint consensus, a new voter is in only one of the two configurations.
         let votes = now.voters.contains { $0.id == node && (!now.isJoint || now.outgoing.contains($0)) }
-        if now.isUnknown || (votes && !now.learners.contains(node)) { return .voter }
+        // During an upgrade, the log cannot say that a disk is new. Only the node itself and the leader know it.
+        let counts = node == view.raft.id ? view.raft.isVoter : view.raft.peers.first { $0.id == node }?.isVoter ?? true
+        if counts, now.isUnknown || (votes && !now.learners.contains(node)) { return .voter }
         return isReached ? .joining : .expected
     }
 
@@ -59,7 +61,7 @@ extension Node {
         switch await driver.change(changes) {
         case .applied: return
         case .refused(let why):
-            // Whoever repeats an interrupted command wants to go on waiting for it.
+            // Repeating an interrupted command resumes waiting for it.
             guard await isUnderWay(add: add, remove: remove) else { throw ControlError(.refused, why) }
         case .notProposed(let why): throw ControlError(.unavailable, why)
         case .unknown:
@@ -78,7 +80,7 @@ extension Node {
     }
 
     public func backup() async throws(ControlError) -> [UInt8] {
-        // The copy should have everything that was committed before.
+        // The backup should include everything committed so far.
         guard await catchUp() else {
             throw ControlError(.unavailable, "this node cannot reach a majority, so its copy may be out of date")
         }
@@ -109,7 +111,7 @@ extension Node {
         } catch let error as ControlError { throw error } catch {
             throw ControlError(.unavailable, "this node is stopping: ask another one")
         }
-        let end = ContinuousClock.now + Self.transferPatience
+        let end = ContinuousClock.now + Self.transferTimeout
         while ContinuousClock.now < end {
             let leader = (try? await driver.withRuntime { runtime, _ in runtime.leader }) ?? nil
             if let leader, target.map({ $0 == leader }) ?? (leader != before) { return leader }
@@ -117,6 +119,6 @@ extension Node {
         }
         throw ControlError(
             .timeout,
-            "no other node took the lead in time: the one that should may be down or behind; the old one goes on")
+            "the leadership transfer timed out: the target may be down or lagging; the leader is unchanged")
     }
 }

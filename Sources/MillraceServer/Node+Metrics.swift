@@ -17,7 +17,7 @@ extension Node {
             let traffic = try? await driver.trafficFigures()
         else { return "" }
         var metrics = MetricsText()
-        metrics.gauge("millrace_ready", "1 if this node is able to decide.", unreadiness == nil ? 1 : 0)
+        metrics.gauge("millrace_ready", "1 if this node is able to decide.", notReadyReason == nil ? 1 : 0)
         metrics.add(view)
         metrics.add(view.ownerCounters)
         metrics.add(view.holderCounters)

@@ -25,7 +25,7 @@ extension MetricsText {
     mutating func add(_ traffic: TrafficFigures, inPlace: [(rule: String, decisions: RuleDecisions)]) {
         let here = Dictionary(inPlace.map { ($0.rule, $0.decisions) }) { $0 &+ $1 }
         let asked = Dictionary(traffic.asked.map { ($0.rule, $0.decisions) }) { $0 &+ $1 }
-        // A rule in use has all its series. Prometheus' `rate` would miss the refusals with which a series begins.
+        // Export every series of a rule in use. Otherwise Prometheus' `rate` would miss the first refusals.
         for rule in Set(here.keys).union(asked.keys).sorted() {
             for (by, counted) in [("node", here[rule]), ("owner", asked[rule])] {
                 let decisions = counted ?? RuleDecisions()
@@ -35,7 +35,7 @@ extension MetricsText {
                 ] {
                     counter(
                         "millrace_decisions_total",
-                        "Requests by rule and outcome, and whether this node decided at once or had to ask the owner.",
+                        "Requests by rule and outcome, and whether this node or its client decided at once, or the owner.",
                         count, "rule=\"\(rule)\",outcome=\"\(outcome)\",by=\"\(by)\"")
                 }
             }
@@ -46,11 +46,11 @@ extension MetricsText {
         for (rule, share) in traffic.smallestShares {
             gauge(
                 "millrace_burst_left_ratio",
-                "The smallest part of its burst that a busy key of the rule has left, as far as this node knows.",
+                "The smallest part of its burst that a key of the rule has left, as far as this node knows.",
                 share, "rule=\"\(rule)\"")
         }
         histogram(
-            "millrace_miss_duration_seconds", "How long requests took that the local table could not decide.",
+            "millrace_miss_duration_seconds", "Latency of requests that the local table could not decide.",
             traffic.delays)
         gauge(
             "millrace_clock_bracket_seconds",

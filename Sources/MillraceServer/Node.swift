@@ -45,7 +45,7 @@ public final class Node: Service {
     public static var frontEndThreads: Int { max(1, min(System.coreCount - 1, 8)) }
 
     /// The maximum time for closing the log. A disk that hangs must not keep the process alive.
-    private static let logPatience = TimeAmount.seconds(1)
+    private static let logTimeout = TimeAmount.seconds(1)
 
     /// Opens the node's log, which may take seconds. The front ends will run on `group`. The runtime gets a thread of
     /// its own.
@@ -71,13 +71,13 @@ public final class Node: Service {
         incarnation = random.next() | 1
         peerSeed = random.next()
         path = DecisionPath(capacity: options.allowanceCapacity, clock: SystemClock.now, observer: decisionLog)
-        let configuration = NodeConfiguration(
-            node: NodeID(options.node), address: options.address, founders: options.founders.map { NodeID($0) },
-            incarnation: incarnation, seed: random.next(),
+        var configuration = NodeConfiguration(
+            node: NodeID(options.node), address: options.address, incarnation: incarnation, seed: random.next(),
             genesis: Genesis(
                 secretHigh: random.next(), secretLow: random.next(), cluster: random.next(),
                 parameters: Node.parameters(timescale: options.timescale)),
             timing: NodeConfiguration.Timing(percent: options.timescale))
+        configuration.founders = options.founders.map { NodeID($0) }
         let runtime: NodeRuntime<DecisionPath>
         do {
             runtime = try NodeRuntime(configuration, restored: restored, store: path, now: SystemClock.now())
@@ -90,7 +90,7 @@ public final class Node: Service {
             throw StartFailure(
                 .configuration,
                 "another process on this machine runs with a copy of the data folder '\(options.dataFolder)', and two nodes "
-                    + "must not keep the promises of one disk: stop that process, or start this node with an empty folder"
+                    + "must not share a disk identity: stop that process, or start this node with an empty folder"
             )
         }
         self.diskClaim = diskClaim
@@ -192,7 +192,7 @@ public final class Node: Service {
         try? await driver.loop.flatSubmit { self.driver.stop() }.get()
         let closed = NIOThreadPool.singleton.runIfActive(eventLoop: driver.loop) { self.wal.close() }
         let timeout = driver.loop.makePromise(of: Void.self)
-        let timer = driver.loop.scheduleTask(in: Node.logPatience) { timeout.succeed() }
+        let timer = driver.loop.scheduleTask(in: Node.logTimeout) { timeout.succeed() }
         closed.cascade(to: timeout)
         try? await timeout.futureResult.get()
         timer.cancel()
@@ -204,13 +204,13 @@ public final class Node: Service {
     deinit { runtimeGroup.shutdownGracefully(queue: .global()) { _ in } }
 
     /// Why the node cannot serve requests now, for an operator; nil if it is ready.
-    var unreadiness: String? {
+    var notReadyReason: String? {
         if let reason = driver.readiness { return reason }
         return options.resp == nil || respIsOpen.isReached ? nil : "the port for Redis clients is about to open"
     }
 
     /// Waits until the node can decide and Redis clients can connect. Returns false if the node ends or the task is
-    /// cancelled before.
+    /// cancelled first.
     public func waitUntilReady() async -> Bool {
         guard await driver.firstReady.wait() else { return false }
         return options.resp == nil ? true : await respIsOpen.wait()

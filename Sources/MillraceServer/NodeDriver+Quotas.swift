@@ -1,5 +1,6 @@
 import Basics
 import GRPCFrontend
+import LimiterCore
 import Quotas
 import Synchronization
 
@@ -7,19 +8,14 @@ extension NodeDriver: QuotaNetwork {
     func send(_ notice: DemandNotice) { sendToAll(notice.bytes) }
 
     func listen(_ receiver: @escaping @Sendable (DemandNotice, NodeID) -> Void) {
-        demandReceiver.withLock { $0 = receiver }
+        demandReceiver.set { receiver($0.0, $0.1) }
     }
 
     func note(_ figures: QuotaFigures) { quotaFigures.withLock { $0 = figures } }
 
-    /// Takes a notice of another node. Returns what is wrong with it, if anything is.
-    func receive(notice bytes: ArraySlice<UInt8>, from peer: NodeID) -> String? {
-        do {
-            let notice = try DemandNotice(decoding: bytes)
-            demandReceiver.withLock { $0 }?(notice, peer)
-            return nil
-        } catch {
-            return error.description
-        }
+    /// Takes a notice of another node. Throws if it is malformed.
+    func receive(notice bytes: ArraySlice<UInt8>, from peer: NodeID) throws {
+        let notice = try DemandNotice(decoding: bytes)
+        demandReceiver.call((notice, peer))
     }
 }

@@ -42,7 +42,7 @@ final class NodeDriver: @unchecked Sendable {
     private var searchResult: String?
     private let readinessBox = Mutex<String?>("the node is starting")
     /// Receives the demand of other nodes' data planes.
-    let demandReceiver = Mutex<(@Sendable (DemandNotice, NodeID) -> Void)?>(nil)
+    let demandReceiver = Callback<(DemandNotice, NodeID)>()
     let quotaFigures = Mutex(QuotaFigures())
     /// Reached when the node can decide for the first time, by the current rules.
     let firstReady = Milestone()
@@ -183,7 +183,7 @@ final class NodeDriver: @unchecked Sendable {
             logger.warning(
                 "the wall clock and the monotonic clock have drifted apart suddenly: giving up all ranges and allowances",
                 metadata: ["step_ms": "\(step / 1_000_000)"])
-            observer.note(.clock, "a clock of node \(runtime.configuration.node) jumped by \(step / 1_000_000) ms")
+            observer.clockJumped(by: step, transport: transport)
             runtime.distrustClock(now: now)
         }
         watchDisk(now)
@@ -219,7 +219,7 @@ final class NodeDriver: @unchecked Sendable {
     var readiness: String? { readinessBox.withLock { $0 } }
 
     private func noteReadiness(_ now: ClockTime) {
-        var new = isDraining ? "the node is stopping" : runtime.unreadiness(now: now) ?? missingEntries(now)
+        var new = isDraining ? "the node is stopping" : runtime.notReadyReason(now: now) ?? missingEntries(now)
         if runtime.isForming, let searchResult { new = new.map { "\($0); \(searchResult)" } }
         readinessBox.withLock { $0 = new }
         if new == nil { firstReady.reach() }
@@ -279,7 +279,8 @@ final class NodeDriver: @unchecked Sendable {
             runtime.submit(requests, sink: nextSink, now: now)
         }
         for (request, reply) in slotRequests {
-            runtime.submit(request, number: slotCallers.add(reply), now: now)
+            var generator = SystemRandomNumberGenerator()
+            runtime.submit(request, number: slotCallers.add(reply), spare: SlotID(from: &generator), now: now)
         }
         for id in withdrawn { runtime.withdraw(id) }
         finish(now)
@@ -292,6 +293,7 @@ final class NodeDriver: @unchecked Sendable {
         let outputs = runtime.finish(now: now)
         if let cluster = runtime.cluster { transport.join(cluster: cluster) }
         transport.acceptsUnknownMembers = runtime.mayHaveMissedMembers
+        transport.mayHaveOldPeers = runtime.mayHaveOldMembers
         if let peers = outputs.peers {
             transport.setPeers(Dictionary(uniqueKeysWithValues: peers.map { ($0.node, $0.address) }))
         }
@@ -371,7 +373,8 @@ final class NodeDriver: @unchecked Sendable {
                 start += 1
             }
             guard let entry = sinks[id] else { preconditionFailure("a decision for a batch that was decided") }
-            observer.decided(batch.count, after: now - entry.since)
+            // Nobody waits for a trial.
+            if entry.sink !== path.trials { observer.decided(batch.count, after: now - entry.since) }
             if entry.left == batch.count { sinks[id] = nil } else { sinks[id]!.left -= batch.count }
             if !spans.isEmpty { entry.sink.deliver(spans: spans) }
             entry.sink.deliver(batch)
@@ -401,7 +404,7 @@ final class NodeDriver: @unchecked Sendable {
                 "all nodes know the new format of the log: it is used from now on", metadata: ["format": "\(format)"])
         case .removed:
             logger.warning(
-                "this node was removed from the cluster, and does nothing any more: stop it, and delete its data folder"
+                "this node was removed from the cluster, and loses its connections in 30 s: stop it, and delete its data folder"
             )
         case .tookOver(let ranges):
             logger.info("took over ranges", metadata: ["count": "\(ranges.count)", "ranges": "\(ranges.summary)"])
@@ -481,12 +484,12 @@ final class NodeDriver: @unchecked Sendable {
 
     /// What the nodes say of themselves, because somebody watches the cluster, and perhaps a key.
     func observe(following key: FollowedKey?) async throws -> [NodeObservation] {
-        try await loop.submit { [self] in observer.look(following: key, now: SystemClock.now()) }.get()
+        try await loop.submit { [self] in observer.look(following: key, runtime, now: SystemClock.now()) }.get()
     }
 
     /// What all nodes and clients have decided since the last call, because somebody records it.
-    func record(sampled: UInt32) async throws -> [RecordingDesk.Part] {
-        try await loop.submit { [self] in recorder.collect(sampled: sampled, now: SystemClock.now()) }.get()
+    func record(_ request: RecordingRequest) async throws -> [RecordingDesk.Part] {
+        try await loop.submit { [self] in recorder.collect(request, now: SystemClock.now()) }.get()
     }
 
     /// Changes all these rules or none. Returns when the change is in force here or was refused. If the task is
@@ -536,17 +539,12 @@ extension NodeDriver: SlotHandler {
 }
 
 extension NodeDriver: PeerTransportDelegate {
-    func received(_ message: ArraySlice<UInt8>, from peer: NodeID) -> String? {
-        if WatchMessage.isOne(message) { return observer.receive(message, from: peer, now: SystemClock.now()) }
-        if DemandNotice.isOne(message) { return receive(notice: message, from: peer) }
-        if RecordingMessage.isOne(message) { return recorder.receive(message, from: peer, now: SystemClock.now()) }
-        do {
-            // The clock must be read after the bytes have arrived.
-            try runtime.receive(PeerCodec.decode(message), from: peer, now: SystemClock.now())
-            return nil
-        } catch {
-            return "\(error)"
-        }
+    func received(_ message: ArraySlice<UInt8>, from peer: NodeID) throws {
+        if WatchMessage.isOne(message) { return try observer.receive(message, from: peer, now: SystemClock.now()) }
+        if DemandNotice.isOne(message) { return try receive(notice: message, from: peer) }
+        if RecordingMessage.isOne(message) { return try recorder.receive(message, from: peer, now: SystemClock.now()) }
+        // The clock must be read after the bytes have arrived.
+        try runtime.receive(PeerCodec.decode(message), from: peer, now: SystemClock.now())
     }
 
     func readBurstEnded() { finish(SystemClock.now()) }
@@ -576,20 +574,20 @@ extension NodeDriver: PeerTransportDelegate {
 
     func clientDisconnected(_ client: UInt64) { runtime.clientDisconnected(ClientID(client)) }
 
-    func received(_ message: ArraySlice<UInt8>, fromClient client: UInt64) -> String? {
-        do {
-            let message = try ClientCodec.decode(message)
-            if case .recorded(let batch) = message {
-                // A malformed batch would end the recording of the whole cluster.
-                _ = try RecordedBatch(decoding: batch)
-                recorder.receive(batch, fromClientThrough: transport)
-                return nil
-            }
-            try runtime.receive(message, from: ClientID(client), now: SystemClock.now())
-            return nil
-        } catch {
-            return "\(error)"
+    func received(_ message: ArraySlice<UInt8>, fromClient client: UInt64) throws {
+        let message = try ClientCodec.decode(message)
+        if case .figures(let figures) = message {
+            for count in figures.counts { path.count(count.decisions, ofRule: count.rule) }
+            for delay in figures.delays { observer.decided(1, after: Int64(delay) * 1_000) }
+            return
         }
+        if case .recorded(let batch) = message {
+            // A malformed batch would end the recording of the whole cluster.
+            _ = try RecordedBatch(decoding: batch)
+            recorder.receive(batch, fromClientThrough: transport)
+            return
+        }
+        try runtime.receive(message, from: ClientID(client), now: SystemClock.now())
     }
 
     func fatal(_ error: PeerTransportError) { onFatal(StartFailure(.configuration, error.description)) }

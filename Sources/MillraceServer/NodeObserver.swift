@@ -14,7 +14,6 @@ struct NodeObserver {
     private var watch: Watch
     private var meter = TrafficMeter()
     private var timeline: [TimelineEntry] = []
-    private var diskCheckedAt = ClockTime(ns: 0)
     private var isDiskSlow = false
     /// How long the decisions took that were not made in place.
     private(set) var delays = Latencies()
@@ -33,8 +32,27 @@ struct NodeObserver {
     // MARK: Events
 
     mutating func note(_ kind: TimelineEntry.Kind, _ text: String) {
+        add(TimelineEntry(wallTimeMs: SystemClock.wall() / 1_000_000, kind: kind, text: text))
+    }
+
+    private mutating func add(_ entry: TimelineEntry) {
         if timeline.count == NodeObservation.maximumTimeline { timeline.removeFirst() }
-        timeline.append(TimelineEntry(wallTimeMs: SystemClock.wall() / 1_000_000, kind: kind, text: text))
+        timeline.append(entry)
+    }
+
+    /// The wall clock has jumped by `step` nanoseconds against the monotonic one.
+    mutating func clockJumped(by step: Int64, transport: PeerTransport) {
+        // After a jump back, the new time would hide the entry among old ones.
+        let time = SystemClock.wall() - min(0, step)
+        tell(.clock, "a clock of node \(node) jumped by \(step / 1_000_000) ms", at: time, transport)
+    }
+
+    /// Puts a problem of this node on the timelines of all nodes.
+    private mutating func tell(_ kind: TimelineEntry.Kind, _ text: String, at wall: Int64, _ transport: PeerTransport) {
+        let entry = TimelineEntry(wallTimeMs: wall / 1_000_000, kind: kind, text: text)
+        add(entry)
+        transport.sendToAll(WatchMessage.trouble(entry).bytes)
+        transport.flush()
     }
 
     mutating func note(_ event: NodeEvent) {
@@ -56,26 +74,33 @@ struct NodeObserver {
 
     // MARK: Watching
 
-    /// Somebody at this node watches the cluster.
-    mutating func look(following key: FollowedKey?, now: ClockTime) -> [NodeObservation] {
-        watch.look(following: key, now: now)
+    /// Somebody at this node watches the cluster. Keys get their present owners, since observations may be older than
+    /// a takeover.
+    mutating func look(
+        following key: FollowedKey?, _ runtime: borrowing NodeRuntime<DecisionPath>, now: ClockTime
+    ) -> [NodeObservation] {
+        var observations = watch.look(following: key, now: now)
+        for i in observations.indices {
+            for list in [\NodeObservation.keys, \.trialKeys, \.followed] {
+                let keys = observations[i][keyPath: list]
+                observations[i][keyPath: list] = keys.map { runtime.located($0, in: RangeID($0.range)) }
+            }
+        }
+        return observations
     }
 
-    /// Takes a message of another node. Returns what is wrong with it, if anything is.
-    mutating func receive(_ message: ArraySlice<UInt8>, from peer: NodeID, now: ClockTime) -> String? {
-        do {
-            watch.receive(try WatchMessage(decoding: message), from: peer, now: now)
-            return nil
-        } catch {
-            return error.description
-        }
+    /// Takes a message of another node. Throws if it is malformed.
+    mutating func receive(_ message: ArraySlice<UInt8>, from peer: NodeID, now: ClockTime) throws {
+        let message = try WatchMessage(decoding: message)
+        if case .trouble(let entry) = message { add(entry) }
+        watch.receive(message, from: peer, now: now)
     }
 
     /// Asks the other nodes and answers them, if it is time to.
     mutating func tick(
         _ runtime: inout NodeRuntime<DecisionPath>, log: WriteAheadLog, transport: PeerTransport, now: ClockTime
     ) {
-        checkDisk(log, now: now)
+        checkDisk(log, transport)
         let work = watch.tick(now: now)
         if let question = work.question {
             transport.sendToAll(question.bytes)
@@ -110,11 +135,13 @@ struct NodeObserver {
         return observation
     }
 
-    private mutating func checkDisk(_ log: WriteAheadLog, now: ClockTime) {
-        guard now - diskCheckedAt > Watch.period else { return }
-        diskCheckedAt = now
+    /// The log knows only its last sync, so this must run at every tick.
+    private mutating func checkDisk(_ log: WriteAheadLog, _ transport: PeerTransport) {
         let isSlow = log.statistics.lastSyncNanoseconds > NodeObserver.slowSync
-        if isSlow, !isDiskSlow { note(.disk, "the disk of node \(node) takes more than half a second for a write") }
+        if isSlow, !isDiskSlow {
+            let text = "the disk of node \(node) takes more than half a second for a write"
+            tell(.disk, text, at: SystemClock.wall(), transport)
+        }
         isDiskSlow = isSlow
     }
 }

@@ -14,8 +14,8 @@ public struct NodeOptions: Sendable {
     public var address: Address
     /// Where to look for the other nodes; nil if `members` are enough.
     package var source: NodeSource?
-    /// How many nodes form the cluster that does not exist yet, if only `source` says where they are: the nodes from 1
-    /// to this number. Further nodes join it.
+    /// The number of founders of a new cluster, if their addresses come only from `source`. Nodes 1 to this number
+    /// found the cluster, and others join it.
     public var size: UInt32?
     public var dataFolder: String
     public var http: Address?
@@ -26,32 +26,32 @@ public struct NodeOptions: Sendable {
     public var grpc: Address?
     /// The address for embedded clients.
     public var clients: Address?
-    /// What all nodes of the cluster share, so that they take no stranger for one of them. The first one is used, all
-    /// are accepted. Empty to talk in the clear.
+    /// The shared secrets with which nodes authenticate each other. The node dials with the first and accepts all of
+    /// them. If empty, no secret protects the connections.
     public var secrets: [ClusterSecret] = []
     /// The password that RESP clients must send with `AUTH`.
     public var respPassword: String?
     /// The node's certificate. With it, all front ends speak TLS; with an authority, so do the nodes among themselves.
     public var tls: TLSFiles?
-    /// A token that all applications share, for HTTP and embedded clients. It is only for deciding.
+    /// A token that all applications share, for HTTP and embedded clients. It has only the scope `decide`.
     public var token: String?
     /// The file with the tokens that HTTP, RESP and embedded clients may use (``TokenList``).
     public var tokensFile: String?
     /// The rules file to apply once the cluster is formed, if it has no rules yet.
     public var rulesFile: String?
-    /// Whether the node may listen on other addresses than loopback, although there is no TLS.
+    /// Whether the node may listen on non-loopback addresses without TLS.
     public var isInsecure = false
-    /// All times of the cluster in percent of their defaults. Use 300 for a network across continents.
+    /// Scales all timeouts and intervals, in percent. Use 300 for a network across continents.
     public var timescale: Int64 = 100
     /// Whether short messages between owners and holders travel as datagrams. All nodes must have the same setting.
     public var usesDatagrams = false
-    /// The file for each admission (``DecisionLog``), for tests.
+    /// The file that records each admission (``DecisionLog``), for tests.
     public var decisionLog: String?
     /// The maximum number of buckets in this node's allowance table.
     public var allowanceCapacity = 262_144
     /// The maximum number of embedded clients.
     public var maximumClients = Lender.maximumClients
-    /// The maximum number of bytes that wait for one embedded client, except for rules.
+    /// The maximum number of bytes queued for one embedded client, except for rules.
     package var maximumBytesOfOneClient = 32 << 20
     /// The maximum number of open files and connections (``OpenFileLimit``).
     public var maximumFiles = 65_536
@@ -91,7 +91,7 @@ public struct NodeOptions: Sendable {
         }
         guard node > 0, !members.isEmpty || source != nil else {
             throw StartFailure(
-                .configuration, "a node has a number from 1, and members or an address to find its cluster")
+                .configuration, "a node needs a positive number, and members or an address to find its cluster")
         }
         guard (20...10_000).contains(timescale) else {
             throw StartFailure(.configuration, "the timescale must be from 20 to 10000 percent, not \(timescale)")
@@ -99,7 +99,7 @@ public struct NodeOptions: Sendable {
         guard maximumFiles >= ConnectionLimits.minimumFiles else {
             throw StartFailure(
                 .configuration,
-                "the process may open only \(maximumFiles) files a node, and connections count as files: at least "
+                "the process may open only \(maximumFiles) files per node, and connections count as files: at least "
                     + "\(ConnectionLimits.minimumFiles) are needed. Raise the limit (ulimit -n, LimitNOFILE= in systemd)"
             )
         }
@@ -107,12 +107,12 @@ public struct NodeOptions: Sendable {
         guard secrets.isEmpty || tls?.authority == nil else {
             throw StartFailure(
                 .configuration,
-                "the nodes can know each other by a secret or by certificates, not by both: omit --secret-file or --tls-ca"
+                "nodes authenticate with either a secret or certificates, not both: omit --secret-file or --tls-ca"
             )
         }
     }
 
-    /// What leaves this machine must be encrypted, and callers must prove who they are.
+    /// Traffic that leaves this machine must be encrypted, and callers must authenticate.
     private func checkPorts() throws(StartFailure) {
         guard !isInsecure else { return }
         let ports: [(name: String, address: Address?, flag: String, password: (flag: String, value: String?))] = [
@@ -141,7 +141,7 @@ public struct NodeOptions: Sendable {
         if secrets.isEmpty, tls?.authority == nil, let open = others.first(where: { !$0.isLoopback }) {
             throw StartFailure(
                 .configuration,
-                "the nodes would talk over \(open) in the clear, and take anybody for a node: make a secret with "
+                "the nodes would talk over \(open) in the clear, and accept anyone as a node: make a secret with "
                     + "'millrace secret new' and give it to all nodes with --secret-file, or add --insecure if you trust the "
                     + "network between them")
         }

@@ -19,20 +19,15 @@ struct NodeRecorder {
     }
 
     /// Somebody at this node records.
-    mutating func collect(sampled: UInt32, now: ClockTime) -> [RecordingDesk.Part] {
-        desk.collect(sampled: sampled, now: now)
+    mutating func collect(_ request: RecordingRequest, now: ClockTime) -> [RecordingDesk.Part] {
+        desk.collect(request, now: now)
     }
 
-    /// Takes a message of another node. Returns what is wrong with it, if anything is.
-    mutating func receive(_ message: ArraySlice<UInt8>, from peer: NodeID, now: ClockTime) -> String? {
-        do {
-            switch try RecordingMessage(decoding: message) {
-            case .wanted(let sampled): desk.want(sampled: sampled, at: peer, now: now)
-            case .batch(let batch): desk.add(batch, of: peer)
-            }
-            return nil
-        } catch {
-            return error.description
+    /// Takes a message of another node. Throws if it is malformed.
+    mutating func receive(_ message: ArraySlice<UInt8>, from peer: NodeID, now: ClockTime) throws {
+        switch try RecordingMessage(decoding: message) {
+        case .wanted(let request): desk.want(request, at: peer, now: now)
+        case .batch(let batch): desk.add(batch, of: peer)
         }
     }
 

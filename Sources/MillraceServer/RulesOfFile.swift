@@ -15,7 +15,7 @@ public func readRules(_ file: String) throws(StartFailure) -> RuleFile.Contents 
 }
 
 extension RuleFile.Contents {
-    /// What puts the file in force.
+    /// The changes that apply the file.
     var changes: [RuleChange] {
         switch self {
         case .rules(let rules): rules.map { .put($0) }

@@ -163,7 +163,7 @@ public struct Settings: Sendable {
         return try Member.parse(list: text)
     }
 
-    /// Whether a value of `--cluster` says which node is where. A path may contain the same sign.
+    /// Whether a value of `--cluster` maps node numbers to addresses. A path may also contain '='.
     private func isNumbered(_ text: String) -> Bool {
         text.contains("=") && !text.hasPrefix("file:") && !text.hasPrefix("srv:")
     }

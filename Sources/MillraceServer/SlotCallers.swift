@@ -15,7 +15,7 @@ struct SlotCallers {
 
     mutating func answer(_ number: UInt64, _ answer: SlotAnswer) { replies.removeValue(forKey: number)?(answer) }
 
-    /// Answers all of them, because the node stops.
+    /// Answers all callers, because the node is stopping.
     mutating func stop() {
         for reply in replies.values { reply(.unavailable(.timeout)) }
         replies = [:]

@@ -20,7 +20,7 @@ struct TokenFile: Sendable {
         self.text = text
     }
 
-    /// Reads at most one byte more than a valid file has.
+    /// Reads at most one byte more than the maximum file size.
     static func read(_ path: String) -> Data? {
         guard let file = FileHandle(forReadingAtPath: path) else { return nil }
         defer { try? file.close() }

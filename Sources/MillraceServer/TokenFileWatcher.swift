@@ -4,7 +4,7 @@ import Logging
 import NIOPosix
 import ServiceLifecycle
 
-/// Puts a changed token file in force. If the new one is broken, the old tokens stay valid.
+/// Reloads the token file when it changes. If the new one is broken, the old tokens stay valid.
 ///
 /// It reads the whole file every second. That also notices a link that now points to another file, which is how
 /// Kubernetes changes secrets.
@@ -17,7 +17,7 @@ struct TokenFileWatcher: Service {
     private static let interval = Duration.seconds(1)
 
     func run() async throws {
-        // The error only says that the node stops.
+        // The error only means that the node is stopping.
         try? await cancelWhenGracefulShutdown { try await watch() }
     }
 

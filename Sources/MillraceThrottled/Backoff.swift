@@ -40,7 +40,7 @@ public struct Backoff: Sendable, Hashable {
     public func ceiling(of attempt: Int) -> Duration {
         var ceiling = base
         for _ in 0..<max(0, attempt) {
-            // Doubling stops at the top, so it cannot overflow.
+            // Doubling stops at the maximum, so it cannot overflow.
             guard ceiling < maximum else { break }
             ceiling = ceiling * 2
         }

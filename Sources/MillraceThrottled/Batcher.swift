@@ -65,7 +65,7 @@ public final class Batcher<Request: Sendable, Response: Sendable>: Sendable {
             defer { state.nextNumber += 1 }
             return state.nextNumber
         }
-        // The task may have been cancelled after the answer: that must not be remembered.
+        // Discard any cancellation that arrived after the answer.
         defer { state.withLock { _ = $0.cancelled.remove(number) } }
         return try await withTaskCancellationHandler {
             try await withCheckedThrowingContinuation { continuation in

@@ -4,7 +4,7 @@ extension MillraceClient {
     /// Asks for `cost` tokens, with backoff between the attempts, until it gets them.
     ///
     /// If the caller can wait for its turn, prefer `acquire(_:key:cost:priority:within:)`, which asks once and waits
-    /// exactly as long as necessary. Use this call for long waits, such as those for a quota by the hour.
+    /// exactly as long as necessary. Use this call for long waits, such as those for an hourly quota.
     ///
     /// ```swift
     /// let decision = try await client.tryAcquire("partner-api", key: "global", retrying: Backoff(), budget: budget)

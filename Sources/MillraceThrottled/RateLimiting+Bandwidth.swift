@@ -1,7 +1,7 @@
 public import MillraceClient
 
 extension RateLimiting {
-    /// Waits until this many bytes are due. So a rule can limit bandwidth: a token is a byte.
+    /// Waits until this many bytes are due. This lets a rule limit bandwidth, with one token per byte.
     ///
     /// ```yaml
     /// - name: bandwidth

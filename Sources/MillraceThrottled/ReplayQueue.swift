@@ -189,7 +189,7 @@ public final class ReplayQueue<Element: Sendable>: AsyncSequence, Sendable {
             defer { state.nextNumber += 1 }
             return state.nextNumber
         }
-        // The task may have been cancelled after the answer: that must not be remembered.
+        // Discard any cancellation that arrived after the answer.
         defer { state.withLock { _ = $0.cancelled.remove(number) } }
         return await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in

@@ -50,7 +50,7 @@ final class SpillFile: @unchecked Sendable {
         guard size > SpillFile.headerBytes else { return try reset() }
         let stored = try read(8, at: 0).reversed().reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
         guard stored >= UInt64(SpillFile.headerBytes), stored <= UInt64(size) else {
-            throw Failure(description: "'\(path)' is not a file of a queue: choose another path, or remove it")
+            throw Failure(description: "'\(path)' is not a queue file: choose another path, or remove it")
         }
         offset = Int(stored)
         end = offset

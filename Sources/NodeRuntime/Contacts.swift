@@ -1,7 +1,7 @@
 import ClusterState
 public import Raft
 
-/// A node to be connected with.
+/// A node to connect to.
 public struct Contact: Equatable, Sendable {
     public var node: NodeID
     /// Nil if this node's part of the log does not say where it is. Then the other node has to dial.
@@ -10,8 +10,8 @@ public struct Contact: Equatable, Sendable {
 
 /// The nodes that a node talks to.
 ///
-/// These are more than the members on the log's list. A node that was taken off the list votes until the change is
-/// complete, which may be never. And a node that is behind has an old list, which may not name the leader.
+/// They include nodes that are not on the log's member list. A removed node votes until the change completes, which may
+/// never happen. And a node that is behind has an old list, which may not name the leader.
 struct Contacts: Sendable {
     /// How long a node stays connected once it is not needed any more, so that it learns of its removal; in ticks.
     static let farewell: UInt64 = 3_000

@@ -23,14 +23,14 @@ public struct FormationNotice: Equatable, Sendable {
 
 /// Decides when a new cluster is formed (design, section 3).
 ///
-/// All nodes on the list must be there, and must say that their disks are empty. Otherwise, nodes that have lost their
-/// disks could form a second cluster beside the first one, and hand out the same tokens again. The first node on the
-/// list begins the log, so nobody else can begin another one.
+/// All nodes on the list must be running, and must say that their disks are empty. Otherwise, nodes that have lost
+/// their disks could form a second cluster beside the first one, and hand out the same tokens again. The first node on
+/// the list begins the log, so nobody else can begin another one.
 struct Formation: Sendable {
     /// How often each node sends its notices, in ticks.
     static let interval: UInt64 = 10
-    /// How long a notice counts, in ticks.
-    static let patience: UInt64 = 100
+    /// How long a notice stays valid, in ticks.
+    static let timeout: UInt64 = 100
 
     private let own: Member
     private let address: Address
@@ -68,26 +68,26 @@ struct Formation: Sendable {
 
     private func isReady(_ node: NodeID, at tick: UInt64) -> Bool {
         guard let (notice, at) = heard[node] else { return false }
-        return at + Formation.patience > tick && notice.founders == founders && notice.receiverDisk == own.disk
+        return at + Formation.timeout > tick && notice.founders == founders && notice.receiverDisk == own.disk
     }
 
     /// Why there is no cluster yet, for an operator.
     func obstacle(at tick: UInt64) -> String {
         if let objection { return objection }
         for node in others {
-            guard let (notice, at) = heard[node], at + Formation.patience > tick else { continue }
+            guard let (notice, at) = heard[node], at + Formation.timeout > tick else { continue }
             if notice.founders != founders {
                 return
                     "node \(node) expects the nodes \(Formation.list(notice.founders)) to form the cluster, and this node "
                     + "expects \(Formation.list(founders)): give all of them the same list with --cluster, or the same --size"
             }
         }
-        let missing = others.filter { heard[$0].map { $0.at + Formation.patience <= tick } ?? true }
+        let missing = others.filter { heard[$0].map { $0.at + Formation.timeout <= tick } ?? true }
         guard !missing.isEmpty else { return "the cluster is being formed" }
         return
             "the data folder is empty, and a new cluster forms only when all its nodes are running with empty data folders. "
             + "These have not said so yet: \(Formation.list(missing)). If the cluster exists already, this node joins it as "
-            + "soon as a majority of the others is running"
+            + "soon as a majority of the others is running. If they run version 0.1, upgrade them"
     }
 
     private static func list(_ nodes: [NodeID]) -> String { nodes.map { "\($0)" }.joined(separator: ", ") }

@@ -7,12 +7,12 @@ public struct NodeConfiguration: Sendable {
     /// Where the other nodes reach this one.
     public var address: Address
     /// The nodes that form the cluster together, if it does not exist yet. Empty for a node that joins one.
-    public var founders: [NodeID]
-    /// This process's random number. A restarted process has another one.
+    public var founders: [NodeID] = []
+    /// This process's random number. A restarted process gets a new one.
     public var incarnation: UInt64
     /// Decides election timeouts and conversation numbers; random in production.
     public var seed: UInt64
-    /// The start of the cluster, in case this node begins its log.
+    /// The cluster's first entry, in case this node starts the log.
     public var genesis: Genesis
     public var timing: Timing
     public var raft: RaftNode.Configuration
@@ -26,13 +26,13 @@ public struct NodeConfiguration: Sendable {
         /// How often ``NodeRuntime/tick(now:)`` is called.
         public var tick: Int64 = 10_000_000
         public var heartbeat: Int64 = 50_000_000
-        /// An election begins after 1 to 2 times this without a leader.
+        /// The election timeout. The actual wait is between one and two times this value.
         public var election: Int64 = 250_000_000
         /// How long a node may be silent before its ranges go to others.
         public var detection: Int64 = 400_000_000
         /// How long a request waits for its owner before `onIsolation` decides.
-        public var patience: Int64 = 1_000_000_000
-        /// A node that has not heard an owner for this long is cut off from it.
+        public var requestTimeout: Int64 = 1_000_000_000
+        /// A node that has not heard from an owner for this long is cut off from it.
         public var isolation: Int64 = 1_500_000_000
 
         public init() {}
@@ -42,7 +42,7 @@ public struct NodeConfiguration: Sendable {
             heartbeat = heartbeat * percent / 100
             election = election * percent / 100
             detection = detection * percent / 100
-            patience = patience * percent / 100
+            requestTimeout = requestTimeout * percent / 100
             isolation = isolation * percent / 100
         }
 
@@ -50,12 +50,10 @@ public struct NodeConfiguration: Sendable {
     }
 
     public init(
-        node: NodeID, address: Address, founders: [NodeID], incarnation: UInt64, seed: UInt64, genesis: Genesis,
-        timing: Timing = Timing()
+        node: NodeID, address: Address, incarnation: UInt64, seed: UInt64, genesis: Genesis, timing: Timing = Timing()
     ) {
         self.node = node
         self.address = address
-        self.founders = founders
         self.incarnation = incarnation
         self.seed = seed
         self.genesis = genesis

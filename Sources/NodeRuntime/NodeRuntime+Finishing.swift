@@ -26,6 +26,7 @@ extension NodeRuntime {
             holder.tick(store: store, now: now)
             slotDesk.tick(table: state.slots, now: now)
             expireChanges()
+            confirmDue(now: now)
         }
         // Each step may cause work for the others: an answer to ourselves settles requests, and a commit applies
         // covers. Usually it takes two or three rounds. The limit only keeps a bug from hanging the node.
@@ -53,7 +54,7 @@ extension NodeRuntime {
             }
         }
         holder.tellWatchers(on: store)
-        answerSlotRequests()
+        answerSlotRequests(now: now)
         for (client, message) in lender.takePending() { outputs.clientMessages.append((client, message)) }
         swap(&outputs.clientAdmissions, &lender.admissions)
         swap(&outputs.admissions, &owner.admissions)
@@ -124,13 +125,16 @@ extension NodeRuntime {
                 outputs.events.append(.membersChanged(state.members.all))
                 updatePeers()
             case .upgraded(let format):
-                raft.mayChangeMembers = format >= .members
-                holder.canSettle = format >= .members
+                enableFeatures(of: format)
                 outputs.events.append(.upgraded(format))
             case .done(let request, let refusal) where request.incarnation == configuration.incarnation:
                 guard changes.contains(where: { $0.number == request.number }) else { continue }
                 changes.removeAll { $0.number == request.number }
-                complete(request.number, refusal.map { .refused($0) } ?? .applied(entry.index))
+                if let refusal {
+                    complete(request.number, .refused(refusal))
+                } else {
+                    confirm(request.number, at: entry.index, now: now)
+                }
             case .slots(let events, let request):
                 let isOwn = request?.incarnation == configuration.incarnation
                 slotDesk.applied(
@@ -146,10 +150,15 @@ extension NodeRuntime {
         owner.restored(state: state, now: now)
         holder.restored(state: state, now: now)
         slotDesk.restored(state.slots, now: now)
-        raft.mayChangeMembers = state.format >= .members
-        holder.canSettle = state.format >= .members
+        enableFeatures(of: state.format)
         updatePeers()
         renewDirectory()
+    }
+
+    private mutating func enableFeatures(of format: Format) {
+        raft.mayChangeMembers = format >= .members
+        holder.canSettle = format >= .members
+        holder.canReportSpent = format >= .offers
     }
 
     private mutating func renewDirectory() {
@@ -158,6 +167,7 @@ extension NodeRuntime {
             rules: state.rules, hash: KeyedHash(secret: (genesis.secretHigh, genesis.secretLow)),
             drift: genesis.parameters.drift, domains: state.domains)
         slotDesk.drift = genesis.parameters.drift
+        slotDesk.giveBackSpares()
         holder.decisions.follow(DecisionCounts.Renumbering(from: holder.directory, to: new))
         holder.directory = new
         outputs.directory = new
@@ -205,8 +215,9 @@ extension NodeRuntime {
         return !proposals.isEmpty || messages.contains { $0.to == configuration.node }
     }
 
-    private mutating func answerSlotRequests() {
+    private mutating func answerSlotRequests(now: ClockTime) {
         for (number, answer) in slotDesk.takeAnswers() {
+            slotDecisions.answered(number, answer, into: &holder.decisions, now: now)
             guard SlotClients.isOfClient(number) else {
                 outputs.slotAnswers.append((number, answer))
                 continue
@@ -214,7 +225,7 @@ extension NodeRuntime {
             // Expected: the client may have disconnected.
             guard let (client, number, slot) = slotClients.take(number, answer) else { continue }
             outputs.clientMessages.append((client, .slotAnswer(number: number, answer)))
-            // Others wait already. So the client may not keep the slot for its next caller.
+            // Other callers are already waiting, so the client must not keep the slot for its next caller.
             if case .granted = answer, let pool = state.slots.claim(of: slot)?.pool,
                 state.slots.usage(of: pool).waiting > 0
             {
@@ -229,7 +240,7 @@ extension NodeRuntime {
 
     private mutating func proposeSlots(now: ClockTime) -> Bool {
         let batches = slotDesk.flush(now: now)
-        // One that finds no leader is lost. The desk repeats it later.
+        // A batch that finds no leader is lost. The desk repeats it later.
         for (number, operations) in batches {
             _ = propose(.slots(operations, RequestID(incarnation: configuration.incarnation, number: number)))
         }
@@ -254,6 +265,18 @@ extension NodeRuntime {
 
     mutating func complete(_ number: UInt64, _ result: Completion.Result) {
         outputs.completions.append(Completion(number: number, result: result))
+    }
+
+    /// Says that a change is in force. It may allow fewer slots, and a node that has not heard of it yet may still hand
+    /// out its spares. So while slots are taken, the answer waits until all spares have expired.
+    private mutating func confirm(_ number: UInt64, at index: LogIndex, now: ClockTime) {
+        guard state.slots.count > 0 else { return complete(number, .applied(index)) }
+        confirmations.append((number, index, due: now + slotDesk.drift.longest(SlotShelf.time)))
+    }
+
+    private mutating func confirmDue(now: ClockTime) {
+        for change in confirmations where change.due <= now { complete(change.number, .applied(change.index)) }
+        confirmations.removeAll { $0.due <= now }
     }
 
     private mutating func expireChanges() {
@@ -297,12 +320,12 @@ extension NodeRuntime {
         if isIdle || state.applied != progress.applied || lastDurable != progress.durable {
             progress = (ticks, state.applied, lastDurable)
         }
-        // With a slow disk, a leader could still commit entries on the other nodes, but it would decide by an old
-        // state.
+        // With a slow disk, a leader could still commit entries on the other nodes, but it would base its decisions on
+        // stale state.
         if lastDurable < lastWrite, stalledTime > NodeRuntime.maximumStall { raft.stepDown() }
     }
 
-    /// For how many nanoseconds this node's replica has had work but made no progress.
+    /// How long this node's replica has had work but made no progress, in nanoseconds.
     var stalledTime: Int64 { Int64(ticks - progress.tick) * configuration.timing.tick }
 
     private mutating func compactIfDue() {

@@ -1,24 +1,57 @@
+import Basics
+import ClusterState
 import Holders
 public import LimiterCore
 import Owners
+import Slots
 
 // What a node knows of busy keys, for operators.
 
 extension NodeRuntime {
-    /// The keys with the most recent decisions at this node: of one rule, or of all rules in force if `rule` is nil.
+    /// The keys with the highest recent decision rate at this node: of one rule, or of all rules in force if `rule` is
+    /// nil.
     public mutating func hotKeys(_ count: Int, rule: String?, now: ClockTime) -> [HotKey] {
         guard let directory else { return [] }
-        var index: Int32?
+        var index: Int?
         if let rule {
             guard let at = directory.rules.place(ofRule: rule) else { return [] }
-            index = Int32(at)
+            index = at
         }
-        return hotKeys(count, now: now) { bucket in
-            index.map { bucket.ruleIndex == $0 } ?? !directory.isTried(bucket)
+        var keys = hotKeys(count, now: now) { bucket in
+            index.map { directory.place(of: bucket) == $0 } ?? !directory.isTried(bucket)
         }
+        slotDecisions.keys.refresh(now: now)
+        for (pool, entry) in slotDecisions.keys.entries.sorted(by: { $0.key < $1.key }) {
+            guard rule == nil || rule == entry.rule, let shown = figures(of: entry, pool, now: now) else { continue }
+            // The keys with tokens are at the front.
+            if let at = keys.prefix(count).firstIndex(where: { $0.key == shown.key && $0.rule == shown.rule }) {
+                keys[at] = shown
+            } else {
+                keys.append(shown)
+            }
+        }
+        keys.sort { $0.admittedPerSecond + $0.refusedPerSecond > $1.admittedPerSecond + $1.refusedPerSecond }
+        return Array(keys.prefix(count))
     }
 
-    /// The keys that the rules being tried would refuse most often.
+    /// A key whose slots are asked for. If its rule has no rate, free slots take the place of tokens.
+    private mutating func figures(of entry: SlotKeys.Entry, _ pool: BucketID, now: ClockTime) -> HotKey? {
+        guard let at = state.rules.place(ofRule: entry.rule), let slots = state.rules[at].rule.concurrency?.slots,
+            var shown = key(KeyText.text(of: entry.key), ofRule: entry.rule, now: now)
+        else { return nil }
+        shown.refusedPerSecond += entry.perSecond.refused
+        if state.rules[at].rule.limitsRate {
+            // A request that takes both tokens and a slot counts once.
+            shown.admittedPerSecond = max(shown.admittedPerSecond, entry.perSecond.admitted)
+        } else {
+            shown.admittedPerSecond = entry.perSecond.admitted
+            shown.tokens = Int64(max(0, slots - state.slots.usage(of: pool).held))
+            shown.limit = Int64(slots)
+        }
+        return shown
+    }
+
+    /// The keys that trial rules would refuse most often.
     public mutating func keysRefusedByTrials(_ count: Int, now: ClockTime) -> [HotKey] {
         guard let directory, directory.rules.contains(where: { $0.rule.tries != nil }) else { return [] }
         let refused = hotKeys(.max, now: now) { directory.isTried($0) }.filter { $0.refusedPerSecond > 0 }
@@ -31,11 +64,12 @@ extension NodeRuntime {
         guard let directory else { return [] }
         return holder.hotKeys(count, now: now, where: matches).map { hot in
             let (tokens, holders) = standing(of: hot.bucket, now: now)
-            return HotKey(
+            let key = HotKey(
                 key: KeyText.text(of: hot.key),
                 rule: directory.ruleName(of: hot.bucket) ?? RuleDirectory.earlierVersionName,
                 tokens: tokens ?? hot.tokens, limit: hot.bucket.with(.critical).burst, holders: holders,
-                admittedPerSecond: hot.admittedPerSecond, refusedPerSecond: hot.refusedPerSecond)
+                perSecond: (admitted: hot.admittedPerSecond, refused: hot.refusedPerSecond))
+            return located(key, in: hot.bucket.range)
         }
     }
 
@@ -48,16 +82,26 @@ extension NodeRuntime {
         let rates = holder.rates(of: bucket.id, now: now)
         let (tokens, holders) = standing(of: bucket, now: now)
         let burst = bucket.with(.critical).burst
-        return HotKey(
+        let found = HotKey(
             key: key, rule: rule, tokens: tokens ?? burst, limit: burst, holders: holders,
-            admittedPerSecond: rates.admitted, refusedPerSecond: rates.refused)
+            perSecond: (admitted: rates.admitted, refused: rates.refused))
+        return located(found, in: bucket.range)
     }
 
-    /// The smallest part of its burst that a busy key of each rule has left, as far as this node knows.
+    /// The key with its range, and with the node that owns the range now.
+    public func located(_ key: HotKey, in range: RangeID) -> HotKey {
+        var key = key
+        key.range = range.index
+        key.owner = state.owner(of: range).map { Int($0.node.rawValue) }
+        return key
+    }
+
+    /// For each rule, the smallest fraction of the burst that any key has left. Only keys that this node remembers
+    /// count.
     public func smallestShares(now: ClockTime) -> [(rule: String, share: Double)] {
         guard let directory else { return [] }
         var shares: [String: Double] = [:]
-        holder.forEachBusyKey(now: now) { bucket, known in
+        holder.forEachKey(now: now) { bucket, known in
             let burst = bucket.with(.critical).burst
             guard burst > 0, let rule = directory.ruleName(of: bucket) else { return }
             let tokens = standing(of: bucket, now: now).tokens ?? known
@@ -81,7 +125,7 @@ extension NodeRuntime {
         return (terms.tokens(in: terms.tolerance - max(0, ahead)), 0)
     }
 
-    /// How far this node's brackets were above the last readings of the axes, at most, in nanoseconds.
+    /// The largest gap between one of this node's brackets and the last reading of its axis, in nanoseconds.
     ///
     /// Only readings of the last minute count. Otherwise one slow answer about a quiet range would show for ever.
     public func widestBracket(now: ClockTime) -> Int64 {

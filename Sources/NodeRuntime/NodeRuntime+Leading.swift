@@ -13,22 +13,22 @@ extension NodeRuntime {
             assigner.follow()
             return false
         }
-        let wishes = assigner.tick(
+        let plan = assigner.tick(
             term: raft.term, commit: raft.commitIndex, voters: raft.voters, state: state)
         assigner.heard(ownReport, from: configuration.node)
         hearFollowers()
         var hasProposed = leadMembers()
-        slotDesk.lead(processes: assigner.processes, table: state.slots, now: now)
-        if !wishes.assignments.isEmpty {
-            _ = propose(.assign(wishes.assignments))
+        if state.slots.count > 0 { slotDesk.lead(processes: assigner.processes, table: state.slots, now: now) }
+        if !plan.assignments.isEmpty {
+            _ = propose(.assign(plan.assignments))
             hasProposed = true
-            outputs.events.append(.assigning(wishes.assignments))
+            outputs.events.append(.assigning(plan.assignments))
         }
-        for wish in wishes.handOvers {
-            if wish.to == configuration.node {
-                owner.release(wish.range, state: state, now: now)
+        for handOver in plan.handOvers {
+            if handOver.to == configuration.node {
+                owner.release(handOver.range, state: state, now: now)
             } else {
-                send(.handOver(range: wish.range, epoch: wish.epoch), to: wish.to)
+                send(.handOver(range: handOver.range, epoch: handOver.epoch), to: handOver.to)
             }
         }
         // Keep the leadership until then: the ranges need a leader to get new owners, and those need it for their
@@ -43,8 +43,8 @@ extension NodeRuntime {
         }
     }
 
-    /// Says that a peer's process seems to have ended, so that nobody waits until its silence shows it. If the process
-    /// is alive after all, it loses its ranges or its leadership, as after a silence.
+    /// Reports that a peer's process seems to have ended, so that failover need not wait for a timeout. If the process
+    /// is still alive, it loses its ranges or its leadership just as it would after a timeout.
     public mutating func processEnded(of peer: NodeID) {
         // Its earlier messages do not show that it is still alive.
         hearFollowers()

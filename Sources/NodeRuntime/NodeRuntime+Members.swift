@@ -8,18 +8,20 @@ public import Raft
 extension NodeRuntime {
     /// How often the leader repeats a proposal about members or formats that was not committed, in ticks.
     private static var repeatInterval: UInt64 { 50 }
+    /// How often it checks whether such a proposal is needed, in ticks.
+    private static var lookInterval: UInt64 { 5 }
 
     // MARK: A new cluster
 
-    /// Says why the cluster may exist already; nil if nothing suggests that. As long as there is a reason, this node
-    /// neither begins a log nor invites another one to.
+    /// Sets the reason why the cluster may exist already; nil if nothing suggests that. As long as there is a reason,
+    /// this node neither begins a log nor invites another one to.
     public mutating func objectToFormation(_ reason: String?) { formation?.objection = reason }
 
-    /// Begins the log of a new cluster, if this node is the one to do that and all others are there.
+    /// Starts the log of a new cluster, if this node is the first founder and all the others are running.
     mutating func formIfPossible() {
         guard formation != nil else { return }
         guard raft.membership.isUnknown, raft.lastIndex == 0 else {
-            formation = nil  // Another node has begun it, or the cluster has existed before.
+            formation = nil  // Another node has begun it, or the cluster already existed.
             return
         }
         guard formation!.objection == nil else { return }
@@ -38,7 +40,7 @@ extension NodeRuntime {
         }
     }
 
-    // MARK: Whom to talk to
+    // MARK: Contacts
 
     /// The nodes whose votes count, in ascending order. While the voters change, these are the old and the new ones.
     public var electors: [NodeID] { Set((raft.membership.voters + raft.membership.outgoing).map(\.id)).sorted() }
@@ -56,7 +58,7 @@ extension NodeRuntime {
     }
 
     mutating func updatePeers() {
-        // An older version that has formed the cluster did not note the members.
+        // The cluster was formed by an older version, which did not record the members.
         guard !state.members.all.isEmpty else { return }
         contacts.update(state.members, needed: neededNodes, at: ticks)
         let own = configuration.node
@@ -68,12 +70,11 @@ extension NodeRuntime {
 
     // MARK: The leader's work
 
-    /// Brings the format of the log and Raft's members to what they should be. Returns whether it has proposed
-    /// something.
+    /// Moves the log format and Raft's membership towards their targets. Returns whether it proposed anything.
     mutating func leadMembers() -> Bool {
         if state.format >= .members, let wantedRoster, raft.membership.heading != wantedRoster, assigner.canDismiss {
             if let successor = successor(in: wantedRoster) {
-                // A leader that is to leave hands over first. Otherwise, the others would have to notice that it is
+                // A leader that is leaving hands over first. Otherwise, the others would have to notice that it is
                 // gone. But it keeps the leadership until its ranges have new owners (`lead`).
                 guard isEverythingElsewhere else { return false }
                 if raft.transferLeadership(to: successor) { return false }
@@ -81,13 +82,15 @@ extension NodeRuntime {
             // Refused while a change of voters is under way. The next tick tries again.
             if case .appended = raft.change(to: wantedRoster) { return true }
         }
-        guard ticks >= membersAskedAt + Self.repeatInterval, let command = nextMembersCommand else { return false }
+        guard ticks % Self.lookInterval == 0, ticks >= membersAskedAt + Self.repeatInterval,
+            let command = nextMembersCommand
+        else { return false }
         membersAskedAt = ticks
         _ = propose(command)
         return true
     }
 
-    /// The members that Raft should have; nil if the log does not say it yet.
+    /// The members that Raft should have; nil if the log does not list them yet.
     private var wantedRoster: Roster? {
         state.members.all.isEmpty ? nil : Roster(voters: state.members.all.map(\.node))
     }
@@ -101,7 +104,7 @@ extension NodeRuntime {
     private var nextMembersCommand: Command? {
         let voters = raft.voters
         let reports = voters.compactMap { node in assigner.report(of: node).map { (node: node, report: $0) } }
-        // A cluster of the old version may have been upgraded before its first leader said this.
+        // A cluster of the old version may have been upgraded before its first leader proposed the genesis.
         if state.genesis == nil { return .genesis(configuration.genesis) }
         if state.format < .newest {
             // A node that does not answer now may be of an older version.
@@ -126,10 +129,17 @@ extension NodeRuntime {
     public func backup() -> Backup? { state.genesis == nil ? nil : Backup(of: state) }
 
     /// Proposes to add and remove members. The ``Completion`` will have the returned number.
-    public mutating func change(members: [MemberChange]) -> UInt64 { propose { .members(members, $0) } }
+    public mutating func change(members: [MemberChange]) -> UInt64 {
+        // After an upgrade, the leader first has to record the members. Adding a node to the empty list would remove
+        // all others.
+        if state.format >= .members, state.members.all.isEmpty {
+            return refuse("the cluster is still completing its upgrade: make sure that all nodes run, and try again")
+        }
+        return propose { .members(members, $0) }
+    }
 
-    /// Makes another node lead: `target`, or the one that is least behind. Returns why that is not possible; nil if it
-    /// has begun.
+    /// Transfers leadership to `target`, or else to the most up-to-date node. Returns nil if the transfer has started,
+    /// or the reason why it cannot.
     public mutating func transferLeadership(to target: NodeID?) -> String? {
         if let target, !raft.voters.contains(target) { return "node \(target) does not vote, so it cannot lead" }
         if raft.role == .leader {

@@ -20,6 +20,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var lender = Lender()
     var slotDesk: SlotDesk
     var slotClients = SlotClients()
+    var slotDecisions = SlotDecisions()
     var assigner: Assigner
     var pendingProposals = PendingProposals()
     /// The members that the log on the disk named at the start, as far as it went. Some of that may not be committed,
@@ -39,6 +40,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var held: [(write: UInt64, messages: [Message])] = []
     /// The numbers of rule changes that this process has proposed, with the tick at which it stops waiting for each.
     var changes: [(number: UInt64, deadline: UInt64)] = []
+    /// Changes that were applied, with the time at which their callers may hear of it.
+    var confirmations: [(number: UInt64, index: LogIndex, due: ClockTime)] = []
     private var nextChange: UInt64
     /// The numbers of the reads that are under way.
     var reads: [ReadID: UInt64] = [:]
@@ -70,7 +73,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     private(set) var damage: String?
 
     /// How long a rule change waits for its commit, in ticks.
-    private static var changePatience: UInt64 { 500 }
+    private static var changeTimeout: UInt64 { 500 }
 
     /// A node that starts with the state `restored` from its disk. Throws if the snapshot cannot be read.
     public init(
@@ -91,7 +94,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         holder = Holder(
             .node(ofCluster: max(1, raft.voters.count, configuration.founders.count)),
             seed: seeds.next() ^ configuration.incarnation,
-            patience: configuration.timing.patience, isolationAfter: configuration.timing.isolation)
+            requestTimeout: configuration.timing.requestTimeout, isolationAfter: configuration.timing.isolation)
         slotDesk = SlotDesk(incarnation: configuration.incarnation)
         assigner = Assigner(
             node: configuration.node, detectionTicks: Int(configuration.timing.ticks(configuration.timing.detection)))
@@ -189,11 +192,17 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     }
 
     /// Takes a caller's request for a slot, or about one. Its answer will have the same number.
-    public mutating func submit(_ request: SlotRequest, number: UInt64, now: ClockTime) {
+    ///
+    /// `spare` is a new random id, under which the node may keep a slot. Without it, the caller neither leaves a slot
+    /// for others nor gets a kept one.
+    public mutating func submit(_ request: SlotRequest, number: UInt64, spare: SlotID? = nil, now: ClockTime) {
         guard state.format >= .slots || holder.directory == nil else {
             return slotDesk.refuse(number, .notUpgraded)
         }
-        slotDesk.submit(request, number: number, directory: holder.directory, table: state.slots, now: now)
+        slotDecisions.asked(request, number: number, directory: holder.directory)
+        slotDesk.submit(
+            request, number: number, spare: isDraining ? nil : spare, directory: holder.directory, table: state.slots,
+            now: now)
     }
 
     /// Records that a caller no longer waits for the slot that it has asked for.
@@ -237,7 +246,9 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
 
     /// Proposes to make all these rule changes or none. The ``Completion`` will have the returned number.
     public mutating func change(rules: [RuleChange], by origin: ChangeOrigin = .unknown) -> UInt64 {
-        propose { .rules(rules, $0, by: origin) }
+        let reason = state.refusal(ofSize: rules) ?? IneffectiveRules.refusal(of: rules, to: state.rules.map(\.rule))
+        guard let reason else { return propose { .rules(rules, $0, by: origin) } }
+        return completeAtOnce(.refused(reason))
     }
 
     /// Waits until this node knows everything that was committed before this call (thesis 6.4). The ``Completion`` will
@@ -258,9 +269,12 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     }
 
     /// Completes a change that cannot be proposed.
-    mutating func refuse(_ reason: String) -> UInt64 {
+    mutating func refuse(_ reason: String) -> UInt64 { completeAtOnce(.notProposed(reason)) }
+
+    /// Numbers a change that never reaches the log, and completes it.
+    private mutating func completeAtOnce(_ result: Completion.Result) -> UInt64 {
         defer { nextChange += 1 }
-        complete(nextChange, .notProposed(reason))
+        complete(nextChange, result)
         return nextChange
     }
 
@@ -275,7 +289,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         nextChange += 1
         switch propose(command) {
         case .appended, .forwarded:
-            changes.append((number, ticks + NodeRuntime.changePatience))
+            changes.append((number, ticks + NodeRuntime.changeTimeout))
         case .refused(.noLeader):
             complete(number, .notProposed("no leader is known: a majority of the nodes must be up; try again"))
         case .refused(.transferringLeadership):
@@ -295,6 +309,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// ``hasDrained`` is true.
     public mutating func drain() {
         isDraining = true
+        slotDesk.giveBackSpares()
         outputs.sendsGoodbye = true
     }
 

@@ -13,7 +13,7 @@ public struct NodeView: Sendable {
     }
 
     public var raft: Status
-    /// The members as the log wants them, and as Raft has them now.
+    /// The target members from the log, and Raft's current members.
     public var members: ClusterMembers
     public var membership: Membership
     /// The nodes that this one talks to, and itself.
@@ -37,10 +37,10 @@ public struct NodeView: Sendable {
 
 extension NodeRuntime {
     /// How long this node's replica may make no progress, in nanoseconds. After that the node is not ready, because it
-    /// would decide by old rules and owners.
+    /// would use stale rules and owners.
     static var maximumStall: Int64 { 1_000_000_000 }
 
-    /// The last changes of the rules, newest first.
+    /// The recent rule changes, newest first.
     public var ruleChanges: [PastRuleChange] { state.ruleChanges }
 
     public var view: NodeView {
@@ -64,8 +64,11 @@ extension NodeRuntime {
     /// Whether this node waits for a new cluster to be formed.
     public var isForming: Bool { formation != nil }
 
+    /// Whether some members may still run version 0.1.
+    public var mayHaveOldMembers: Bool { state.genesis != nil && state.format < .members }
+
     /// Why this node cannot decide for every key, for an operator; nil if it can.
-    public func unreadiness(now: ClockTime) -> String? {
+    public func notReadyReason(now: ClockTime) -> String? {
         if let damage { return damage }
         if isRemoved {
             return

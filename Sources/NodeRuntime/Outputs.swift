@@ -11,7 +11,7 @@ public enum PeerMessage: Equatable, Sendable {
     case coordination(CoordinationMessage)
     /// From a node without a log.
     case formation(FormationNotice)
-    /// Asks the leader to make this node lead, or the one that is least behind.
+    /// Asks the leader to hand over to the given node, or else to the most up-to-date one.
     case transferLeadership(to: NodeID?)
 }
 
@@ -48,7 +48,7 @@ public struct Completion: Equatable, Sendable {
         case refused(String)
         /// The change was not proposed, because there is no leader or there are too many proposals. Try again.
         case notProposed(String)
-        /// No result came in time. The change may still come into force, or not.
+        /// No result came in time. The change may or may not still take effect.
         case unknown
     }
 
@@ -61,8 +61,8 @@ public struct Outgoing: Equatable, Sendable {
     public var to: NodeID
     public var message: PeerMessage
 
-    /// Whether nothing has to arrive before it, and it is repeated until it has an answer: reports, answers and
-    /// verdicts.
+    /// Whether the message may be lost or reordered. This is true of reports, answers and verdicts, which are repeated
+    /// until acknowledged.
     public var mayGetLost: Bool {
         switch message {
         case .coordination(.report), .coordination(.answer), .coordination(.verdicts): true
@@ -91,7 +91,7 @@ public struct Outputs: Sendable {
     public var decided: [Holder.Decided] = []
     /// The rules in force from now on, if they have changed.
     public var directory: RuleDirectory?
-    /// The other nodes to be connected with from now on, and where they are; nil if that is as before.
+    /// The nodes to connect to from now on, with their addresses; nil if unchanged.
     public var peers: [Contact]?
     public var completions: [Completion] = []
     /// Answers to requests for slots, by number.

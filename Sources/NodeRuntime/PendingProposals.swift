@@ -28,7 +28,8 @@ struct PendingProposals: Sendable {
     private var term: Term = 0
     private var indexes: [Identity: LogIndex] = [:]
 
-    /// Where the log has this proposal already. Entries of earlier terms do not count: they may have been replaced.
+    /// The index of this proposal, if it is already in the log. Entries of earlier terms do not count: they may have
+    /// been replaced.
     func index(of command: Command, in term: Term) -> LogIndex? {
         term == self.term ? Identity(command).flatMap { indexes[$0] } : nil
     }

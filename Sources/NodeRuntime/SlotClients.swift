@@ -42,7 +42,7 @@ struct SlotClients {
         return (asked.client, asked.number, asked.slot)
     }
 
-    /// Whether the number is that of a client's request, which may have disconnected.
+    /// Whether the number belongs to a client's request. The client may have disconnected.
     static func isOfClient(_ number: UInt64) -> Bool { number >= first }
 
     /// The clients that have slots of these keys, with the slots. Each is returned once for each lease, so that a key

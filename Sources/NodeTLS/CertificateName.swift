@@ -2,7 +2,7 @@ import Foundation
 import NIOCore
 import NIOSSL
 
-/// One of the names for which a certificate was made.
+/// One of the names for which a certificate was issued.
 enum CertificateName: Equatable, CustomStringConvertible {
     case host(String)
     case address([UInt8])
@@ -18,7 +18,7 @@ enum CertificateName: Equatable, CustomStringConvertible {
         }
     }
 
-    /// Why a certificate cannot be that of the node at `host`; nil if it can.
+    /// Why a certificate cannot belong to the node at `host`; nil if it can.
     static func objection(to certificate: NIOSSLCertificate, for host: String) -> String? {
         let names = names(of: certificate)
         guard !names.contains(where: { $0.covers(host) }) else { return nil }
@@ -33,9 +33,9 @@ enum CertificateName: Equatable, CustomStringConvertible {
         case .address(let bytes): bytes == Self.bytes(ofAddress: host)
         case .host(let name):
             name == host.lowercased()
-                // A star stands for one label.
-                || name.hasPrefix("*.")
-                    && host.lowercased().split(separator: ".", maxSplits: 1).last == name.dropFirst(2)
+                // A wildcard matches one label of a name, and no part of an address.
+                || name.hasPrefix("*.") && Self.bytes(ofAddress: host) == nil
+                    && host.lowercased().drop(while: { $0 != "." }) == name.dropFirst()
         }
     }
 

@@ -3,14 +3,16 @@ public import NIOCore
 import NIOSSL
 public import PeerTransport
 
-/// Protects the connections between nodes with TLS 1.3: both sides show a certificate of the same authority, made for
-/// the host that `--cluster` gives them. They sign what goes through a third node.
+/// Protects the connections between nodes with TLS 1.3. Both sides present a certificate from the same authority,
+/// issued for their host in `--cluster`. They sign messages that a third node relays.
 public struct MutualTLS: PeerProtection {
     private let identity: TLSIdentity
+    /// The wall clock; tests replace it.
+    var clock: @Sendable () -> Date = { Date() }
 
-    /// - Parameter identity: with an authority.
+    /// - Parameter identity: must include an authority.
     public init(_ identity: TLSIdentity) {
-        precondition(identity.files.authority != nil, "nodes need an authority to know each other's certificates")
+        precondition(identity.files.authority != nil, "nodes need an authority to verify peer certificates")
         self.identity = identity
     }
 
@@ -25,7 +27,7 @@ public struct MutualTLS: PeerProtection {
             } else {
                 NIOSSLServerHandler(context: accepting)
             }
-        return [tls, CertificateFailureHandler(tls)]
+        return [tls, CertificateFailureHandler(tls, clock: clock)]
     }
 
     public func objection(toNodeAt host: String, on channel: any Channel) -> String? {
@@ -36,7 +38,7 @@ public struct MutualTLS: PeerProtection {
     }
 
     public func makeRelaySession(_ ends: RelayEnds, loop: any EventLoop) -> (any RelaySession)? {
-        SignedRelaySession(ends, identity: identity, loop: loop, clock: { Date() })
+        SignedRelaySession(ends, identity: identity, loop: loop, clock: clock)
     }
 
     public var maximumSignatureBytes: Int { SignedMessage.maximumOverheadBytes }

@@ -1,3 +1,4 @@
+import PeerTransport
 import Basics
 import Crypto
 import Foundation
@@ -5,14 +6,14 @@ import NIOSSL
 import SwiftASN1
 import X509
 
-/// What a node's certificate files mean for relayed messages: the node's own credential, and how to check those of
-/// others.
+/// Provides this node's credential for relayed messages, and verifies those of other nodes. It is built from the node's
+/// certificate files.
 final class RelayAuthority: Sendable {
     /// This node's credential, encoded.
     let credential: [UInt8]
     private let authorities: CertificateStore
 
-    /// The algorithms with which certificates sign. Each kind of key has one of them.
+    /// The signature algorithms for certificates, one for each kind of key.
     private static let algorithms: [Certificate.SignatureAlgorithm] = [
         .ecdsaWithSHA256, .sha256WithRSAEncryption, .ed25519,
     ]
@@ -70,7 +71,9 @@ final class RelayAuthority: Sendable {
             NodePurposePolicy()
         }
         let result = await verifier.validate(leaf: leaf, intermediates: CertificateStore(chain.dropFirst()))
-        guard case .validCertificate(let validated) = result else { throw RelayFault(certificate.fault(at: Date())) }
+        guard case .validCertificate(let validated) = result else {
+            throw RelayFault(certificate.fault(at: Date()).text)
+        }
         let signed = RelayCredential.signedBytes(credential.key)
         guard
             Self.algorithms.contains(where: {
@@ -94,13 +97,13 @@ struct CheckedCredential {
     let authority: RelayAuthority
     let result: Result<Key, RelayFault>
 
-    /// Whether it is still the result for this node, or must be checked again.
+    /// Whether this result still applies to the node. If not, the credential must be checked again.
     func isValid(at host: String, _ authority: RelayAuthority) -> Bool {
         self.host == host && self.authority === authority
     }
 }
 
-/// Certificates of nodes must be made for servers and for clients, because nodes are both.
+/// Certificates of nodes must be issued for servers and for clients, because nodes are both.
 private struct NodePurposePolicy: VerifierPolicy {
     /// ``CertificateName`` compares the names.
     let verifyingCriticalExtensions: [ASN1ObjectIdentifier] = [

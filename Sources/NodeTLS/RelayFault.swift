@@ -1,6 +1,6 @@
 import Basics
 
-/// Why a relayed message cannot come from the node that it names, for the operator.
+/// Tells the operator why a relayed message cannot have come from the node that it names.
 struct RelayFault: Error, Equatable, CustomStringConvertible {
     var description: String
 

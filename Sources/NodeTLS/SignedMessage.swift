@@ -20,7 +20,7 @@ struct SignedMessage: Equatable {
     var message: ArraySlice<UInt8>
 
     /// Messages without a signature begin with the number of their own format, which never gets this large. So a node
-    /// that knows no signatures refuses a signed message as one from a newer version.
+    /// that does not support signatures refuses a signed message as one from a newer version.
     static let format: UInt8 = 255
     static let signatureBytes = 64
     /// The number of bytes that are added to a message, without a credential.
@@ -36,7 +36,7 @@ struct SignedMessage: Equatable {
         writer.write(ends.origin.rawValue)
         writer.write(ends.destination.rawValue)
         for number in [incarnation, addressee, time] { writer.write(number) }
-        // Ed25519 reads everything twice, and slowly. A hash makes that short.
+        // Ed25519 makes two slow passes over its input, so sign a hash instead.
         writer.write(raw: Array(SHA256.hash(data: message)))
         return writer.bytes
     }

@@ -4,12 +4,12 @@ import Foundation
 import NIOCore
 import PeerTransport
 
-/// Signs what this node sends to one other node through third ones, and checks what comes back.
+/// Signs what this node sends to one other node through relays, and checks what comes back.
 ///
-/// A message counts once, and only for the process for which it was made. So its time must be later than that of all
-/// earlier messages of its origin. And it names this process, or its time is later than the start of this process. The
-/// second condition lets nodes talk that have never met. If their clocks differ, it may fail until the first message in
-/// the other direction has named its process.
+/// A message is accepted once, and only by the process that it was meant for. So its timestamp must be later than all
+/// earlier ones from its origin. It must also name this process, or be newer than the start of this process. The latter
+/// lets nodes talk before they have met. If their clocks differ, that may fail until the first message in the other
+/// direction has named its process.
 final class SignedRelaySession: RelaySession {
     private let ends: RelayEnds
     private let identity: TLSIdentity
@@ -66,7 +66,7 @@ final class SignedRelaySession: RelaySession {
 
     private func mustIntroduce(by authority: RelayAuthority, at now: Date) -> Bool {
         guard let introduction, introduction.authority === authority else { return true }
-        // The clock may have been put back.
+        // The clock may have been set back.
         return abs(now.timeIntervalSince(introduction.time)) >= Self.introductionInterval
     }
 
@@ -109,7 +109,7 @@ final class SignedRelaySession: RelaySession {
         }
     }
 
-    /// Has the credential of a message checked. Messages of a new process without one wait for a check that is already
+    /// Starts checking a message's credential. Messages of a new process without one wait for a check that is already
     /// under way, because it is probably theirs.
     private func wait(
         for credential: [UInt8]?, at host: String, _ authority: RelayAuthority, bytes: Int

@@ -1,6 +1,6 @@
-/// Where a node's certificate is.
+/// The paths of a node's certificate files.
 public struct TLSFiles: Equatable, Sendable {
-    /// The node's certificate, then those between it and the authority; PEM.
+    /// The node's certificate, then any intermediate certificates; PEM.
     public var certificate: String
     /// The private key of the first certificate; PEM.
     public var key: String

@@ -4,7 +4,7 @@ import Crypto
 import NIOSSL
 import Synchronization
 
-/// A node's certificate as it is now: it can be replaced while the node runs.
+/// A node's current certificate. It can be replaced while the node runs.
 public final class TLSIdentity: Sendable {
     /// The result of reading the files again.
     public enum Change: Equatable, Sendable {
@@ -30,9 +30,9 @@ public final class TLSIdentity: Sendable {
     }
 
     struct Contexts {
-        /// For applications and operators, who prove themselves by tokens.
+        /// For applications and operators, who authenticate with tokens.
         var applications: NIOSSLContext
-        /// The same for clients of gRPC, who also agree on HTTP/2.
+        /// The same for gRPC clients, which also negotiate HTTP/2.
         var http2: NIOSSLContext
         /// For other nodes, in both directions. Nil without an authority.
         var accepting: NIOSSLContext?
@@ -43,11 +43,11 @@ public final class TLSIdentity: Sendable {
     }
 
     public let files: TLSFiles
-    /// With this key, this process signs what it sends through third nodes.
+    /// The key that this process uses to sign relayed messages.
     let relayKey = Curve25519.Signing.PrivateKey()
     private let state: Mutex<State>
 
-    /// How long a connection that ends waits for the other side to agree.
+    /// How long a closing connection waits for the other side to confirm.
     private static let shutdownTimeout = TimeAmount.milliseconds(500)
 
     /// Reads the files.
@@ -70,12 +70,14 @@ public final class TLSIdentity: Sendable {
 
     /// Reads the files again, and uses them if they have changed.
     public func reload(now: Date = Date()) -> Change {
-        state.withLock { state in
+        // Outside the lock: event loops take it for each new connection, and a disk may hang.
+        let source: Source
+        do { source = try Self.read(files) } catch { return .unusable(error) }
+        return state.withLock { state in
             do throws(InvalidCertificate) {
-                let source = try Self.read(files)
                 guard source != state.source, source != state.rejected else { return .none }
-                // Remembered first: the certificate and its key cannot be replaced at the same instant, so one mismatch
-                // may be followed by a good pair.
+                // Record this first: the certificate and its key cannot be replaced at the same instant, so one
+                // mismatch may be followed by a good pair.
                 state.rejected = source
                 let contexts = try Self.contexts(source, files, relayKey, now)
                 state = State(source: source, contexts: contexts)
@@ -86,12 +88,12 @@ public final class TLSIdentity: Sendable {
         }
     }
 
-    /// Encrypts a new connection of an application; to be called before any other handler is added.
+    /// Encrypts a new application connection. Call it before adding any other handler.
     @Sendable public func prepare(_ channel: any Channel) throws {
         try channel.pipeline.syncOperations.addHandler(NIOSSLServerHandler(context: contexts.applications))
     }
 
-    /// As ``prepare(_:)``, for connections that speak HTTP/2.
+    /// Like ``prepare(_:)``, for connections that speak HTTP/2.
     @Sendable public func prepareHTTP2(_ channel: any Channel) throws {
         try channel.pipeline.syncOperations.addHandler(NIOSSLServerHandler(context: contexts.http2))
     }

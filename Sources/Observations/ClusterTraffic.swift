@@ -3,26 +3,26 @@ public import LimiterCore
 
 /// The observations of all nodes as one picture.
 public struct ClusterTraffic: Equatable, Sendable {
-    /// The numbers of the nodes that have said something lately.
+    /// The numbers of the nodes that have reported recently.
     public var nodes: [Int] = []
     public var rules: [RuleTraffic] = []
-    /// The busiest keys. Each has the tokens that its owner knows, if that is among the nodes.
+    /// The busiest keys. Each key's token count comes from its owner, if the owner has reported.
     public var keys: [HotKey] = []
-    /// The keys that the rules being tried would refuse most often.
+    /// The keys that trial rules would refuse most often.
     public var trialKeys: [HotKey] = []
     /// The followed keys.
     public var followed: [HotKey] = []
-    /// The last events, oldest first.
+    /// The most recent events, oldest first.
     public var timeline: [TimelineEntry] = []
     /// The median and the 99th percentile of the decision time, in nanoseconds. Local decisions count as 0, since they
     /// take less than a microsecond. Nil if there were none.
     public var medianDelay: Int64?
     public var p99Delay: Int64?
 
-    /// Equal events of several nodes within this time are one, in milliseconds.
+    /// The window in which equal events from several nodes are merged, in milliseconds.
     static let sameEventMs: Int64 = 10_000
 
-    /// `trials` has the names of the rules that are tried, with those beside which they are tried.
+    /// `trials` maps the name of each trial rule to the name of its active rule.
     public init(_ observations: [NodeObservation], trials: [String: String] = [:]) {
         nodes = observations.map { Int($0.node.rawValue) }
         var rules: [String: RuleTraffic] = [:]
@@ -39,7 +39,8 @@ public struct ClusterTraffic: Equatable, Sendable {
             refused.sorted { $0.refusedPerSecond > $1.refusedPerSecond }.prefix(NodeObservation.maximumKeys))
         followed = ClusterTraffic.merge(observations.flatMap(\.followed))
         timeline = ClusterTraffic.merge(observations.flatMap(\.timeline))
-        let inPlace = UInt64(min(self.rules.reduce(0) { $0 + $1.decidedInPlace }, 1e15).rounded())
+        let inForce = self.rules.filter { $0.tries == nil }
+        let inPlace = UInt64(min(inForce.reduce(0) { $0 + $1.decidedInPlace }, 1e15).rounded())
         medianDelay = delays.quantile(0.5, shorter: inPlace)
         p99Delay = delays.quantile(0.99, shorter: inPlace)
     }

@@ -1,6 +1,6 @@
 /// A summary of durations that fits into a message: eight buckets for each doubling.
 ///
-/// So a quantile is at most an eighth too high. Durations from 1 us to 17 s are told apart.
+/// So a quantile is at most an eighth too high. It resolves durations from 1 us to 17 s.
 public struct DurationHistogram: Equatable, Sendable {
     /// Eight buckets for each doubling from 1 us, one for everything below, and one for everything above.
     public static let bucketCount = 24 * 8 + 2
@@ -35,7 +35,7 @@ public struct DurationHistogram: Equatable, Sendable {
     }
 
     static func bucket(of nanoseconds: Int64) -> Int {
-        // In eighths of a microsecond, the first doubling has one bucket for each.
+        // The first doubling has one bucket per eighth of a microsecond.
         let eighths = UInt64(max(0, nanoseconds)) / 125
         guard eighths >= 8 else { return 0 }
         let shift = 60 - eighths.leadingZeroBitCount
@@ -50,8 +50,8 @@ public struct DurationHistogram: Equatable, Sendable {
         return ((8 + part + 1) << Int64(shift)) * 125
     }
 
-    /// The duration that a `part` (0 to 1) of all did not exceed, in nanoseconds. `shorter` further ones were too short
-    /// to be measured. Nil if there are none at all.
+    /// The `part` quantile (0 to 1), in nanoseconds; nil if there are no durations. `shorter` counts additional
+    /// durations that were too short to measure.
     public func quantile(_ part: Double, shorter: UInt64 = 0) -> Int64? {
         let total = Double(count) + Double(shorter)
         guard total > 0 else { return nil }

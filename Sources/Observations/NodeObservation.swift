@@ -1,24 +1,24 @@
 public import Basics
 public import LimiterCore
 
-/// What one node says of itself, once a second while somebody watches the cluster.
+/// What a node reports about itself, once a second while the cluster is being watched.
 public struct NodeObservation: Equatable, Sendable {
     public var node: NodeID
-    /// The busiest rules.
+    /// The rules that had requests, busiest first.
     public var rules: [RuleTraffic] = []
     /// How long the owners' decisions of the last second took.
     public var delays = DurationHistogram()
     /// The busiest keys. Only the node that owns a key says how many holders it has.
     public var keys: [HotKey] = []
-    /// The keys that the rules being tried would refuse most often.
+    /// The keys that trial rules would refuse most often.
     public var trialKeys: [HotKey] = []
     /// The keys that somebody follows.
     public var followed: [HotKey] = []
-    /// The last events, oldest first.
+    /// The most recent events, oldest first.
     public var timeline: [TimelineEntry] = []
 
-    /// The maximum number of rules, those with the most requests.
-    public static let maximumRules = 64
+    /// The maximum number of rules: all, so that totals are right, and one for the limits that callers supply.
+    public static let maximumRules = RuleDirectory.maximumRules + 1
     /// The maximum number of busy keys.
     public static let maximumKeys = 32
     /// The maximum number of events that a node remembers.
@@ -29,7 +29,7 @@ public struct NodeObservation: Equatable, Sendable {
     public init(node: NodeID) { self.node = node }
 }
 
-/// A key of which somebody wants to see every change.
+/// A key that a watcher follows individually.
 public struct FollowedKey: Hashable, Sendable {
     public var rule: String
     public var key: String
@@ -46,13 +46,15 @@ public struct FollowedKey: Hashable, Sendable {
 
 /// A message between nodes about watching.
 public enum WatchMessage: Equatable, Sendable {
-    /// Somebody at the sending node watches the cluster, and these keys.
+    /// The sending node has a watcher, who follows these keys.
     case watch([FollowedKey])
     case observation(NodeObservation)
+    /// The sender's clock or disk has a problem. The others remember it, because the sender may not survive it.
+    case trouble(TimelineEntry)
 }
 
 extension HotKey {
-    /// The same with a key that fits into an observation.
+    /// A copy with the key shortened to fit into an observation.
     public var withShortKey: HotKey {
         var short = self
         short.key = key.shortened(toBytes: NodeObservation.maximumKeyBytes)

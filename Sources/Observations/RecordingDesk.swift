@@ -3,7 +3,8 @@ public import LimiterCore
 
 /// Tracks the recordings of the cluster's traffic, and holds the batches for a recording at this node.
 ///
-/// A node at which somebody records asks all others once a second to record, too. They go on as long as they are asked.
+/// A node with an active recording asks all others once a second to record too. They keep recording for as long as it
+/// asks.
 public struct RecordingDesk: Sendable {
     /// A batch of a node or of one of its clients.
     public struct Part: Equatable, Sendable {
@@ -34,11 +35,11 @@ public struct RecordingDesk: Sendable {
 
     /// How often recorders make a batch, in nanoseconds.
     public static let period: Int64 = 100_000_000
-    /// The maximum size of the batches that wait for somebody at this node. Further ones are lost.
+    /// The maximum size of the batches buffered for a local recording. Further ones are lost.
     public static let maximumBytes = 32 << 20
 
-    private var reader: (sampled: UInt32, until: ClockTime)?
-    private var others: [NodeID: (sampled: UInt32, until: ClockTime)] = [:]
+    private var reader: (request: RecordingRequest, until: ClockTime)?
+    private var others: [NodeID: (request: RecordingRequest, until: ClockTime)] = [:]
     private var parts: [Part] = []
     private var size = 0
     private var askedAt: ClockTime?
@@ -48,28 +49,27 @@ public struct RecordingDesk: Sendable {
 
     public init() {}
 
-    /// The other nodes at which somebody records.
+    /// The other nodes with an active recording.
     public var listeners: [NodeID] { others.keys.sorted() }
 
-    /// Somebody at this node records the keys whose sample number is at most `sampled`. Returns what has come since the
-    /// last call.
-    public mutating func collect(sampled: UInt32, now: ClockTime) -> [Part] {
-        if reader == nil {
+    /// Starts or continues a local recording. Returns the batches that have arrived since the last call.
+    public mutating func collect(_ request: RecordingRequest, now: ClockTime) -> [Part] {
+        if reader?.request != request {
             (parts, size, askedAt, hasNewListener) = ([], 0, nil, true)
         }
-        reader = (sampled, now + Watch.patience)
+        reader = (request, now + Watch.timeout)
         defer { (parts, size) = ([], 0) }
         return parts
     }
 
-    /// Somebody records at another node.
-    public mutating func want(sampled: UInt32, at peer: NodeID, now: ClockTime) {
+    /// Registers a recording on another node.
+    public mutating func want(_ request: RecordingRequest, at peer: NodeID, now: ClockTime) {
         guard others[peer] != nil || others.count < Watch.maximumNodes else { return }
-        if others[peer] == nil { hasNewListener = true }
-        others[peer] = (sampled, now + Watch.patience)
+        if others[peer]?.request != request { hasNewListener = true }
+        others[peer] = (request, now + Watch.timeout)
     }
 
-    /// Keeps a batch for somebody at this node.
+    /// Buffers a batch for the local recording.
     public mutating func add(_ batch: [UInt8], of node: NodeID) {
         guard reader != nil, size + batch.count <= RecordingDesk.maximumBytes else { return }
         size += batch.count
@@ -81,7 +81,7 @@ public struct RecordingDesk: Sendable {
         var work = Work()
         if let until = reader?.until, until <= now { (reader, parts, size) = (nil, [], 0) }
         others = others.filter { $0.value.until > now }
-        let sampled = ([reader?.sampled].compactMap { $0 } + others.values.map(\.sampled)).max()
+        let sampled = ([reader?.request.sampled].compactMap { $0 } + others.values.map(\.request.sampled)).max()
         guard let sampled else {
             if isRecording { work.order = .end }
             (isRecording, hasNewListener) = (false, false)
@@ -91,7 +91,7 @@ public struct RecordingDesk: Sendable {
         (isRecording, hasNewListener) = (true, false)
         if let reader, askedAt.map({ now - $0 >= Watch.period }) ?? true {
             askedAt = now
-            work.question = .wanted(sampled: reader.sampled)
+            work.question = .wanted(reader.request)
         }
         if takenAt.map({ now - $0 >= RecordingDesk.period }) ?? true {
             takenAt = now

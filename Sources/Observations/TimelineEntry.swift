@@ -4,14 +4,14 @@ public struct TimelineEntry: Equatable, Sendable {
     public enum Kind: UInt8, Sendable, CaseIterable {
         case leader, takeover, rules, members, connection, clock, disk
 
-        /// Its name for programs.
+        /// Its machine-readable name.
         public var name: String { "\(self)" }
     }
 
-    /// What the node's wall clock showed, in milliseconds since 1970.
+    /// The node's wall-clock time, in milliseconds since 1970.
     public var wallTimeMs: Int64
     public var kind: Kind
-    /// A sentence. If several nodes say the same, it happened once.
+    /// A one-sentence description. The same text from several nodes counts as one event.
     public var text: String
 
     /// The latest possible time, in the year 10,000.
@@ -27,7 +27,7 @@ public struct TimelineEntry: Equatable, Sendable {
 }
 
 extension String {
-    /// The text, or its beginning and a mark if it is longer.
+    /// The text, truncated and marked if it exceeds the limit.
     func shortened(toBytes limit: Int) -> String {
         guard utf8.count > limit else { return self }
         var part = utf8.prefix(limit - "…".utf8.count)

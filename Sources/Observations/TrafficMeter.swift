@@ -1,10 +1,10 @@
 public import LimiterCore
 
-/// Turns counters that only grow into what happened in the last second.
+/// Turns monotonic counters into figures for the last second.
 public struct TrafficMeter: Sendable {
     /// The counters of a node at one moment.
     public struct Reading: Sendable {
-        /// What the node decided in place, by rule.
+        /// What the node decided locally, by rule.
         public var inPlace: [(rule: String, decisions: RuleDecisions)]
         /// What it decided after asking an owner, and for its clients.
         public var asked: [(rule: String, decisions: RuleDecisions)]
@@ -45,12 +45,11 @@ public struct TrafficMeter: Sendable {
             let all = here &+ TrafficMeter.growth(asked[name], since: last.asked[name])
             guard all != RuleDecisions() else { continue }
             var traffic = RuleTraffic(rule: name)
-            // Clients report tokens and not requests. Without those, it would seem that they only refuse.
-            traffic.allowed = Double(all.allowed &+ all.clientTokens) / seconds
+            traffic.allowed = Double(all.allowed) / seconds
             traffic.limited = Double(all.limited) / seconds
             traffic.shadowed = Double(all.shadowed) / seconds
             traffic.unavailable = Double(all.unavailable) / seconds
-            traffic.decidedInPlace = Double(here.requests &+ all.clientTokens) / seconds
+            traffic.decidedInPlace = Double(here.requests) / seconds
             traffic.clientTokens = Double(all.clientTokens) / seconds
             rules.append(traffic)
         }

@@ -3,8 +3,8 @@ public import LimiterCore
 
 /// Tracks the cluster's watchers and the latest observation of each node.
 ///
-/// A node that somebody watches asks all others once a second for their observations. They answer as long as they are
-/// asked. So a cluster that nobody watches does no work for this.
+/// A node with a watcher asks all others for their observations once a second. They keep answering for as long as it
+/// asks. So an unwatched cluster does no extra work.
 public struct Watch: Sendable {
     /// The work that is due.
     public struct Work: Equatable, Sendable {
@@ -18,17 +18,17 @@ public struct Watch: Sendable {
     public static let maximumFollowed = 16
     /// How often nodes ask and observe, in nanoseconds.
     public static let period: Int64 = 1_000_000_000
-    /// How long somebody counts as watching without asking again.
-    static let patience: Int64 = 3_500_000_000
+    /// How long a watcher stays registered without asking again.
+    static let timeout: Int64 = 3_500_000_000
     /// The maximum number of nodes whose watchers and observations are remembered.
     public static let maximumNodes = 32
 
     private let node: NodeID
-    /// Until when somebody watches at this node; nil if nobody does.
+    /// When the local watch expires; nil if there is none.
     private var watchedUntil: ClockTime?
-    /// The keys that are followed at this node, each until its time.
+    /// The keys that are followed at this node, each with its expiry time.
     private var followed: [(key: FollowedKey, until: ClockTime)] = []
-    /// The other nodes at which somebody watches.
+    /// The other nodes that have watchers.
     private var others: [NodeID: (keys: [FollowedKey], until: ClockTime)] = [:]
     private var askedAt: ClockTime?
     private var observedAt: ClockTime?
@@ -39,36 +39,38 @@ public struct Watch: Sendable {
     /// Whether anybody watches this node.
     public var isWatched: Bool { watchedUntil != nil || !others.isEmpty }
 
-    /// Somebody at this node watches the cluster now, and perhaps a key. Returns what is known, by node.
+    /// Registers a local watcher, who may also follow a key. Returns the latest observation of each node.
     public mutating func look(following key: FollowedKey?, now: ClockTime) -> [NodeObservation] {
-        watchedUntil = now + Watch.patience
+        watchedUntil = now + Watch.timeout
         if let key { follow(key, now: now) }
-        return heard.filter { now - $0.value.at < Watch.patience }.sorted { $0.key < $1.key }.map(\.value.observation)
+        return heard.filter { now - $0.value.at < Watch.timeout }.sorted { $0.key < $1.key }.map(\.value.observation)
     }
 
     private mutating func follow(_ key: FollowedKey, now: ClockTime) {
         if let known = followed.firstIndex(where: { $0.key == key }) {
-            followed[known].until = now + Watch.patience
+            followed[known].until = now + Watch.timeout
         } else if followed.count < Watch.maximumFollowed {
-            followed.append((key, now + Watch.patience))
+            followed.append((key, now + Watch.timeout))
             // The first answer about a new key should not take a second.
             askedAt = nil
             observedAt = nil
         }
     }
 
-    /// Takes a message of another node.
+    /// Handles a message from another node.
     public mutating func receive(_ message: WatchMessage, from peer: NodeID, now: ClockTime) {
         switch message {
         case .watch(let keys):
             guard others[peer] != nil || others.count < Watch.maximumNodes else { return }
             if others[peer]?.keys != keys { observedAt = nil }
-            others[peer] = (keys, now + Watch.patience)
+            others[peer] = (keys, now + Watch.timeout)
         case .observation(var observation):
             // A node speaks only for itself.
             observation.node = peer
             guard heard[peer] != nil || heard.count < Watch.maximumNodes else { return }
             heard[peer] = (observation, now)
+        // It belongs to this node's timeline, which is kept even without watchers.
+        case .trouble: break
         }
     }
 
@@ -78,7 +80,7 @@ public struct Watch: Sendable {
         if let until = watchedUntil, until <= now { watchedUntil = nil }
         followed.removeAll { $0.until <= now }
         others = others.filter { $0.value.until > now }
-        heard = heard.filter { now - $0.value.at < Watch.patience }
+        heard = heard.filter { now - $0.value.at < Watch.timeout }
         var work = Work()
         if watchedUntil != nil, isDue(askedAt, now) {
             askedAt = now

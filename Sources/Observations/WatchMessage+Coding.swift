@@ -4,10 +4,10 @@ import LimiterCore
 /// Encodes and decodes ``WatchMessage``.
 ///
 ///     format   UInt8    ``format``, which no other message between nodes begins with
-///     kind     UInt8    0 for `watch`, 1 for `observation`
+///     kind     UInt8    0 for `watch`, 1 for `observation`, 2 for `trouble`
 ///     body              the fields, fixed-width and little-endian
 ///
-/// The decoder trusts nothing: it checks every count, and that figures are numbers from 0.
+/// The decoder trusts nothing: it checks every count, and that figures are finite and non-negative.
 extension WatchMessage {
     /// The first byte of these messages.
     public static let format: UInt8 = 0x57
@@ -25,6 +25,9 @@ extension WatchMessage {
         case .observation(let observation):
             writer.write(UInt8(1))
             writer.write(observation)
+        case .trouble(let entry):
+            writer.write(UInt8(2))
+            writer.write(entry)
         }
         return writer.bytes
     }
@@ -34,7 +37,7 @@ extension WatchMessage {
 
     public init(decoding bytes: ArraySlice<UInt8>) throws(DecodingFailure) {
         var reader = ByteReader(slice: bytes)
-        guard try reader.read(UInt8.self) == WatchMessage.format else { throw DecodingFailure("no watch message") }
+        guard try reader.read(UInt8.self) == WatchMessage.format else { throw DecodingFailure("not a watch message") }
         switch try reader.read(UInt8.self) {
         case 0:
             self = .watch(
@@ -48,6 +51,7 @@ extension WatchMessage {
                     return key
                 })
         case 1: self = .observation(try reader.readObservation())
+        case 2: self = .trouble(try reader.readTimelineEntry())
         case let kind: throw DecodingFailure("watch messages of kind \(kind) are not known: upgrade this node")
         }
         try reader.finish()
@@ -72,11 +76,13 @@ extension ByteWriter {
         for keys in [observation.keys, observation.trialKeys, observation.followed] {
             write(each: keys) { $0.write($1) }
         }
-        write(each: observation.timeline) { writer, entry in
-            writer.write(entry.wallTimeMs)
-            writer.write(entry.kind.rawValue)
-            writer.write(entry.text)
-        }
+        write(each: observation.timeline) { $0.write($1) }
+    }
+
+    fileprivate mutating func write(_ entry: TimelineEntry) {
+        write(entry.wallTimeMs)
+        write(entry.kind.rawValue)
+        write(entry.text)
     }
 
     private mutating func write(_ key: HotKey) {
@@ -87,11 +93,13 @@ extension ByteWriter {
         write(UInt32(clamping: key.holders))
         write(key.admittedPerSecond)
         write(key.refusedPerSecond)
+        // The receiver knows the owner.
+        write(UInt8(clamping: key.range))
     }
 }
 
 extension ByteReader {
-    /// Reads a figure. Others would show up as nonsense, or break JSON.
+    /// Reads a finite, non-negative figure. Other values would show up as nonsense or break JSON.
     private mutating func readFigure() throws(DecodingFailure) -> Double {
         let value = Double(bitPattern: try read())
         guard value.isFinite, value.sign == .plus else { throw DecodingFailure("\(value) is not a valid figure") }
@@ -112,17 +120,21 @@ extension ByteReader {
         observation.followed = try readKeys(limit: Watch.maximumFollowed)
         observation.timeline = try readEach(limit: NodeObservation.maximumTimeline, bytesEach: 13) {
             (reader: inout ByteReader) throws(DecodingFailure) -> TimelineEntry in
-            let time = try reader.read(Int64.self)
-            guard (0...TimelineEntry.maximumTimeMs).contains(time) else {
-                throw DecodingFailure("an event at \(time) ms")
-            }
-            guard let kind = TimelineEntry.Kind(rawValue: try reader.read()) else {
-                throw DecodingFailure("an event is of an unknown kind: upgrade this node")
-            }
-            return TimelineEntry(
-                wallTimeMs: time, kind: kind, text: try reader.readString(limit: TimelineEntry.maximumTextBytes))
+            try reader.readTimelineEntry()
         }
         return observation
+    }
+
+    fileprivate mutating func readTimelineEntry() throws(DecodingFailure) -> TimelineEntry {
+        let time = try read(Int64.self)
+        guard (0...TimelineEntry.maximumTimeMs).contains(time) else {
+            throw DecodingFailure("an event at \(time) ms")
+        }
+        guard let kind = TimelineEntry.Kind(rawValue: try read()) else {
+            throw DecodingFailure("an event is of an unknown kind: upgrade this node")
+        }
+        return TimelineEntry(
+            wallTimeMs: time, kind: kind, text: try readString(limit: TimelineEntry.maximumTextBytes))
     }
 
     private mutating func readDelays() throws(DecodingFailure) -> DurationHistogram {
@@ -142,12 +154,14 @@ extension ByteReader {
     }
 
     private mutating func readKeys(limit: Int) throws(DecodingFailure) -> [HotKey] {
-        try readEach(limit: limit, bytesEach: 44) { (reader: inout ByteReader) throws(DecodingFailure) -> HotKey in
+        try readEach(limit: limit, bytesEach: 45) { (reader: inout ByteReader) throws(DecodingFailure) -> HotKey in
             let rule = try reader.readString(limit: Rule.maximumNameLength)
-            return HotKey(
+            var key = HotKey(
                 key: try reader.readString(limit: NodeObservation.maximumKeyBytes), rule: rule,
                 tokens: try reader.read(), limit: try reader.read(), holders: Int(try reader.read(UInt32.self)),
-                admittedPerSecond: try reader.readFigure(), refusedPerSecond: try reader.readFigure())
+                perSecond: (admitted: try reader.readFigure(), refused: try reader.readFigure()))
+            key.range = try reader.readRange().index
+            return key
         }
     }
 }

@@ -1,7 +1,7 @@
 import LimiterCore
 
-/// The stamps of the ranges, each with the time on this process's clock at which it learnt them. A new owner continues
-/// the axis from there (design, section 4).
+/// The stamp of each range, with the local clock time at which this process learnt it. A new owner continues the axis
+/// from there (design, section 4).
 ///
 /// They belong to one process, and are never stored or sent.
 struct Anchors {
@@ -21,7 +21,7 @@ struct Anchors {
         anchors[range.index] = Anchor(epoch: epoch, stamp: stamp, clock: clock)
     }
 
-    /// A snapshot was adopted that shows this epoch and stamp.
+    /// Records the epoch and stamp from an adopted snapshot.
     mutating func restored(_ range: RangeID, epoch: UInt64, stamp: AxisTime, clock: ClockTime) {
         if let known = anchors[range.index], known.epoch == epoch, known.stamp == stamp { return }
         // Epoch 0: the stamp may come from an earlier tenure, so the next cover of any epoch has to replace this
@@ -35,8 +35,8 @@ struct Anchors {
     /// The last tenure whose cover this process saw applied.
     func epoch(of range: RangeID) -> UInt64? { anchors[range.index]?.epoch }
 
-    /// A reading that the range's axis has surely reached: the last stamp, plus what our clock has counted since, less
-    /// the drift. `stamp` is the range's newest stamp in the log.
+    /// A reading that the range's axis has certainly reached: the last stamp, plus what our clock has counted since,
+    /// less the drift. `stamp` is the range's newest stamp in the log.
     func axis(of range: RangeID, stamp: AxisTime, at now: ClockTime, drift: DriftBound) -> AxisTime {
         guard let anchor = anchors[range.index] else { return stamp }
         return max(stamp, anchor.stamp + drift.shortest(max(0, now - anchor.clock)))

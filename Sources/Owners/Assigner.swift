@@ -12,7 +12,7 @@ public struct NodeReport: Hashable, Sendable {
     public var isDraining: Bool
     /// The newest format of the log that it knows.
     public var newestFormat: Format
-    /// Where the other nodes reach it; nil if an older version does not say so.
+    /// Where the other nodes reach it; nil if an older version does not report it.
     public var address: Address?
 
     public init(
@@ -28,7 +28,7 @@ public struct NodeReport: Hashable, Sendable {
     }
 }
 
-/// The leader's part: it watches which nodes are alive and gives every range an owner, moving as few as possible
+/// Runs on the leader. It tracks which nodes are alive and gives every range an owner, moving as few ranges as possible
 /// (design, section 3).
 ///
 /// Time is counted in the leader's own ticks. So a leader that is new, or was paused, does not suspect anybody yet.
@@ -38,12 +38,12 @@ public struct Assigner: Sendable {
         var lastHeard: UInt64
         /// The tick at which it was last up to date.
         var caughtUpAt: UInt64
-        /// The tick at which it was heard again after a silence.
+        /// The tick at which it was heard from again after a silence.
         var returnedAt: UInt64?
     }
 
-    /// Which node serves which ranges, as far as the leader can see. It stays valid until something is applied or heard
-    /// that changes it.
+    /// Which node serves which ranges, as far as the leader can see. It stays valid until a log entry or a report
+    /// changes it.
     private struct Division: Sendable {
         var applied: LogIndex
         var standings: [Standing]
@@ -71,11 +71,11 @@ public struct Assigner: Sendable {
     /// Recent commit indexes with their ticks, oldest first, to tell which nodes lag.
     private var commits: [(tick: UInt64, commit: LogIndex)] = []
     private var lastDivision: Division?
-    /// The voters that are to leave the cluster while others stay. They are asked for their ranges like nodes that are
-    /// about to stop, but the change may be taken back.
+    /// The voters that are leaving the cluster while others stay. The leader asks for their ranges as it does with
+    /// draining nodes, but the change may still be cancelled.
     private var leaving: [NodeID] = []
-    /// The nodes whose processes ended a moment ago, with the number of ticks for which this is remembered. After that,
-    /// their silence marks them as dead.
+    /// The nodes whose processes have just ended, and how many more ticks to remember that. After that, their silence
+    /// marks them as dead.
     private var ended: [(node: NodeID, ticks: UInt64)] = []
     private var settledSince: UInt64 = 0
     private var lastHandOver: UInt64 = 0
@@ -90,8 +90,8 @@ public struct Assigner: Sendable {
         detection = UInt64(max(1, detectionTicks))
     }
 
-    /// What the leader wants: assignments to propose, and owners to ask for a range.
-    public struct Wishes: Sendable {
+    /// The leader's plan: the assignments to propose, and the owners to ask for a handover.
+    public struct Plan: Sendable {
         public var assignments: [Assignment] = []
         public var handOvers: [(to: NodeID, range: RangeID, epoch: UInt64)] = []
     }
@@ -108,12 +108,12 @@ public struct Assigner: Sendable {
         member.report = report
         if wasDraining { member.report?.isDraining = true }
         member.lastHeard = tick
-        // A node is up to date if it has applied what was known to be committed a detection time ago.
+        // A node is up to date if it has applied what was known to be committed one detection time ago.
         if report.applied >= (commits.first?.commit ?? 0) { member.caughtUpAt = tick }
         members[node] = member
     }
 
-    /// Records that the process of a node has ended. The node counts as dead until it is heard again.
+    /// Records that the process of a node has ended. The node counts as dead until it is heard from again.
     public mutating func processEnded(of node: NodeID) {
         ended.removeAll { $0.node == node }
         ended.append((node, detection * 2))
@@ -124,10 +124,10 @@ public struct Assigner: Sendable {
         ended.removeAll { $0.ticks == 0 }
     }
 
-    /// Counts a tick of the leader and returns what it wants. Ranges go to `voters`, in ascending order.
+    /// Counts a tick of the leader and returns its plan. Ranges go to `voters`, in ascending order.
     public mutating func tick(
         term: Term, commit: LogIndex, voters: [NodeID], state: borrowing ReplicatedState
-    ) -> Wishes {
+    ) -> Plan {
         tick += 1
         forgetEnded()
         follow(voters)
@@ -145,11 +145,11 @@ public struct Assigner: Sendable {
         noteLeaving(wanted: state.members)
         commits.append((tick, commit))
         while commits.count > 1, commits[1].tick + detection / 2 <= tick { commits.removeFirst() }
-        guard state.genesis != nil else { return Wishes() }
-        return wishes(state: state)
+        guard state.genesis != nil else { return Plan() }
+        return plan(state: state)
     }
 
-    /// Takes note of the members, which rarely change.
+    /// Handles the members, which rarely change.
     private mutating func follow(_ voters: [NodeID]) {
         guard voters != self.voters else { return }
         for node in self.voters where !voters.contains(node) { members[node] = nil }
@@ -157,7 +157,7 @@ public struct Assigner: Sendable {
     }
 
     private mutating func noteLeaving(wanted: ClusterMembers) {
-        // Nodes keep their ranges while no voter that stays could take them.
+        // Leaving nodes keep their ranges until a remaining voter can take them.
         let hasHeir = voters.contains { wanted[$0] != nil && isAlive($0) }
         leaving = hasHeir ? voters.filter { wanted[$0] == nil } : []
     }
@@ -165,12 +165,12 @@ public struct Assigner: Sendable {
     /// The last report of a voter to this leader.
     public func report(of node: NodeID) -> NodeReport? { members[node]?.report }
 
-    /// Whether all nodes that are to leave the cluster have given their ranges away, or are dead.
+    /// Whether all nodes that are leaving the cluster have given their ranges away, or are dead.
     public var canDismiss: Bool {
         leaving.allSatisfy { !isAlive($0) || members[$0]?.report?.served == 0 }
     }
 
-    /// Counts a tick of a node that does not lead. It forgets the leader's knowledge.
+    /// Counts a tick on a node that is not the leader, and clears the leader's state.
     public mutating func follow() {
         forgetEnded()
         term = 0
@@ -207,16 +207,16 @@ public struct Assigner: Sendable {
         return tick >= returnedAt + detection * Assigner.detectionsUntilSteady
     }
 
-    private mutating func wishes(state: borrowing ReplicatedState) -> Wishes {
-        var wishes = Wishes()
-        askDraining(state: state, into: &wishes)
+    private mutating func plan(state: borrowing ReplicatedState) -> Plan {
+        var plan = Plan()
+        askDraining(state: state, into: &plan)
         var load = VoterMap<Int>()
         for voter in voters where isEligible(voter) { load[voter] = 0 }
-        guard !load.entries.isEmpty else { return wishes }
-        // A first division would be redone at once if it came before all nodes have reported. So wait for them, but no
-        // longer than a detection takes.
+        guard !load.entries.isEmpty else { return plan }
+        // If ranges were first assigned before all nodes had reported, they would move again at once. So wait for the
+        // reports, up to the detection time.
         let everybody = voters.allSatisfy { members[$0]?.report != nil || hasEnded($0) }
-        guard everybody || tick >= leaderSince + detection else { return wishes }
+        guard everybody || tick >= leaderSince + detection else { return plan }
         let standings = members.entries.map {
             Standing(node: $0.key, isAlive: isAlive($0.key), report: $0.value.report)
         }
@@ -227,10 +227,10 @@ public struct Assigner: Sendable {
         for (standing, served) in zip(standings, division.served) { load[standing.node]? += served }
         if !division.orphans.isEmpty {
             settledSince = tick
-            place(division.orphans, load: &load, state: state, into: &wishes)
+            place(division.orphans, load: &load, state: state, into: &plan)
         }
-        balance(load, state: state, into: &wishes)
-        return wishes
+        balance(load, state: state, into: &plan)
+        return plan
     }
 
     private func division(_ standings: [Standing], state: borrowing ReplicatedState) -> Division {
@@ -251,11 +251,10 @@ public struct Assigner: Sendable {
 
     /// Gives an owner to each range that nobody serves.
     private mutating func place(
-        _ orphans: [RangeID], load: inout VoterMap<Int>, state: borrowing ReplicatedState, into wishes: inout Wishes
+        _ orphans: [RangeID], load: inout VoterMap<Int>, state: borrowing ReplicatedState, into plan: inout Plan
     ) {
-        // A restarted process knows nothing of the time before, so its axes would fall back to their last stamps. Its
-        // ranges go to nodes that were there, and come back exactly, by a handover. If no node was there, anybody will
-        // do.
+        // A restarted process has no anchors, so its axes would fall back to their last stamps. Its ranges go to nodes
+        // that stayed up, and return later in a lossless handover. If no node stayed up, any node will do.
         var witnesses = load
         for range in orphans {
             guard let owner = state.owner(of: range) else { continue }
@@ -264,7 +263,7 @@ public struct Assigner: Sendable {
         var loads = witnesses.entries.isEmpty ? load : witnesses
         pending = pending.filter { tick < $0.value.since + detection && state.epoch(of: $0.key) == $0.value.replaces }
         for range in orphans where pending[range] == nil {
-            // The node with the fewest ranges. Among equals, the one that had this range, then the lowest number.
+            // Pick the node with the fewest ranges. Ties go to the range's last owner, then to the lowest number.
             let last = state.owner(of: range)?.node
             guard
                 let target = loads.entries.min(by: { a, b in
@@ -275,7 +274,7 @@ public struct Assigner: Sendable {
             load[target]! += 1
             let epoch = state.epoch(of: range)
             pending[range] = Pending(replaces: epoch, since: tick)
-            wishes.assignments.append(
+            plan.assignments.append(
                 Assignment(range: range, replaces: epoch, node: target, incarnation: incarnation))
         }
     }
@@ -297,20 +296,21 @@ public struct Assigner: Sendable {
     }
 
     /// Asks nodes that are about to stop for their ranges. They do not give them back unasked: a leader that does not
-    /// know yet that they drain would assign the returned ranges, perhaps to the same node.
-    private func askDraining(state: borrowing ReplicatedState, into wishes: inout Wishes) {
-        for (node, member) in members.entries {
-            guard let report = member.report, report.isDraining || leaving.contains(node) else { continue }
+    /// know yet that they are draining would assign the returned ranges, perhaps to the same node.
+    private func askDraining(state: borrowing ReplicatedState, into plan: inout Plan) {
+        for member in members.entries {
+            let node = member.key
+            guard let report = member.value.report, report.isDraining || leaving.contains(node) else { continue }
             for range in RangeMask(report.served) where state.owner(of: range)?.node == node {
-                wishes.handOvers.append((node, range, state.epoch(of: range)))
+                plan.handOvers.append((node, range, state.epoch(of: range)))
             }
         }
     }
 
-    /// When all ranges have been served for a while, asks the most loaded owner for a few, so that a returned node gets
-    /// its part.
-    private mutating func balance(_ load: VoterMap<Int>, state: borrowing ReplicatedState, into wishes: inout Wishes) {
-        guard wishes.assignments.isEmpty, tick >= settledSince + detection, tick >= lastHandOver + detection / 4,
+    /// When all ranges have been served for a while, asks the most loaded owner for a few, so that a node that has
+    /// rejoined gets its share.
+    private mutating func balance(_ load: VoterMap<Int>, state: borrowing ReplicatedState, into plan: inout Plan) {
+        guard plan.assignments.isEmpty, tick >= settledSince + detection, tick >= lastHandOver + detection / 4,
             let busiest = load.entries.max(by: { ($0.value, $0.key) < ($1.value, $1.key) }),
             let idlest = load.entries.filter({ isSteady($0.key) }).min(by: {
                 ($0.value, $0.key) < ($1.value, $1.key)
@@ -319,7 +319,7 @@ public struct Assigner: Sendable {
         lastHandOver = tick
         var left = min(Assigner.maximumMoves, (busiest.value - idlest.value) / 2)
         for range in RangeID.all where left > 0 && state.owner(of: range)?.node == busiest.key {
-            wishes.handOvers.append((busiest.key, range, state.epoch(of: range)))
+            plan.handOvers.append((busiest.key, range, state.epoch(of: range)))
             left -= 1
         }
     }
@@ -327,19 +327,22 @@ public struct Assigner: Sendable {
 
 /// A value for some of the voters. There are so few that a linear search is fastest.
 private struct VoterMap<Value: Sendable>: Sendable {
-    private(set) var entries: [(key: NodeID, value: Value)] = []
+    struct Entry {
+        let key: NodeID
+        var value: Value
+    }
+
+    private(set) var entries: [Entry] = []
+
+    private func index(of voter: NodeID) -> Int? { entries.indices.first { entries[$0].key == voter } }
 
     subscript(voter: NodeID) -> Value? {
-        get {
-            for entry in entries where entry.key == voter { return entry.value }
-            return nil
-        }
+        get { index(of: voter).map { entries[$0].value } }
         set {
-            let at = entries.firstIndex { $0.key == voter }
-            switch (at, newValue) {
+            switch (index(of: voter), newValue) {
             case (let at?, let value?): entries[at].value = value
             case (let at?, nil): entries.remove(at: at)
-            case (nil, let value?): entries.append((voter, value))
+            case (nil, let value?): entries.append(Entry(key: voter, value: value))
             case (nil, nil): break
             }
         }

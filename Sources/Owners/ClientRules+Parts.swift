@@ -23,8 +23,10 @@ extension ClientRules {
         }
         return groups.enumerated().map { i, group in
             ClientRules(
-                node: node, cluster: genesis.cluster, secretHigh: genesis.secretHigh, secretLow: genesis.secretLow,
-                rho: genesis.parameters.rho, version: version, part: UInt16(i), parts: UInt16(groups.count),
+                node: node,
+                cluster: ClientRules.Cluster(
+                    id: genesis.cluster, secretHigh: genesis.secretHigh, secretLow: genesis.secretLow,
+                    rho: genesis.parameters.rho), version: version, part: UInt16(i), parts: UInt16(groups.count),
                 rules: group)
         }
     }

@@ -3,13 +3,12 @@ import LimiterCore
 
 /// Divides buckets fairly among the holders that compete for them, in proportion to their weights.
 ///
-/// While others go short, a holder that has had more than its share sees the bucket as if it held a few tokens less.
-/// This *closed* part grows with the number of holders that are behind. Nothing else changes: tokens that no hungry
-/// holder takes stay in the bucket, so none are lost, and holders that are behind catch up from what is closed to the
-/// others.
+/// While other holders are hungry, a holder over its fair share sees a few tokens fewer in the bucket. This *closed*
+/// part grows with the number of holders that are behind. Tokens that no hungry holder takes stay in the bucket, so
+/// none are lost. Holders that are behind use the closed part to catch up.
 ///
-/// This is weighted max-min fairness without queues, after start-time fair queueing (Goyal, Vin and Cheng, 1996): each
-/// holder has its own virtual time, which is what it was granted divided by its weight.
+/// This is weighted max-min fairness without queues, based on start-time fair queueing (Goyal, Vin and Cheng, 1996):
+/// each holder has its own virtual time, which is what it was granted divided by its weight.
 struct ContentionTable {
     struct Competitor {
         var holder: UInt64
@@ -30,10 +29,10 @@ struct ContentionTable {
         var competitors: [Competitor]
     }
 
-    /// The maximum number of buckets of a range that are divided fairly. A new one replaces the one that was unused for
-    /// longest.
+    /// The maximum number of buckets of a range that are divided fairly. A new one replaces the least recently used
+    /// one.
     static let maximumBuckets = 256
-    /// The maximum number of holders of a bucket that are told apart. Any further holders count as one.
+    /// The maximum number of holders of a bucket that are tracked separately. Any further holders count as one.
     static let maximumHolders = 64
     /// How long a holder that got less than it wanted stays hungry, in nanoseconds of the axis.
     static let hungerLasts: Int64 = 60_000_000
@@ -47,8 +46,7 @@ struct ContentionTable {
 
     private var entries: [Contended] = []
 
-    /// The place of a bucket's entry, from 1, as ``BucketRecord/contention`` keeps it. `known` is the place that it has
-    /// kept.
+    /// The 1-based index of a bucket's entry. `known` is the index cached in ``BucketRecord/contention``.
     mutating func place(of id: BucketID, known: Int32, at axis: AxisTime) -> Int32 {
         if known > 0, Int(known) <= entries.count, entries[Int(known) - 1].id == id { return known }
         let new = Contended(id: id, decayedAt: axis, competitors: [])
@@ -65,9 +63,10 @@ struct ContentionTable {
     /// The share of a bucket that a holder may have.
     struct Share: Equatable {
         var weight: Int64 = 1
-        /// The sum of the weights of all holders that share the bucket, including this one.
+        /// The total weight of all holders that share the bucket, including this one.
         var total: Int64 = 1
-        /// The virtual time that this holder cannot use, because it has had more than its share while others go short.
+        /// The virtual time that this holder cannot use, because it has had more than its share while others are
+        /// hungry.
         var closed: Int64 = 0
 
         /// The holder's part of `time` nanoseconds, rounded towards zero.
@@ -109,10 +108,10 @@ struct ContentionTable {
             max(terms.emissionInterval, min(20_000_000, terms.room(for: .normal) / 2)), terms.room(for: .normal) / 2)
         // It is less than half of the reserve. So a critical request of a holder that is ahead still goes before a
         // normal request of one that is behind.
-        return terms.reserve == 0 ? some : min(some, max(terms.emissionInterval, terms.reserve / 2))
+        return terms.criticalReserve == 0 ? some : min(some, max(terms.emissionInterval, terms.criticalReserve / 2))
     }
 
-    /// Notes what a holder was granted, and whether it wanted more.
+    /// Records what a holder was granted, and whether it wanted more.
     mutating func note(
         _ place: Int32, holder: UInt64, granted: Int64, isHungry: Bool, of terms: BucketTerms, at axis: AxisTime
     ) {
@@ -127,15 +126,14 @@ struct ContentionTable {
         }
     }
 
-    /// In a bucket with many tokens, a few can stay closed for longer without costing anybody anything. A small bucket
-    /// would stand still.
+    /// A bucket with many tokens can keep a few closed for longer at no cost. A small bucket would stall.
     private static func isRoomy(_ terms: BucketTerms) -> Bool {
         terms.room(for: .normal) / 4 >= closed(terms) && terms.room(for: .normal) / 16 >= terms.emissionInterval
     }
 
     private static func hunger(_ terms: BucketTerms) -> Int64 { isRoomy(terms) ? longHungerLasts : hungerLasts }
 
-    /// Notes what a holder was granted outside of an answer, and whether it was refused something.
+    /// Records what a holder was granted outside of an answer, and whether it was refused something.
     mutating func charge(_ place: Int32, holder: UInt64, granted: Int64 = 0, isRefused: Bool, at axis: AxisTime) {
         guard place > 0, Int(place) <= entries.count,
             let mine = entries[Int(place) - 1].competitors.firstIndex(where: { $0.holder == holder })
@@ -145,8 +143,8 @@ struct ContentionTable {
         if isRefused { entries[index].competitors[mine].refusedAt = axis }
     }
 
-    /// The sum of the weights of the holders that were refused something in the last second; 0 for an unknown place. A
-    /// node that asks the owner for all of them asks with this weight.
+    /// The total weight of the holders that were refused in the last second; 0 for an unknown place. A node reports
+    /// this weight when it asks the owner on their behalf.
     func refusedWeight(_ place: Int32, at axis: AxisTime) -> Int64 {
         guard place > 0, Int(place) <= entries.count else { return 0 }
         return entries[Int(place) - 1].competitors.reduce(0) {
@@ -154,10 +152,15 @@ struct ContentionTable {
         }
     }
 
-    /// The number of holders that were seen lately; 0 for an unknown place.
+    /// The number of holders that were seen recently; 0 for an unknown place.
     func holders(_ place: Int32, at axis: AxisTime) -> Int {
         guard place > 0, Int(place) <= entries.count else { return 0 }
         return entries[Int(place) - 1].competitors.count { $0.lastSeen + ContentionTable.presenceLasts >= axis }
+    }
+
+    /// Whether holders have competed for a bucket recently. `known` is the index cached in its record.
+    func isBusy(_ id: BucketID, known: Int32, at axis: AxisTime) -> Bool {
+        holders(known, at: axis) > 0 && entries[Int(known) - 1].id == id
     }
 
     private mutating func decay(_ index: Int, to axis: AxisTime) {
@@ -170,7 +173,7 @@ struct ContentionTable {
         entries[index].competitors.removeAll { $0.lastSeen + 10 * ContentionTable.presenceLasts < axis }
     }
 
-    /// The place of a holder among the competitors of a bucket. It is added if it is missing.
+    /// The index of a holder among a bucket's competitors. Adds the holder if it is missing.
     private mutating func competitor(_ holder: UInt64, in index: Int, at axis: AxisTime) -> Int {
         if let at = entries[index].competitors.firstIndex(where: { $0.holder == holder }) { return at }
         guard entries[index].competitors.count < ContentionTable.maximumHolders else {

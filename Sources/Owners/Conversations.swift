@@ -29,14 +29,14 @@ struct Conversations<Recipient: Sendable> {
         case new
         /// A repeated report. Send its answer again, which now has all verdicts that are still unseen.
         case repeated(Answer)
-        /// A copy that gets no answer: of an older report, or of the last one too soon after its answer was repeated.
+        /// A duplicate that gets no answer. Either the report is old, or its answer was repeated too recently.
         case late
     }
 
-    /// The maximum number of conversations. A new one replaces the one that was silent for longest.
+    /// The maximum number of conversations. A new one replaces the least recently active one.
     let maximumCount: Int
     private var records: [Record] = []
-    /// The place of each conversation in ``records``, by its number.
+    /// The index of each conversation in ``records``, by its number.
     private var places: [UInt64: Int] = [:]
     /// Conversations with verdicts that were not sent at once. Some may have been sent since, and some may be listed
     /// twice.
@@ -46,7 +46,7 @@ struct Conversations<Recipient: Sendable> {
 
     var count: Int { records.count }
 
-    /// Notes a report, and which verdicts it acknowledges.
+    /// Records a report, and which verdicts it acknowledges.
     mutating func heard(_ report: Report, from holder: Recipient, now: ClockTime) -> Arrival {
         let at = place(of: report.conversation, holder, now: now)
         records[at].lastHeard = now
@@ -55,7 +55,8 @@ struct Conversations<Recipient: Sendable> {
         records[at].acknowledge(through: report.verdictsSeen)
         let last = records[at].lastNumber
         if report.number == last {
-            // A true copy has all items of the report. Otherwise, an empty one could fetch the longest answer.
+            // A real duplicate has all of the report's items. Without this check, an empty report could trigger a very
+            // large answer.
             guard var answer = records[at].lastAnswer, report.items.count >= answer.items.count,
                 records[at].mayRepeat(at: now)
             else { return .late }
@@ -68,7 +69,8 @@ struct Conversations<Recipient: Sendable> {
 
     func has(_ conversation: UInt64) -> Bool { places[conversation] != nil }
 
-    /// Whether this reading of a range is from the last answer in a conversation. Ask before the next answer is made.
+    /// Whether this reading of a range is from the last answer in a conversation. Call it before building the next
+    /// answer.
     func isCurrent(_ reading: AxisReading, in conversation: UInt64) -> Bool {
         guard let at = places[conversation], let answer = records[at].lastAnswer else { return false }
         return answer.readings.contains(reading)
@@ -89,9 +91,9 @@ struct Conversations<Recipient: Sendable> {
         return answer
     }
 
-    /// Adds a verdict for a conversation. It leaves with the next answer, or with ``takePending()``.
+    /// Adds a verdict for a conversation. It is sent with the next answer, or with ``takePending()``.
     mutating func give(_ verdict: Verdict, to conversation: UInt64) {
-        // The conversation may have been dropped in the meantime. Then its holder has given up long ago.
+        // The conversation may have been dropped in the meantime. Then its holder gave up long ago.
         guard let at = places[conversation] else { return }
         if records[at].sent == records[at].unseen.count { pending.append(conversation) }
         records[at].unseen.append(verdict)
@@ -112,7 +114,7 @@ struct Conversations<Recipient: Sendable> {
     private mutating func place(of id: UInt64, _ holder: Recipient, now: ClockTime) -> Int {
         if let known = places[id] { return known }
         if records.count >= maximumCount {
-            // The number decides between equal times.
+            // Break ties by conversation number.
             let oldest = records.indices.min {
                 (records[$0].lastHeard, records[$0].id) < (records[$1].lastHeard, records[$1].id)
             }!

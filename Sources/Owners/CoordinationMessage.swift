@@ -13,7 +13,7 @@ public enum CoordinationMessage: Hashable, Sendable {
 }
 
 extension CoordinationMessage {
-    /// Throws if no correct node can have sent this. It looks at limits and the ranges of numbers. The receiver knows
+    /// Throws if no correct node could have sent this. It checks only sizes and numeric ranges. The receiver checks
     /// what is possible in the current epoch.
     public func validate() throws(InvalidValue) {
         switch self {

@@ -5,8 +5,7 @@ public import LimiterCore
 // How a node's holder follows the log, which says who owns which range. An embedded client knows only its node.
 
 extension Holder {
-    /// Takes note of applied entries: requests follow their ranges to new owners, and conversations with dead processes
-    /// end.
+    /// Handles applied entries: requests follow their ranges to new owners, and conversations with dead processes end.
     public mutating func applied(_ effects: [Effect], state: borrowing ReplicatedState, now: ClockTime) {
         var moved: UInt64 = 0
         for effect in effects {
@@ -22,7 +21,7 @@ extension Holder {
         follow(moved, now: now)
     }
 
-    /// Takes note of a snapshot that replaced the log's entries: any range may have moved.
+    /// Handles a snapshot that replaced the log's entries: any range may have moved.
     public mutating func restored(state: borrowing ReplicatedState, now: ClockTime) {
         setDrift(state.parameters.drift)
         if !state.members.all.isEmpty { setClusterSize(state.members.all.count) }

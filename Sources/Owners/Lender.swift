@@ -8,7 +8,7 @@ public import LimiterCore
 /// table, by its own bracket. So each instant of virtual time stays with one holder. This is a value without clock or
 /// I/O; each event comes with the node's ``Holder`` and table.
 public struct Lender: ~Copyable {
-    /// A client's request that the node has made its own.
+    /// A client's request that the node has forwarded as its own.
     private struct Asked {
         var conversation: UInt64
         var ticket: UInt64
@@ -37,7 +37,7 @@ public struct Lender: ~Copyable {
     /// What each conversation's client may give back.
     private var lent: [UInt64: LentSpans] = [:]
     private var contention = ContentionTable()
-    /// The places of buckets in ``contention``. This is only a shortcut: when it has grown too large, it starts again.
+    /// A cache of the buckets' indexes in ``contention``. It is cleared when it grows too large.
     private var places: [BucketID: Int32] = [:]
     /// The virtual time of a typical request, by place in ``contention``: a smaller allowance would be of no use.
     private var requests: [Int64] = []
@@ -57,17 +57,17 @@ public struct Lender: ~Copyable {
         public var lent: UInt64 = 0
     }
 
-    /// The maximum number of clients of a node. One more is refused. A new conversation replaces the one that was
-    /// silent for longest.
+    /// The maximum number of clients per node. Further clients are refused. A new conversation replaces the least
+    /// recently active one.
     public static let maximumClients = Report.maximumClients
     /// The maximum number of requests of one client that wait at a node.
     public static let maximumWaitingPerClient = 8_192
-    /// The maximum number of requests of all clients together that wait at a node. The other places are for the node's
-    /// own callers.
+    /// The maximum number of waiting requests from all clients combined. The remaining capacity is for the node's own
+    /// callers.
     public static let maximumWaiting = Holder.maximumWaiting / 2
     /// A span that the axis reaches sooner than this is not lent, since a client's bracket is wider than the node's.
     static let minimumLife: Int64 = 5_000_000
-    /// The minimum length of an allowance that lies right before the axis, where it expires soon.
+    /// The minimum length of an allowance that lies just ahead of the axis, where it expires soon.
     static let pieceTime: Int64 = 50_000_000
 
     public init() {}
@@ -81,7 +81,7 @@ public struct Lender: ~Copyable {
 
     /// Answers a client's report, or repeats the answer; nil if it is older than the newest one.
     ///
-    /// `applied` is how far this node knows the log: a rule of a later version is not known here yet.
+    /// `applied` is the last log index that this node has applied. It does not know later rule versions yet.
     public mutating func receive(
         _ report: Report, from client: ClientID, holder: inout Holder, store: some AllowanceStore,
         applied: UInt64, now: ClockTime
@@ -113,7 +113,7 @@ public struct Lender: ~Copyable {
             }
             if let settlement = item.settlement, conversations.isCurrent(settlement.asOf, in: report.conversation) {
                 for span in settlement.spans
-                where lent[report.conversation]?.takeBack(Allowance(start: span.start, end: span.end), of: item.id)
+                where lent[report.conversation]?.takeBack(AxisSpan(start: span.start, end: span.end), of: item.id)
                     ?? false
                 {
                     holder.takeBack(
@@ -126,7 +126,7 @@ public struct Lender: ~Copyable {
             // There is no bracket if this node has never heard the range's owner.
             guard let bracket = holder.bracket(of: item.range) else { continue }
             let known = Lender.tat(of: item, store: store, scaled: scaled)
-            guard let (tat, mayFall) = known ?? allowance.map({ _ in (.never, false) }) else { continue }
+            // A client needs a reading to settle a reservation, even if this node knows nothing of the bucket.
             if seenRanges & item.range.bit == 0 {
                 seenRanges |= item.range.bit
                 readings.append(
@@ -134,6 +134,7 @@ public struct Lender: ~Copyable {
                         range: item.range, epoch: bracket.epoch,
                         axis: AxisTime(ns: bracket.base + scaled)))
             }
+            guard let (tat, mayFall) = known ?? allowance.map({ _ in (.never, false) }) else { continue }
             items.append(
                 AnswerItem(
                     range: item.range, id: item.id, tat: tat + closed, mayFall: mayFall, allowance: allowance))
@@ -147,12 +148,12 @@ public struct Lender: ~Copyable {
         let reported = RequestedBucket(id: item.id, range: item.range, terms: item.terms)
         var bucket = directory.bucket(reported, ofRule: name.rule, version: name.version, key: name.key)
         // A shadow rule takes effect where the request was made.
-        bucket?.shadow = false
+        bucket?.isShadow = false
         return bucket
     }
 
-    /// Decides or forwards a bucket's waiting requests, and lends a part of what is held. Returns that, and how much is
-    /// closed to the client.
+    /// Decides or forwards a bucket's waiting requests, and lends part of the node's allowances. Returns the lent span
+    /// and how much of the bucket is closed to the client.
     private mutating func serve(
         _ item: ReportItem, _ bucket: RequestedBucket, conversation: UInt64, holder: inout Holder,
         store: some AllowanceStore,
@@ -160,7 +161,7 @@ public struct Lender: ~Copyable {
     ) -> (Allowance?, closed: Int64) {
         let wantsShare = item.want > 0 || item.refused > 0 || places[item.id] != nil
         var (place, share) = (Int32(0), ContentionTable.Share())
-        // The contention table counts on any clock.
+        // The contention table works with any clock.
         let clock = AxisTime(ns: now.ns)
         if wantsShare {
             place = self.place(of: item.id, at: clock)
@@ -181,6 +182,9 @@ public struct Lender: ~Copyable {
             }
             let key = item.name?.key ?? []
             if ruling.refused > 0 {
+                let (over, isShadow) = (UInt64(ruling.refused), holder.directory?.isShadow(bucket) ?? false)
+                let counted = isShadow ? RuleDecisions(shadowed: over) : RuleDecisions(limited: over)
+                store.withTable(for: bucket.id) { $0.decisions.add(counted, for: bucket) }
                 holder.noteUsage(of: bucket, key: key, used: 0, refused: Int64(ruling.refused), store: store, now: now)
             }
             var rest = group
@@ -208,7 +212,7 @@ public struct Lender: ~Copyable {
             place, holder: conversation, granted: (granted + (allowance?.length ?? 0)).value, isHungry: isHungry,
             of: item.terms, at: clock)
         if item.refused > 0 { contention.charge(place, holder: conversation, isRefused: true, at: clock) }
-        // To the owner, this node is one holder among others, so it asks with the weight of all that go short here.
+        // The owner sees this node as a single holder, so the node reports the total weight of its hungry clients.
         holder.weigh(item.id, clients: contention.refusedWeight(place, at: clock), now: now)
         return (allowance, share.closed)
     }
@@ -225,8 +229,8 @@ public struct Lender: ~Copyable {
         return place
     }
 
-    /// What the node's own allowances decide about a group of equal requests: the first ones pass, the next ones surely
-    /// cannot. Only the owner can tell about the others.
+    /// The decision about a group of equal requests, based on the node's own allowances. The first ones pass, and the
+    /// next ones are certain to fail. Only the owner can decide the rest.
     private struct Ruling {
         var admitted: UInt32 = 0
         var refused: UInt32 = 0
@@ -266,7 +270,7 @@ public struct Lender: ~Copyable {
                     {
                     case .allowed(let tat, let axis): (ruling.tat, ruling.axis) = (tat, axis)
                     case .limited(let tat, let axis):
-                        // It is the client's refusal, not one of this node's own callers'.
+                        // Count the refusal for the client, not for local callers.
                         table.forgetRefusal(of: bucket.id)
                         guard group.maximumWait == 0 else { return }
                         ruling.refused = group.count - ruling.admitted
@@ -291,32 +295,33 @@ public struct Lender: ~Copyable {
         counters.refused += UInt64(ruling.refused)
         if !ruling.gathered.isEmpty, let bracket = holder.bracket(of: item.range) {
             let axis = AxisTime(ns: bracket.base + holder.drift.longest(now.ns))
-            // Two spans need not lie side by side, so each gets a verdict of its own.
+            // The spans may not be adjacent, so each gets its own verdict.
             for (i, span) in ruling.gathered.enumerated() {
-                remember(Allowance(start: span.start, end: span.end), of: item.id, lentTo: conversation, at: axis)
-                conversations.give(
-                    Verdict(
-                        firstTicket: group.firstTicket + UInt64(i), count: 1, outcome: .decided, admitted: 1,
-                        axis: axis, tat: span.end, refusalTat: span.end, epoch: bracket.epoch), to: conversation)
+                remember(AxisSpan(start: span.start, end: span.end), of: item.id, lentTo: conversation, at: axis)
+                var verdict = Verdict(
+                    firstTicket: group.firstTicket + UInt64(i), count: 1, outcome: .decided, admitted: 1, axis: axis,
+                    tat: span.end)
+                verdict.epoch = bracket.epoch
+                conversations.give(verdict, to: conversation)
             }
         } else if ruling.admitted + ruling.refused > 0 {
             conversations.give(
                 Verdict(
                     firstTicket: group.firstTicket, count: ruling.admitted + ruling.refused, outcome: .decided,
-                    admitted: ruling.admitted, axis: ruling.axis, tat: ruling.tat, refusalTat: ruling.tat),
+                    admitted: ruling.admitted, axis: ruling.axis, tat: ruling.tat),
                 to: conversation)
         }
     }
 
-    /// Makes a group of a client's requests this node's own.
+    /// Forwards a group of a client's requests as this node's own.
     private mutating func forward(
         _ group: WaitingGroup, to bucket: RequestedBucket, key: [UInt8], conversation: UInt64, holder: inout Holder,
         now: ClockTime
     ) {
         let count = Int(group.count)
         let mine = waiting[conversation, default: 0] + count
-        // A client may take as many places as it leaves free. So the greediest ones are refused first, and there is
-        // always room for one more client.
+        // A client may use as much of the queue as it leaves free. So the greediest clients are refused first, and
+        // there is always room for one more.
         guard mine <= min(Lender.maximumWaitingPerClient, Lender.maximumWaiting - asked.count - count) else {
             return conversations.give(Verdict(.overloaded, for: group), to: conversation)
         }
@@ -329,12 +334,12 @@ public struct Lender: ~Copyable {
             asked[number] = Asked(
                 conversation: conversation, ticket: group.firstTicket + k, id: bucket.id, time: group.time,
                 tolerance: bucket.room, range: bucket.range)
-            holder.submit(
-                PendingRequest(
-                    bucket: bucket, key: key, cost: cost, purpose: group.purpose, maximumWait: group.maximumWait,
-                    gathers: group.gathers,
-                    closed: group.closed, number: number),
-                sink: Holder.clientSink, now: now)
+            var request = PendingRequest(
+                bucket: bucket, key: key, cost: cost, purpose: group.purpose, maximumWait: group.maximumWait,
+                number: number)
+            request.gathers = group.gathers
+            request.closed = group.closed
+            holder.submit(request, sink: Holder.clientSink, now: now)
         }
     }
 
@@ -349,10 +354,10 @@ public struct Lender: ~Copyable {
             guard let standing = table.standing(item.id, scaled: scaled) else { return nil }
             let room = standing.held - share.closed
             let minimum = max(interval, request)
-            // Each client gets its share. Among many, the first ones get at least enough for two requests, or nobody
-            // would get anything useful. A client over its fair share cannot use the closed part.
+            // Each client gets its share. If there are many clients, the first ones get at least enough for two
+            // requests, or nobody would get anything useful. A client over its fair share cannot use the closed part.
             let offer = max(share.portion(of: room), min(room, item.want, 2 * minimum))
-            // If the spans lie right before the axis, they expire before they are used up.
+            // If the spans lie just ahead of the axis, they expire before they are used up.
             let isNear = standing.tat - standing.axis < item.terms.room(for: .normal) / 2
             let maximum = min(offer, isNear ? max(item.want, Lender.pieceTime) : item.want)
             guard maximum >= minimum else { return nil }
@@ -368,8 +373,8 @@ public struct Lender: ~Copyable {
         return Allowance(start: span.start, end: span.end)
     }
 
-    /// The `tat` by which a client can refuse requests: nothing that ends before `tat - tau` can pass, neither at the
-    /// owner nor from this node's allowances. Also whether it may fall. Nil if nothing is known.
+    /// The `tat` that a client can use to refuse requests, and whether it may fall; nil if nothing is known. Nothing
+    /// that ends before `tat - tau` can pass, either at the owner or from this node's allowances.
     private static func tat(
         of item: ReportItem, store: some AllowanceStore, scaled: Int64
     ) -> (tat: AxisTime, mayFall: Bool)? {
@@ -381,7 +386,7 @@ public struct Lender: ~Copyable {
     }
 
     private mutating func remember(
-        _ span: Allowance, of id: BucketID, lentTo conversation: UInt64, at axis: AxisTime
+        _ span: AxisSpan, of id: BucketID, lentTo conversation: UInt64, at axis: AxisTime
     ) {
         if lent[conversation] == nil, lent.count >= 2 * Lender.maximumClients {
             lent = lent.filter { conversations.has($0.key) }
@@ -415,7 +420,7 @@ public struct Lender: ~Copyable {
                 verdict.refusalTat = verdict.axis + decision.resetAfter
                 verdict.epoch = bracket.epoch
                 remember(
-                    Allowance(start: span.start, end: span.end), of: request.id, lentTo: request.conversation,
+                    AxisSpan(start: span.start, end: span.end), of: request.id, lentTo: request.conversation,
                     at: verdict.axis)
             }
         case .limited:

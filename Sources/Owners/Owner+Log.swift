@@ -15,6 +15,7 @@ extension Owner {
             renew(state: state, now: now)
             repeatLostProposals(state: state, now: now)
             giveUpWaiters(now: now)
+            serveGiving(state: state, now: now)
             hurry(now: now)
         }
         proposeCovers(state: state, now: now)
@@ -24,9 +25,9 @@ extension Owner {
         return (outbox.takeAll(), proposals.takeAll())
     }
 
-    /// Marks the ranges whose horizon has to be renewed. These are the ranges in use when a quarter of the horizon has
-    /// passed. Ranges with bounds ahead of their axis are renewed once a minute, so that a restart of all nodes does
-    /// not earn tokens for that time. All ranges are renewed that often while a rule's next change depends on it.
+    /// Marks the ranges whose horizon needs renewing. A range in use is renewed when a quarter of its horizon has
+    /// passed. A range with bounds ahead of its axis is renewed once a minute, so that a restart of all nodes does not
+    /// earn tokens for that time. All ranges are renewed that often while a rule's next change depends on it.
     private mutating func renew(state: borrowing ReplicatedState, now: ClockTime) {
         let needsStamps = state.needsStamps
         for range in RangeMask(served) {
@@ -37,29 +38,30 @@ extension Owner {
             {
                 needCover(range)
             }
+            tenures[range].expireReturns(axis: axis)
             if tenures[range].buckets.count > 0 { tenures[range].sweep(16, log: state[range], axis: axis) }
         }
     }
 
     /// Lets bounds that are not urgent wait for a batch, but not for long.
     private mutating func hurry(now: ClockTime) {
-        let since = unhurriedSince ?? now
-        unhurriedSince = unhurried == 0 ? nil : since
-        if now - since >= Owner.batchingTime { attention |= unhurried }
+        let since = deferredSince ?? now
+        deferredSince = deferredRanges == 0 ? nil : since
+        if now - since >= Owner.batchingTime { attention |= deferredRanges }
     }
 
-    /// A batch that leaves anyway takes along the bounds that could wait, and the ranges that would soon need a batch
-    /// of their own. The cost is in the batch, which every node writes and syncs.
+    /// An outgoing batch also carries the non-urgent bounds, and the ranges that would soon need their own batch. The
+    /// cost is per batch, because every node writes and syncs each one.
     private mutating func takeAlong(state: borrowing ReplicatedState, now: ClockTime) {
-        attention |= unhurried
-        unhurried = 0
-        unhurriedSince = nil
+        attention |= deferredRanges
+        deferredRanges = 0
+        deferredSince = nil
         for range in RangeMask(served & ~attention) {
             renew(range, left: parameters.horizon / 8 * 7, state: state, axis: tenures[range].axis(at: now))
         }
     }
 
-    /// Asks for a new cover of a range in use that has less than `left` of its horizon left.
+    /// Requests a new cover for a range in use if less than `left` of its horizon remains.
     private mutating func renew(_ range: RangeID, left: Int64, state: borrowing ReplicatedState, axis: AxisTime) {
         guard tenures[range].wasUsed, axis > state.horizon(of: range) - left else { return }
         needCover(range)
@@ -113,8 +115,8 @@ extension Owner {
         stalledSince = inFlight.isEmpty ? nil : now
     }
 
-    /// A snapshot does not say which proposals it contains, so what is missing in it is asked for again. Otherwise a
-    /// node that gets one snapshot after the other would wait each time for proposals that were applied long ago.
+    /// Proposes again whatever a snapshot lacks, since it does not say which proposals it contains. Otherwise a node
+    /// that gets several snapshots in a row would keep waiting for proposals that were applied long ago.
     mutating func askForMissing(state: borrowing ReplicatedState) {
         for cover in inFlight.flatMap(\.covers)
         where tenures[cover.range].phase == .serving && tenures[cover.range].epoch == cover.epoch {
@@ -130,15 +132,15 @@ extension Owner {
 
     /// There is a new leader: proposals in flight are repeated with the next tick.
     public mutating func leaderChanged() {
-        for i in inFlight.indices { inFlight[i].proposedAt = ClockTime(ns: -Owner.maximumProposalPatience) }
-        for range in releases.keys { releases[range]!.proposedAt = ClockTime(ns: -Owner.maximumProposalPatience) }
+        for i in inFlight.indices { inFlight[i].proposedAt = ClockTime(ns: -Owner.maximumProposalTimeout) }
+        for range in releases.keys { releases[range]!.proposedAt = ClockTime(ns: -Owner.maximumProposalTimeout) }
     }
 
     /// Repeats proposals that may have been lost with their leader. Covers merge by `max`, so proposing them twice is
     /// harmless.
     private mutating func repeatLostProposals(state: borrowing ReplicatedState, now: ClockTime) {
-        let patience = min(max(Owner.proposalPatience, 4 * commitTime), Owner.maximumProposalPatience)
-        for i in inFlight.indices where now - inFlight[i].proposedAt > patience {
+        let timeout = min(max(Owner.proposalTimeout, 4 * commitTime), Owner.maximumProposalTimeout)
+        for i in inFlight.indices where now - inFlight[i].proposedAt > timeout {
             // The same bounds with fresh stamps, for those tenures that still exist.
             var covers: [Cover] = []
             for cover in inFlight[i].covers
@@ -152,7 +154,7 @@ extension Owner {
             inFlight[i].covers = covers
             inFlight[i].proposedAt = now
             // The number stays the same, so the first copy that is applied counts. Otherwise a log that is slower than
-            // our patience would never seem to answer.
+            // the timeout would never seem to answer.
             if !covers.isEmpty {
                 proposals.append(
                     .covers(covers, RequestID(incarnation: tenant.incarnation, number: inFlight[i].number)))
@@ -160,7 +162,7 @@ extension Owner {
         }
         inFlight.removeAll { $0.covers.isEmpty }
         if inFlight.isEmpty { stalledSince = nil }
-        for range in releases.keys.sorted() where now - releases[range]!.proposedAt >= patience {
+        for range in releases.keys.sorted() where now - releases[range]!.proposedAt >= timeout {
             releases[range]!.proposedAt = now
             let known = state.releasedParts(of: range)
             for chunk in releases[range]!.chunks where !known.contains(chunk.chunk) {
@@ -172,9 +174,9 @@ extension Owner {
     private mutating func giveUpWaiters(now: ClockTime) {
         guard waitingCount > 0 else { return }
         for range in RangeMask(served) where !tenures[range].waiting.isEmpty {
-            let late = tenures[range].waiting.filter { now - $0.since > Owner.logPatience }
+            let late = tenures[range].waiting.filter { now - $0.since > Owner.logTimeout }
             guard !late.isEmpty else { continue }
-            tenures[range].waiting.removeAll { now - $0.since > Owner.logPatience }
+            tenures[range].waiting.removeAll { now - $0.since > Owner.logTimeout }
             waitingCount -= late.count
             for waiter in late { give(Verdict(.unknown, for: waiter.group), to: waiter.conversation) }
         }
@@ -183,10 +185,10 @@ extension Owner {
     /// Whether this owner has lost touch with the log: none of its proposals has been applied for a long time.
     func hasLostTheLog(at now: ClockTime) -> Bool {
         guard let stalledSince else { return false }
-        return now - stalledSince > Owner.logPatience
+        return now - stalledSince > Owner.logTimeout
     }
 
-    // MARK: Handing over on purpose
+    // MARK: Planned handover
 
     /// Stops granting in a range for good, and proposes its exact state. Returns false if this process does not serve
     /// the range.
@@ -200,7 +202,7 @@ extension Owner {
         let count = max(1, (tats.count + maximumBounds - 1) / maximumBounds)
         let chunks = (0..<count).map { k in
             ReleaseChunk(
-                range: range, epoch: tenures[range].epoch, chunk: UInt32(k), count: UInt32(count), stamp: axis,
+                range: range, epoch: tenures[range].epoch, chunk: (UInt32(k), of: UInt32(count)), stamp: axis,
                 tats: Array(tats.dropFirst(k * maximumBounds).prefix(maximumBounds)),
                 floors: k == count - 1 ? floors : [])
         }

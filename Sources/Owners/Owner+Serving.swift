@@ -3,8 +3,8 @@ public import ClusterState
 public import Holders
 public import LimiterCore
 
-// Reports and answers: the tenures decide, and this turns what they say into verdicts, allowances and bounds for the
-// log.
+// Reports and answers. The tenures decide, and this file turns their rulings into verdicts, allowances and bounds for
+// the log.
 
 extension Owner {
     /// Answers a report, or repeats the answer; nil if the report is older than the newest one.
@@ -102,15 +102,21 @@ extension Owner {
         let axis = tenures[range].axis(at: now)
         if waiter.group.purpose == .giveBack {
             let given = (Amount(waiter.group.time) * Int64(waiter.group.count)).value
+            if now - waiter.since < Owner.givingTimeout, giving.count < Owner.maximumGiving,
+                tenures[range].awaitsSpending(given, of: bucket, axis: axis)
+            {
+                giving.append((range, waiter))
+                return false
+            }
             let taken = tenures[range].takeBack(min(given, waiter.terms.tolerance), to: &bucket, axis: axis)
             if taken > 0 { trace(-taken, waiter, shown: axis, end: axis, in: range, now: now) }
         }
-        guard waiter.group.time > 0, waiter.group.purpose != .giveBack else {  // only looks
+        guard waiter.group.time > 0, waiter.group.purpose != .giveBack else {  // read-only
             let (group, tat) = (waiter.group, tenures[range].shownTat(of: bucket, axis: axis))
             give(
                 Verdict(
                     firstTicket: group.firstTicket, count: group.count, outcome: .decided, admitted: group.count,
-                    axis: axis, tat: tat, refusalTat: tat), to: waiter.conversation)
+                    axis: axis, tat: tat), to: waiter.conversation)
             return false
         }
         let closed = closed + waiter.group.closed
@@ -136,7 +142,9 @@ extension Owner {
         guard group.count > 0 else { return false }
         let ruling = tenures[range].admit(group, to: &bucket, closed: closed, log: state[range], axis: axis)
         // Such spans end at the bucket's own `tat`. It also tells a request that waits when it is due.
-        let tat = group.needsOwnSpans ? bucket.tat : tenures[range].shownTat(of: bucket, axis: axis)
+        let shown = tenures[range].shownTat(of: bucket, axis: axis)
+        let tat = group.needsOwnSpans && (ruling.admitted > 0 || !group.gathers) ? bucket.tat : shown
+        let standing = group.gathers ? shown : tat
         if ruling.admitted > 0 {
             count { $0.admitted += UInt64(ruling.admitted) }
             trace(ruling, waiter, shown: tat, in: range, now: now)
@@ -145,13 +153,12 @@ extension Owner {
             count { $0.refused += UInt64(ruling.waiting == 0 ? ruling.refused : 0) }
             // If some must wait for the log, those over the limit wait behind them. They may still pass by then.
             let decided = ruling.waiting == 0 ? Int64(group.count) : ruling.admitted
-            give(
-                Verdict(
-                    firstTicket: group.firstTicket, count: UInt32(decided), outcome: .decided,
-                    admitted: UInt32(ruling.admitted), axis: axis, tat: tat,
-                    refusalTat: decided > ruling.admitted ? tat + closed : tat,
-                    epoch: group.gathers && ruling.admitted > 0 ? tenures[range].epoch : 0),
-                to: waiter.conversation)
+            var verdict = Verdict(
+                firstTicket: group.firstTicket, count: UInt32(decided), outcome: .decided,
+                admitted: UInt32(ruling.admitted), axis: axis, tat: tat)
+            verdict.refusalTat = decided > ruling.admitted ? standing + closed : standing
+            verdict.epoch = group.gathers && ruling.admitted > 0 ? tenures[range].epoch : 0
+            give(verdict, to: waiter.conversation)
         }
         if ruling.waiting > 0 {
             var rest = waiter
@@ -173,19 +180,25 @@ extension Owner {
         var waiter = waiter
         guard waiter.group.gathers else { return waiter }
         let axis = tenures[range].axis(at: now)
-        while waiter.group.count > 0,
-            let start = tenures[range].reuse(waiter.group, of: bucket, closed: closed, log: state[range], axis: axis)
-        {
+        while waiter.group.count > 0 {
+            let reuse = tenures[range].reuse(
+                waiter.group, of: &bucket, closed: closed, mayScatter: state.format >= .offers, log: state[range],
+                axis: axis)
+            if case .uncovered(let end) = reuse {
+                wait(waiter, in: range, &bucket, upTo: end, now: now)
+                waiter.group.count = 0
+            }
+            guard case .admitted(let end) = reuse else { break }
             let shown = tenures[range].shownTat(of: bucket, axis: axis)
             bucket.record.mayFall = true
             count { $0.admitted += 1 }
             trace(waiter.group.time, waiter, shown: shown, end: axis, in: range, now: now)
-            // Two spans need not lie side by side, so each gets a verdict of its own.
-            give(
-                Verdict(
-                    firstTicket: waiter.group.firstTicket, count: 1, outcome: .decided, admitted: 1, axis: axis,
-                    tat: start + waiter.group.time, refusalTat: shown,
-                    epoch: tenures[range].epoch), to: waiter.conversation)
+            // The spans may not be adjacent, so each gets its own verdict.
+            var verdict = Verdict(
+                firstTicket: waiter.group.firstTicket, count: 1, outcome: .decided, admitted: 1, axis: axis, tat: end)
+            verdict.refusalTat = shown
+            verdict.epoch = tenures[range].epoch
+            give(verdict, to: waiter.conversation)
             waiter.group.firstTicket += 1
             waiter.group.count -= 1
         }
@@ -210,7 +223,7 @@ extension Owner {
         _ bucket: inout OwnedBucket, in range: RangeID, state: borrowing ReplicatedState, axis: AxisTime
     ) {
         let need = tenures[range].requestNextBound(for: &bucket, log: state[range], axis: axis, commitTime: commitTime)
-        if need.contains(.sometime) { unhurried |= range.bit }
+        if need.contains(.deferred) { deferredRanges |= range.bit }
         if need.contains(.now) { needCover(range) }
     }
 
@@ -223,6 +236,7 @@ extension Owner {
         switch tenures[range].lend(item.want, of: &bucket, share: share, log: state[range], axis: axis) {
         case .allowance(let allowance):
             count { $0.allowances += 1 }
+            if item.reportsSpent { bucket.record.hearsOfSpending = true }
             requestNextBound(&bucket, in: range, state: state, axis: axis)
             if isTracing {
                 lentAllowances.append(
@@ -245,16 +259,31 @@ extension Owner {
         guard !tenures[range].waiting.isEmpty else { return }
         let waiting = tenures[range].waiting.takeAll()
         waitingCount -= waiting.count
-        let axis = tenures[range].axis(at: now)
-        for waiter in waiting {
-            var bucket = tenures[range].bucket(
-                waiter.id, waiter.terms, after: waiter.predecessors, log: state[range], axis: axis)
-            _ = decide(waiter, in: range, &bucket, closed: 0, state: state, now: now)
-            tenures[range].update(bucket)
+        for waiter in waiting { decideAgain(waiter, in: range, state: state, now: now) }
+    }
+
+    /// Serves the requests to give tokens back that were waiting for holders to report those tokens as spent.
+    mutating func serveGiving(state: borrowing ReplicatedState, now: ClockTime) {
+        for (range, waiter) in giving.takeAll() {
+            if isServing(range) {
+                decideAgain(waiter, in: range, state: state, now: now)
+            } else {
+                give(Verdict(.notOwner, for: waiter.group), to: waiter.conversation)
+            }
         }
     }
 
-    /// Notes the admitted requests of a group for the decision log. `shown` is the `tat` that their holder hears.
+    private mutating func decideAgain(
+        _ waiter: Tenure.Waiter, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime
+    ) {
+        let axis = tenures[range].axis(at: now)
+        var bucket = tenures[range].bucket(
+            waiter.id, waiter.terms, after: waiter.predecessors, log: state[range], axis: axis)
+        _ = decide(waiter, in: range, &bucket, closed: 0, state: state, now: now)
+        tenures[range].update(bucket)
+    }
+
+    /// Records the admitted requests of a group for the decision log. `shown` is the `tat` that their holder hears.
     private mutating func trace(
         _ ruling: Tenure.Ruling, _ waiter: Tenure.Waiter, shown: AxisTime, in range: RangeID, now: ClockTime
     ) {
@@ -267,7 +296,7 @@ extension Owner {
         }
     }
 
-    /// Notes one admission whose span ends at `end`. With a negative `time`, tokens came back.
+    /// Records one admission whose span ends at `end`. A negative `time` means that tokens were returned.
     private mutating func trace(
         _ time: Int64, _ waiter: Tenure.Waiter, shown: AxisTime, end: AxisTime, in range: RangeID, now: ClockTime
     ) {

@@ -5,7 +5,7 @@ public import LimiterCore
 
 /// The owner of some ranges: their tenures, and the conversations with holders (design, sections 3 to 5).
 ///
-/// A value without clock or I/O. `now` is this process's clock, read after the bytes of the event it comes with.
+/// It has no clock and does no I/O. `now` is this process's clock, read after the event's bytes arrived.
 public struct Owner: ~Copyable {
     public let tenant: Tenant
     var tenures: RangeMap<Tenure>
@@ -26,7 +26,9 @@ public struct Owner: ~Copyable {
     /// How long a commit takes, in nanoseconds: a slowly falling maximum.
     var commitTime: Int64 = 2_000_000
     var waitingCount = 0
-    /// The time since which proposals are in flight and none has been applied.
+    /// Requests that give back more than is known to be spent. They wait for the holders' next reports.
+    var giving: [(range: RangeID, waiter: Tenure.Waiter)] = []
+    /// When the current stall began: proposals have been in flight since then, and none has been applied.
     var stalledSince: ClockTime?
     /// The maximum number of bounds in one command; smaller only in simulations.
     package var maximumBounds = Command.maximumBounds
@@ -68,11 +70,10 @@ public struct Owner: ~Copyable {
         public var epoch: UInt64
         public var terms: BucketTerms
         public var purpose: Purpose
-        /// Negative if tokens came back that had been admitted.
+        /// Negative if admitted tokens were returned.
         public var time: Int64
         public var priority: Priority
-        /// The start of its span on the range's axis. If some of the bucket's tokens have come back, it is the one that
-        /// it would have if they lay at the end.
+        /// The start of its span on the range's axis, computed as if all returned tokens were at the end of the bucket.
         public var start: AxisTime
         public var at: ClockTime
     }
@@ -104,10 +105,14 @@ public struct Owner: ~Copyable {
         public var forgotten: UInt64 = 0
     }
 
-    /// The maximum number of conversations. A new one replaces the one that was silent for longest.
+    /// The maximum number of conversations. A new one replaces the least recently active one.
     public static let maximumConversations = 1_024
     /// The maximum number of groups of requests that wait for the log.
     public static let maximumWaiting = 65_536
+    /// The maximum number of groups in ``giving``. Further ones get back what is known to be spent.
+    static let maximumGiving = 1_024
+    /// How long they wait, in nanoseconds. Holders report what they have spent within two ticks and a round trip.
+    static let givingTimeout: Int64 = 50_000_000
     /// The maximum number of verdicts kept for a holder that does not acknowledge them.
     public static let maximumUnseen = VerdictBatch.maximumVerdicts
     /// The minimum time between two repeats of answers or verdicts to one holder, in nanoseconds. Holders repeat a
@@ -119,21 +124,21 @@ public struct Owner: ~Copyable {
     /// How long a bound that is not urgent may wait to be batched.
     static let batchingTime: Int64 = 40_000_000
     /// How long a proposal may take before it is repeated.
-    static let proposalPatience: Int64 = 150_000_000
+    static let proposalTimeout: Int64 = 150_000_000
     /// The maximum time before a proposal is repeated, however slow commits are.
-    static let maximumProposalPatience: Int64 = 500_000_000
+    static let maximumProposalTimeout: Int64 = 500_000_000
     /// The longest time that counts as the duration of a commit. A longer one was an outage, which says nothing about
     /// the next commit.
     static let maximumCommitTime: Int64 = 250_000_000
     /// How long the log may apply none of this owner's proposals before the owner counts as cut off from it.
-    static let logPatience: Int64 = 1_000_000_000
+    static let logTimeout: Int64 = 1_000_000_000
 
     public init(tenant: Tenant) {
         self.tenant = tenant
         tenures = RangeMap { _ in Tenure() }
     }
 
-    // MARK: Looking
+    // MARK: Inspection
 
     public func isServing(_ range: RangeID) -> Bool { tenures[range].phase == .serving }
 
@@ -149,9 +154,9 @@ public struct Owner: ~Copyable {
     /// Ranges that need a batch of covers now.
     var attention: UInt64 = 0
     /// Ranges that have something for the next batch of covers, whenever that leaves.
-    var unhurried: UInt64 = 0
-    /// The first tick at which ``unhurried`` was not empty.
-    var unhurriedSince: ClockTime?
+    var deferredRanges: UInt64 = 0
+    /// The first tick at which ``deferredRanges`` was not empty.
+    var deferredSince: ClockTime?
 
     /// The range that comes first in the next batch.
     var nextRange = RangeID(0)
@@ -183,7 +188,7 @@ public struct Owner: ~Copyable {
 
     // MARK: The log
 
-    /// Takes note of an applied entry: begins and ends tenures, and serves the requests that waited for it.
+    /// Handles an applied entry: begins and ends tenures, and serves the requests that waited for it.
     public mutating func applied(_ effects: [Effect], state: borrowing ReplicatedState, now: ClockTime) {
         for effect in effects {
             switch effect {
@@ -210,14 +215,14 @@ public struct Owner: ~Copyable {
         }
     }
 
-    /// Counts how long it took until this tenure could grant.
+    /// Records how long this tenure had to wait before it could grant.
     private mutating func noteCover(of range: RangeID, now: ClockTime) {
         guard !tenures[range].isCovered else { return }
         tally.coveredTakeovers += 1
         tally.takeoverTime += now - tenures[range].since
     }
 
-    /// Takes note of a snapshot that replaced the log's entries: tenures of other epochs are over.
+    /// Handles a snapshot that replaced the log's entries: tenures of other epochs are over.
     public mutating func restored(state: borrowing ReplicatedState, now: ClockTime) {
         parameters = state.parameters
         drift = parameters.drift
@@ -241,7 +246,7 @@ public struct Owner: ~Copyable {
         askForMissing(state: state)
     }
 
-    /// The clock may have stood still or jumped. This ends everything that was computed with it.
+    /// The clock may have stopped or jumped. This discards everything that was computed with it.
     public mutating func distrustClock() {
         for range in RangeID.all where tenures[range].phase == .serving { end(range) }
         anchors.forgetAll()
@@ -263,7 +268,7 @@ public struct Owner: ~Copyable {
     /// Ends a tenure. Its allowances stay with their holders. Waiting requests must ask the next owner.
     private mutating func end(_ range: RangeID) {
         guard tenures[range].phase != .none else { return }
-        // The release was applied, or an assignment was faster. Either way there is nothing left to give back.
+        // The release was applied, or an assignment came first. Either way there is nothing left to give back.
         releases[range] = nil
         for waiter in tenures[range].waiting { give(Verdict(.notOwner, for: waiter.group), to: waiter.conversation) }
         waitingCount -= tenures[range].waiting.count
@@ -275,7 +280,7 @@ public struct Owner: ~Copyable {
     mutating func stopServing(_ range: RangeID) {
         served &= ~range.bit
         attention &= ~range.bit
-        unhurried &= ~range.bit
+        deferredRanges &= ~range.bit
     }
 
     /// Asks for a new cover of the range at once.
@@ -283,7 +288,7 @@ public struct Owner: ~Copyable {
         attention |= range.bit
     }
 
-    /// Adds a verdict for a conversation. It leaves with the next answer, or with ``flush(state:now:isTick:)``.
+    /// Adds a verdict for a conversation. It is sent with the next answer, or with ``flush(state:now:isTick:)``.
     mutating func give(_ verdict: Verdict, to conversation: UInt64) { conversations.give(verdict, to: conversation) }
 
     mutating func count(_ body: (inout Counters) -> Void) { body(&tally) }

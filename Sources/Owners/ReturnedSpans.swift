@@ -1,12 +1,13 @@
+import Holders
 import LimiterCore
 
-/// The time of a tenure's buckets that came back and can be handed out again, until the axis has passed it
+/// The virtual time that was returned to a tenure's buckets. It can be handed out again, until the axis has passed it
 /// (docs/proof.md, "Tokens that come back").
 ///
-/// Where two parts touch, they become one: what is spent of the later part moves down into the free time before it. So
-/// a later reservation finds room, although each earlier one has left only a little.
+/// Adjacent parts are merged, and the spent time of the later part moves down into the free time before it. So a new
+/// reservation can fit even if each earlier one left only a little.
 struct ReturnedSpans {
-    /// A stretch of a bucket's virtual time that no holder has. Its beginning, up to ``free``, is spent.
+    /// A span of a bucket's virtual time that no holder has. It is spent up to ``free``.
     struct Part: Equatable {
         var start: AxisTime
         var free: AxisTime
@@ -14,11 +15,18 @@ struct ReturnedSpans {
     }
 
     private var parts: [BucketID: [Part]] = [:]
+    /// The number of parts of all buckets.
+    private var count = 0
 
     /// The maximum number of buckets with returned time in a range. Time that is returned to further buckets is lost.
     static let maximumBuckets = 4_096
     /// The maximum number of parts of a bucket. Beyond that, the one with the least free time is lost.
-    static let maximumParts = 64
+    static let maximumParts = 1_024
+    /// The limit per bucket while a range has ``crowdedCount`` parts. Parts without free time are always dropped beyond
+    /// this.
+    static let fewParts = 64
+    /// Smaller only in tests.
+    var crowdedCount = 65_536
 
     var isEmpty: Bool { parts.isEmpty }
 
@@ -29,11 +37,16 @@ struct ReturnedSpans {
 
     // MARK: Taking back
 
-    /// Adds a part that came back. If the bucket's last time is free afterwards, the bucket's `tat` falls.
+    /// Adds a returned part. If the bucket now ends in free time, its `tat` falls.
     mutating func add(_ new: Part, to bucket: inout OwnedBucket, at axis: AxisTime) {
         var list = parts(of: bucket.id, at: axis)
         // A span cannot be returned if it was never handed out, or has already been returned.
         guard new.end > axis, new.end <= bucket.tat, !list.contains(where: { $0.start < new.end && new.start < $0.end })
+        else { return }
+        // Buckets that may never get anything back leave room for those that do.
+        guard
+            new.free < new.end || bucket.record.mayFall || !list.isEmpty
+                || parts.count < ReturnedSpans.maximumBuckets / 2
         else { return }
         var at = list.firstIndex { $0.start >= new.end } ?? list.count
         list.insert(new, at: at)
@@ -68,8 +81,10 @@ struct ReturnedSpans {
             list[list.count - 1].end = last.free
             if last.start == last.free { list.removeLast() }
         }
-        if list.count > ReturnedSpans.maximumParts {
-            list.remove(at: list.indices.min { list[$0].end - list[$0].free < list[$1].end - list[$1].free }!)
+        if list.count > ReturnedSpans.fewParts {
+            let least = list.indices.min { list[$0].end - list[$0].free < list[$1].end - list[$1].free }!
+            let isFull = list.count > ReturnedSpans.maximumParts || count >= crowdedCount
+            if isFull || list[least].free == list[least].end { list.remove(at: least) }
         }
         store(list, of: bucket.id, at: axis)
     }
@@ -83,10 +98,19 @@ struct ReturnedSpans {
 
     private mutating func store(_ list: [Part], of id: BucketID, at axis: AxisTime) {
         if parts[id] == nil, !list.isEmpty, parts.count >= ReturnedSpans.maximumBuckets {
-            parts = parts.filter { $0.value.contains { $0.end > axis } }
+            expire(at: axis)
             guard parts.count < ReturnedSpans.maximumBuckets else { return }
         }
+        count += list.count - (parts[id]?.count ?? 0)
         parts[id] = list.isEmpty ? nil : list
+    }
+
+    /// Forgets the buckets whose parts the axis has passed.
+    mutating func expire(at axis: AxisTime) {
+        for (id, list) in parts.filter({ !$0.value.contains { $0.end > axis } }) {
+            count -= list.count
+            parts[id] = nil
+        }
     }
 
     // MARK: Handing out
@@ -113,17 +137,35 @@ struct ReturnedSpans {
     }
 
     /// Takes out a span of `time` nanoseconds for a holder that may give it back. Returns its start, or nil if no free
-    /// time before `limit` is as long.
+    /// span before `limit` is long enough.
     mutating func take(_ time: Int64, of id: BucketID, upTo limit: AxisTime, at axis: AxisTime) -> AxisTime? {
         var list = parts(of: id, at: axis)
         guard let i = list.firstIndex(where: { min($0.end, limit) - max($0.free, axis) >= time }) else { return nil }
-        // Take it from the end, so that the rest stays next to the spent part.
+        let span = ReturnedSpans.cut(time, from: &list, at: i, upTo: limit)
+        store(list.filter { $0.start < $0.end }, of: id, at: axis)
+        return span.start
+    }
+
+    /// Takes out up to `time` nanoseconds of the free time before `limit`, the earliest first, in any number of spans.
+    mutating func takePieces(_ time: Int64, of id: BucketID, upTo limit: AxisTime, at axis: AxisTime) -> [AxisSpan] {
+        var list = parts(of: id, at: axis)
+        var (pieces, left) = ([AxisSpan](), time)
+        for i in list.indices {
+            let length = min(left, min(list[i].end, limit) - max(list[i].free, axis))
+            guard length > 0 else { continue }
+            pieces.append(ReturnedSpans.cut(length, from: &list, at: i, upTo: limit))
+            left -= length
+        }
+        store(list.filter { $0.start < $0.end }, of: id, at: axis)
+        return pieces
+    }
+
+    /// Takes a span from the end of a part, so that the rest stays next to what is spent.
+    private static func cut(_ time: Int64, from list: inout [Part], at i: Int, upTo limit: AxisTime) -> AxisSpan {
         let end = min(list[i].end, limit)
         let later = Part(start: end, free: end, end: list[i].end)
         list[i].end = end - time
         if later.start < later.end { list.insert(later, at: i + 1) }
-        list.removeAll { $0.start >= $0.end }
-        store(list, of: id, at: axis)
-        return end - time
+        return AxisSpan(start: end - time, end: end)
     }
 }

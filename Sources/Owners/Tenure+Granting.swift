@@ -19,10 +19,10 @@ extension Tenure {
         return axis + (room == terms.tolerance ? room + maximumWait : room) - closed
     }
 
-    /// The second inequality: up to where the log covers a bucket now; `.never` if nothing may be handed out at all.
+    /// The second inequality: how far the log covers a bucket now; `.never` if nothing may be handed out at all.
     func coveredEnd(of bucket: OwnedBucket, log: borrowing RangeState, axis: AxisTime) -> AxisTime {
         guard isCovered, axis <= log.horizon + parameters.grace else { return .never }
-        let slack = parameters.slack(tolerance: bucket.terms.tolerance, exact: bucket.terms.exact)
+        let slack = parameters.slack(tolerance: bucket.terms.tolerance, exact: bucket.terms.isExact)
         return max(log.bounds.bound(bucket.id), min(axis, log.horizon) + slack)
     }
 
@@ -42,7 +42,7 @@ extension Tenure {
     /// use.
     ///
     /// Requests use returned spans first, because those expire sooner. For those that need spans of their own, see
-    /// ``reuse(_:of:closed:log:axis:)`` and ``dueAtOnce(_:of:closed:axis:)``.
+    /// ``reuse(_:of:closed:mayScatter:log:axis:)`` and ``dueAtOnce(_:of:closed:axis:)``.
     mutating func admit(
         _ group: WaitingGroup, to bucket: inout OwnedBucket, closed: Int64, log: borrowing RangeState, axis: AxisTime
     ) -> Ruling {
@@ -59,8 +59,9 @@ extension Tenure {
             let time = admitted * group.time
             returned.spend(min(free, time), of: bucket.id, upTo: limit, at: axis)
             if time > free { bucket.tat = start + (time - free) }
-            // The record has room for one spent stretch, and another one begins.
-            if bucket.record.mayFall, !group.gathers, time > free, start != bucket.record.spentEnd {
+            // A new spent span begins here, but the record has room for only one.
+            let keepsSpent = bucket.record.mayFall || bucket.record.hearsOfSpending
+            if keepsSpent, !group.gathers, time > free, start != bucket.record.spentEnd {
                 fileSpent(of: &bucket, axis: axis)
             }
             bucket.note(group, from: start, axis: axis)
@@ -81,8 +82,7 @@ extension Tenure {
     }
 
     /// Takes an allowance out of a bucket for a holder that wants one. Its size depends on the holder's demand, and it
-    /// leaves something for the others. Buckets that are so short that a bracket's error would matter have no
-    /// allowances.
+    /// leaves something for the others. A bucket lends nothing if it is so small that a bracket's error would matter.
     mutating func lend(
         _ want: Int64, of bucket: inout OwnedBucket, share: ContentionTable.Share, log: borrowing RangeState,
         axis: AxisTime
@@ -123,7 +123,7 @@ extension Tenure {
     struct Need: OptionSet {
         let rawValue: UInt8
         /// There is something for the next batch. It is not urgent.
-        static let sometime = Need(rawValue: 1)
+        static let deferred = Need(rawValue: 1)
         static let now = Need(rawValue: 2)
     }
 
@@ -140,21 +140,21 @@ extension Tenure {
     ) -> Need {
         let terms = bucket.terms
         let covered = coveredEnd(of: bucket, log: log, axis: axis) - bucket.tat
-        let from = min(bucket.tat, axis + terms.tolerance)
+        let from = min(bucket.tat, terms.emptyTat(at: axis))
         let ahead = lookAhead(terms, from: from, axis: axis, commitTime: commitTime)
         let minimumAhead = max(ahead / 2, min(ahead, commitTime + Owner.batchingTime))
-        let slack = parameters.slack(tolerance: terms.tolerance, exact: terms.exact)
+        let slack = parameters.slack(tolerance: terms.tolerance, exact: terms.isExact)
         // A bucket needs no bound within its slack.
         guard bucket.tat > axis + slack / 2, slack < terms.tolerance else { return [] }
         if terms.hasOneToken(in: ahead), covered < terms.emissionInterval {
             return prepareNextToken(of: &bucket, bound: from + ahead, axis: axis)
         }
-        // A bucket that is slower still asks for one when its next token is due.
+        // An even slower bucket asks for a bound when its next token is due.
         guard 2 * terms.emissionInterval <= ahead, covered < minimumAhead else { return [] }
         var need: Need = []
         if bucket.record.proposed - bucket.tat < minimumAhead {
             propose(from + ahead, for: &bucket)
-            need.insert(.sometime)
+            need.insert(.deferred)
         }
         // A burst may use up what is left before the next batch.
         if covered < ahead / 4 { need.insert(.now) }
@@ -173,23 +173,24 @@ extension Tenure {
             buckets.count < min(parameters.bucketsPerRange, parameters.boundsPerRange) / 2
         else { return [] }
         propose(bound, for: &bucket)
-        return .sometime
+        return .deferred
     }
 
-    /// For how long after a slow bucket's request has waited for the log the tenure prepares tokens, in nanoseconds.
+    /// How long the tenure keeps preparing tokens after a slow bucket has waited for the log, in nanoseconds.
     static let preparingTime: Int64 = 2_000_000_000
 
-    /// How much virtual time a bound covers beyond `end`, which is needed now: a tenth of the tolerance, so that a slow
-    /// bucket does not need a record for each token, and at least the spending expected in a quarter of a second or in
-    /// two commits.
+    /// How much virtual time a bound covers beyond `end`, the point needed now. It covers a tenth of the tolerance, so
+    /// that a slow bucket does not need a log entry per token. It also covers at least the spending expected in a
+    /// quarter of a second or in two commits.
     ///
-    /// After a crash, what a bound covers counts as used. So a bound passes the point where the bucket is empty by no
-    /// more than the expected spending: what lies beyond that point is a pause.
+    /// After a crash, everything that a bound covers counts as used. Any part beyond the point where the bucket is
+    /// empty would pause the bucket. So a bound exceeds that point by at most the expected spending.
     private func lookAhead(
         _ terms: BucketTerms, from end: AxisTime, axis: AxisTime, commitTime: Int64
     ) -> Int64 {
         let soon = max(250_000_000, 2 * commitTime)
-        let ahead = terms.exact ? terms.tolerance / 50 : min(terms.tolerance / 10, axis + terms.tolerance + soon - end)
+        let ahead =
+            terms.isExact ? terms.tolerance / 50 : min(terms.tolerance / 10, terms.emptyTat(at: axis) + soon - end)
         return min(terms.tolerance, max(soon, ahead))
     }
 
@@ -204,6 +205,6 @@ extension Tenure {
 extension BucketTerms {
     /// Whether a bound that looks this far ahead covers one more token, but not two. `exact` rules prepare no tokens.
     fileprivate func hasOneToken(in ahead: Int64) -> Bool {
-        !exact && emissionInterval <= ahead && ahead < 2 * emissionInterval
+        !isExact && emissionInterval <= ahead && ahead < 2 * emissionInterval
     }
 }

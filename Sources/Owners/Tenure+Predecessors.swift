@@ -19,7 +19,7 @@ extension Tenure {
                 ?? max(log.bounds.bound(old.id), floors[old.id.toleranceClass])
             bucket.tat = max(bucket.tat, axis + bucket.terms.time(ofTokensIn: tat - axis, of: old))
             end = max(end, tat)
-            // If requests of that version still wait for the log, they are served before these ones.
+            // If requests for that version are still waiting for the log, they are served first.
             if waiting.contains(where: { $0.id == old.id }) { isFinal = false }
         }
         if isFinal { bucket.record.takenOver = end }

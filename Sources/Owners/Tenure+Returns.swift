@@ -5,20 +5,38 @@ import LimiterCore
 // Tokens that come back.
 
 extension Tenure {
-    /// How many wishes for an allowance a bucket turns down after a caller has given tokens back. Tokens of an
-    /// allowance cannot be given back, so the owner decides all requests itself for as long as callers do this.
+    /// How many allowance requests a bucket refuses after a caller has given tokens back. The owner learns late what
+    /// was spent from an allowance. So it decides every request itself while callers keep giving tokens back.
     static let lendingPause: UInt8 = 64
 
     /// Takes back what a reservation has not used.
-    mutating func takeBack(_ span: SettledSpan, to bucket: inout OwnedBucket, axis: AxisTime) {
+    mutating func takeBack(_ settled: SettledSpan, to bucket: inout OwnedBucket, axis: AxisTime) {
+        if settled.used < settled.end - settled.start { bucket.record.mayFall = true }
         fileSpent(of: &bucket, axis: axis)
-        returned.add(
-            ReturnedSpans.Part(start: span.start, free: span.start + span.used, end: span.end), to: &bucket, at: axis)
+        for span in settled.end.isReceipt ? receipts.redeem(settled, of: bucket.id) : [settled] {
+            let part = ReturnedSpans.Part(start: span.start, free: span.start + span.used, end: span.end)
+            returned.add(part, to: &bucket, at: axis)
+        }
     }
 
-    /// Takes back tokens that their caller has not used. The caller does not say which spans they had. So only those
-    /// that this owner knows to be spent can come back, as far as the axis has not passed them. Returns the amount that
-    /// was taken back.
+    /// Whether less than `time` is known to be spent, while holders may be about to report more.
+    func awaitsSpending(_ time: Int64, of bucket: OwnedBucket, axis: AxisTime) -> Bool {
+        guard bucket.record.hearsOfSpending else { return false }
+        var spent: Int64 = max(0, bucket.record.spentEnd - max(bucket.record.spentStart, axis))
+        for part in returned.parts(of: bucket.id, at: axis) { spent += max(0, part.free - max(part.start, axis)) }
+        return spent < min(time, shownTat(of: bucket, axis: axis) - axis)
+    }
+
+    /// Forgets returned time and receipts that the axis has passed, once a second.
+    mutating func expireReturns(axis: AxisTime) {
+        guard axis >= nextExpiry else { return }
+        nextExpiry = axis + 1_000_000_000
+        returned.expire(at: axis)
+        receipts.expire(at: axis)
+    }
+
+    /// Takes back unused tokens and returns the amount. The caller does not say which spans they came from. So the
+    /// owner takes back only time that it knows is spent and that the axis has not passed.
     mutating func takeBack(_ time: Int64, to bucket: inout OwnedBucket, axis: AxisTime) -> Int64 {
         let end = bucket.record.spentEnd
         let start = max(end - time, bucket.record.spentStart, axis)
@@ -30,12 +48,12 @@ extension Tenure {
         return (end - start) + returned.free(time - (end - start), of: &bucket, at: axis)
     }
 
-    /// The `tat` that a bucket would have if its returned time lay at its end: what holders should know of it.
+    /// The `tat` reported to holders, computed as if all returned time were at the end of the bucket.
     func shownTat(of bucket: OwnedBucket, axis: AxisTime) -> AxisTime {
         returned.isEmpty ? bucket.tat : bucket.tat - returned.time(of: bucket.id, upTo: bucket.tat, at: axis)
     }
 
-    /// Moves the record's spent stretch to the returned spans, where it no longer keeps free time apart. It must leave
+    /// Moves the record's spent span to the returned spans, so that the free time around it can merge. It must leave
     /// the record, because its tokens may move, and its place may then be handed out again.
     mutating func fileSpent(of bucket: inout OwnedBucket, axis: AxisTime) {
         let (start, end) = (bucket.record.spentStart, bucket.record.spentEnd)
@@ -43,7 +61,7 @@ extension Tenure {
         if start < end { returned.add(ReturnedSpans.Part(start: start, free: end, end: end), to: &bucket, at: axis) }
     }
 
-    /// How many requests of a group that may wait need not do so, thanks to returned time.
+    /// How many of the group's requests can skip their wait by using returned time.
     func dueAtOnce(_ group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, axis: AxisTime) -> UInt32 {
         guard !returned.isEmpty, group.needsOwnSpans, !group.gathers else { return 0 }
         let end = allowedEnd(of: bucket.terms, for: group.priority, maximumWait: 0, closed: closed, axis: axis)
@@ -52,22 +70,42 @@ extension Tenure {
         return min(group.count, UInt32(clamping: (free + (end - max(bucket.tat, axis))) / group.time))
     }
 
-    /// Takes a returned span for a gathering request; nil if none is long enough.
+    /// The result of trying to serve a gathering request from returned time.
+    enum Reuse {
+        /// It is admitted. Its span, or its receipt, ends here.
+        case admitted(end: AxisTime)
+        /// It can be admitted when the log covers the bucket up to here.
+        case uncovered(end: AxisTime)
+        case nothing
+    }
+
+    /// Takes a returned span for the first request of a gathering group. If none is long enough, and the end of the
+    /// bucket is too short for the group, it takes several and issues a receipt.
     mutating func reuse(
-        _ group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, log: borrowing RangeState, axis: AxisTime
-    ) -> AxisTime? {
-        guard !returned.isEmpty else { return nil }
+        _ group: WaitingGroup, of bucket: inout OwnedBucket, closed: Int64, mayScatter: Bool,
+        log: borrowing RangeState, axis: AxisTime
+    ) -> Reuse {
+        guard !returned.isEmpty else { return .nothing }
         let allowed = allowedEnd(of: bucket.terms, for: group.priority, maximumWait: 0, closed: closed, axis: axis)
-        let limit = min(allowed, coveredEnd(of: bucket, log: log, axis: axis))
-        let room = returned.time(of: bucket.id, upTo: limit, at: axis) + (allowed - max(bucket.tat, axis))
-        guard room >= group.time else { return nil }
-        return returned.take(group.time, of: bucket.id, upTo: limit, at: axis)
+        let (start, covered) = (max(bucket.tat, axis), coveredEnd(of: bucket, log: log, axis: axis))
+        let free = returned.time(of: bucket.id, upTo: allowed, at: axis)
+        guard free > 0, free + (allowed - start) >= group.time else { return .nothing }
+        if let single = returned.take(group.time, of: bucket.id, upTo: min(allowed, covered), at: axis) {
+            return .admitted(end: single + group.time)
+        }
+        guard mayScatter, receipts.hasRoom, (allowed - start) / group.time < Int64(group.count) else { return .nothing }
+        let last = AxisSpan(start: start, end: start + max(0, group.time - free))
+        guard last.end <= covered else { return .uncovered(end: last.end) }
+        let pieces = returned.takePieces(group.time, of: bucket.id, upTo: allowed, at: axis)
+        bucket.tat = last.end
+        wasUsed = true
+        return .admitted(end: receipts.issue(for: last.length > 0 ? pieces + [last] : pieces, of: bucket.id).end)
     }
 }
 
 extension WaitingGroup {
-    /// Whether each request needs one span, and cannot use pieces of returned time. A gathering request may give its
-    /// span back. For a request that waits, the pieces may have expired when it is due.
+    /// Whether each request needs spans of its own, and cannot just spend returned time. A gathering request may give
+    /// them back. For a request that waits, returned time may have expired when it is due.
     var needsOwnSpans: Bool { gathers || purpose == .take && maximumWait > 0 }
 }
 
@@ -79,11 +117,11 @@ extension OwnedBucket {
             return
         }
         // Requests that wait use their tokens later, so these do not come back.
-        guard tat > start, tat <= axis + terms.tolerance else { return }
+        guard tat > start, tat <= terms.emptyTat(at: axis) else { return }
         if start == record.spentEnd {
             record.spentEnd = tat
         } else if tat - start >= record.spentEnd - max(record.spentStart, axis) {
-            // The longer one of two stretches is kept.
+            // Keep the longer of the two spans.
             (record.spentStart, record.spentEnd) = (start, tat)
         }
     }

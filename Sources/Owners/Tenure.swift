@@ -31,10 +31,10 @@ struct Tenure: ~Copyable {
     let epoch: UInt64
     /// When it began.
     let since: ClockTime
-    /// The axis is this process's clock plus this.
+    /// The offset from this process's clock to the axis.
     private let offset: Int64
     let parameters: ClusterParameters
-    /// Whether a cover of this epoch has been applied. Nothing is granted before.
+    /// Whether a cover of this epoch has been applied. Nothing is granted until then.
     var isCovered = false
     private(set) var buckets: KeyedTable<BucketRecord>
     /// The start of the buckets that this tenure has forgotten, by tolerance class. No slack is added to these floors.
@@ -43,12 +43,15 @@ struct Tenure: ~Copyable {
     private(set) var forgotten: UInt64 = 0
     var contention = ContentionTable()
     var returned = ReturnedSpans()
+    var receipts = Receipts()
+    /// When expired returned time and receipts are dropped next.
+    var nextExpiry = AxisTime.never
 
     /// Whether something was granted since the last cover was proposed.
     var wasUsed = false
     /// Bounds for the next batch of covers.
     var pendingBounds: [Bound] = []
-    /// Until the axis reads this, slow buckets ask for the bound of their next token ahead of need.
+    /// Until this axis time, slow buckets request the bound for their next token in advance.
     var preparesUntil = AxisTime.never
     var waiting: [Waiter] = []
 
@@ -61,7 +64,7 @@ struct Tenure: ~Copyable {
         buckets = KeyedTable(capacity: 1)
     }
 
-    /// A tenure as it begins; `axis` is what its axis reads at `now`.
+    /// A new tenure. `axis` is what its axis reads at `now`.
     init(epoch: UInt64, parameters: ClusterParameters, axis: AxisTime, now: ClockTime) {
         phase = .serving
         self.epoch = epoch
@@ -103,7 +106,7 @@ struct Tenure: ~Copyable {
     /// Where a bucket without a record starts: at or beyond everything that earlier tenures could hand out, and
     /// everything that this tenure has forgotten.
     private func start(of id: BucketID, _ terms: BucketTerms, log: borrowing RangeState) -> AxisTime {
-        let slack = parameters.slack(tolerance: terms.tolerance, exact: terms.exact)
+        let slack = parameters.slack(tolerance: terms.tolerance, exact: terms.isExact)
         let handedOut = max(log.bounds.bound(id), log.floor + slack)
         return max(handedOut + parameters.margin, floors[id.toleranceClass])
     }
@@ -129,14 +132,21 @@ struct Tenure: ~Copyable {
         let isFull = buckets.isFull
         let passed = axis - parameters.margin
         let quiet: AxisTime = axis - 1_000_000_000
-        // Only a full table has to forget.
-        return buckets.sweep(steps, rank: { id, record in isFull ? id.part(of: record.tat - axis) : nil }) {
-            id, record in
+        let contention = contention
+        func rank(_ id: BucketID, _ record: BucketRecord) -> Int64? {
+            // Only a full table needs to evict a bucket.
+            guard isFull else { return nil }
+            // Evict busy buckets last. They would come straight back, start at their bounds, and lose the tokens in
+            // between.
+            let isBusy = contention.isBusy(id, known: record.contention, at: axis)
+            return id.part(of: record.tat - axis) + (isBusy ? id.part(of: .max) : 0)
+        }
+        return buckets.sweep(steps, rank: rank) { id, record in
             // While a bound lies ahead or has been proposed, a bucket without a record would start at the bound. So
             // keep the record, which is more exact.
             record.tat <= axis && log.bounds.bound(id) <= passed
                 && (max(record.proposed, record.takenOver) <= axis || isFull)
-                // Callers that give back keep their bucket full, so its pause must outlast that.
+                // Returns keep a bucket full, so keep its record while lending is paused.
                 && (record.lendingPause == 0 || record.tat <= quiet || isFull)
         }
     }
@@ -144,7 +154,7 @@ struct Tenure: ~Copyable {
     /// The exact state of the range for its release: all buckets that are not full, sorted by identity, and the floors.
     ///
     /// The next owner adds the margin to all of them. This tenure has done so already, and hands out nothing after the
-    /// release. So the margin is taken off again, or each owner of a series would cost the buckets another one.
+    /// release. So subtract the margin here. Otherwise each handover would cost another margin.
     func exactState(log: borrowing RangeState, axis: AxisTime) -> (tats: [Bound], floors: [AxisTime]) {
         let margin = parameters.margin
         var tats: [BucketID: AxisTime] = [:]

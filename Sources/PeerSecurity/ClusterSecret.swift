@@ -1,9 +1,9 @@
 import Crypto
 import Foundation
 
-/// What the nodes of a cluster share and nobody else knows: 32 random bytes.
+/// The secret that the nodes of a cluster share: 32 random bytes.
 ///
-/// A file has one secret a line. A node dials with the first one and accepts all of them, so a secret can be replaced
+/// A file has one secret per line. A node dials with the first one and accepts all of them, so a secret can be replaced
 /// while the cluster runs (docs/security.md).
 public struct ClusterSecret: Equatable, Sendable {
     package let bytes: [UInt8]

@@ -4,14 +4,14 @@ package import Foundation
 /// Encrypts and authenticates one direction of a connection, message by message (Noise's CipherState with
 /// ChaCha20-Poly1305).
 ///
-/// Messages are numbered, and the number is the nonce. So a message that was changed, repeated, left out or moved does
-/// not open. The two ends have an instance each, with the same key.
+/// Messages are numbered, and the number is the nonce. So a message that was modified, replayed, dropped or reordered
+/// makes decryption fail. The two ends have an instance each, with the same key.
 package struct NoiseCipher {
     private let key: SymmetricKey
     /// The number of the next message. At a million messages a second it would last for 500,000 years.
     private var number: UInt64 = 0
 
-    /// How much longer an encrypted message is.
+    /// The encryption overhead per message, in bytes.
     package static let tagBytes = 16
 
     package init(key: SymmetricKey) { self.key = key }
@@ -19,13 +19,13 @@ package struct NoiseCipher {
     private var nonce: ChaChaPoly.Nonce {
         var bytes = [UInt8](repeating: 0, count: 12)
         for i in 0..<8 { bytes[4 + i] = UInt8(truncatingIfNeeded: number >> (8 * UInt64(i))) }
-        // Fails for other lengths only.
+        // This fails only if the length is wrong.
         return try! ChaChaPoly.Nonce(data: bytes)
     }
 
     /// Encrypts the next message. `context` is not part of the result, but the other side needs the same to open it.
     package mutating func seal(_ plain: some DataProtocol, context: [UInt8] = []) -> [UInt8] {
-        // Fails for hundreds of gigabytes only.
+        // This fails only for hundreds of gigabytes of input.
         let box = try! ChaChaPoly.seal(plain, using: key, nonce: nonce, authenticating: context)
         number += 1
         return Array(box.ciphertext) + box.tag

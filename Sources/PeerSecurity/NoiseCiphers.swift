@@ -1,4 +1,4 @@
-/// What encrypts a connection: each direction has a key of its own.
+/// The ciphers of a connection. Each direction has its own key.
 package struct NoiseCiphers {
     package var sending: NoiseCipher
     package var receiving: NoiseCipher

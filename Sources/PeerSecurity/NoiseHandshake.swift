@@ -2,17 +2,17 @@ package import Crypto
 import Foundation
 
 /// The key exchange of two nodes: `Noise_NNpsk0_25519_ChaChaPoly_SHA256` of the Noise Protocol Framework (revision 34),
-/// as it stands there.
+/// unmodified.
 ///
 ///     -> psk, e      the dialler's fresh key, and a proof that it knows the secret
 ///     <- e, ee       the same of the listener
 ///
-/// Both keys and the secret make the keys of the connection. So only somebody with the secret can take part; a secret
-/// that leaks later does not open what was recorded before; and every byte of the exchange counts, because a hash of
-/// it goes into each step.
+/// The connection's keys are derived from both ephemeral keys and the secret. So only a node with the secret can take
+/// part, and a leaked secret cannot decrypt earlier traffic. Every byte of the exchange is authenticated, because its
+/// hash goes into each step.
 package struct NoiseHandshake {
     private let makeKey: () -> Curve25519.KeyAgreement.PrivateKey
-    /// Made when it is needed: not for strangers.
+    /// Generated lazily, so that unauthenticated peers do not cost a key.
     private lazy var ours = makeKey()
     /// Noise's `ck`.
     private var chainingKey: SymmetricKey
@@ -22,7 +22,7 @@ package struct NoiseHandshake {
 
     private static let name = "Noise_NNpsk0_25519_ChaChaPoly_SHA256"
     private static let keyBytes = 32
-    /// The length of each of the two messages, without what they carry.
+    /// The length of each of the two messages, without their payloads.
     package static let messageBytes = keyBytes + NoiseCipher.tagBytes
 
     /// Begins an exchange.
@@ -64,7 +64,7 @@ package struct NoiseHandshake {
     }
 
     /// The dialler reads the listener's message. Returns nil if the listener does not have the secret, or if either
-    /// message was changed on its way.
+    /// message was modified in transit.
     package mutating func read(answer: ArraySlice<UInt8>) -> (payload: [UInt8], ciphers: NoiseCiphers)? {
         guard let theirs = receiveKey(answer), agree(with: theirs), let payload = open(answer.dropFirst(Self.keyBytes))
         else { return nil }

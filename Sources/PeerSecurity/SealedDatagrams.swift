@@ -11,12 +11,12 @@ public struct SealedDatagrams: DatagramProtection {
         private func nonce(_ number: UInt64) -> ChaChaPoly.Nonce {
             var bytes = [UInt8](repeating: 0, count: 12)
             for i in 0..<8 { bytes[4 + i] = UInt8(truncatingIfNeeded: number >> (8 * UInt64(i))) }
-            // Fails for other lengths only.
+            // This fails only if the length is wrong.
             return try! ChaChaPoly.Nonce(data: bytes)
         }
 
         func seal(_ message: [UInt8], number: UInt64) -> [UInt8] {
-            // Fails for hundreds of gigabytes only.
+            // This fails only for hundreds of gigabytes of input.
             let box = try! ChaChaPoly.seal(message, using: key, nonce: nonce(number))
             return Array(box.ciphertext) + box.tag
         }

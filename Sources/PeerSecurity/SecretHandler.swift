@@ -2,8 +2,8 @@ import Crypto
 import NIOCore
 import PeerTransport
 
-/// Encrypts one connection between nodes that share a secret: brings a ``SecretSession`` its frames, and holds back
-/// what is said before the connection is secure.
+/// Encrypts one connection between nodes that share a secret. It feeds frames to a ``SecretSession``, and buffers
+/// writes until the connection is secure.
 final class SecretHandler: ChannelDuplexHandler {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer

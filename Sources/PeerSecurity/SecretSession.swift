@@ -19,7 +19,7 @@ package struct SecretSession {
         case refused
     }
 
-    /// What a frame leads to.
+    /// The result of receiving a frame.
     package enum Step {
         /// Both sides can talk now. The listener has to send its greeting first.
         case secured(greeting: ByteBuffer?)
@@ -31,7 +31,7 @@ package struct SecretSession {
     private var isOver = false
 
     package static let version: UInt16 = 1
-    /// How much one frame holds. A longer one would have to be complete before any of it can be read.
+    /// The maximum plaintext per frame. It is limited because a frame must be complete before any of it can be read.
     package static let maximumPlainBytes = 16 << 10
     /// The longest frame that this protocol has, in bytes after the length field.
     package static let maximumFrameBytes = 1 + maximumPlainBytes + NoiseCipher.tagBytes
@@ -70,7 +70,7 @@ package struct SecretSession {
 
     // MARK: Out
 
-    /// Puts frames into sealed ones; nil if there is nobody to whom they may be said.
+    /// Wraps frames in sealed frames; nil if they must not be sent to the other side.
     package mutating func seal(_ frames: ByteBuffer) -> ByteBuffer? {
         switch state {
         case .secure(var ciphers):
@@ -103,7 +103,7 @@ package struct SecretSession {
         }
     }
 
-    /// The other side has broken the protocol: only a refusal can still be said.
+    /// The other side has broken the protocol: only a refusal can still be sent.
     package mutating func end() {
         isOver = true
         if !isSecure { state = .refused }
@@ -141,7 +141,7 @@ package struct SecretSession {
 
     private static func message(of greeting: ArraySlice<UInt8>) throws(ProtectionFailure) -> ArraySlice<UInt8> {
         let start = greeting.prefix(2)
-        // Later versions may have greetings of another length.
+        // Later versions may have greetings of a different length.
         guard start.count == 2 else { throw .unexpected(.greeting) }
         guard start.elementsEqual(bytes(of: version)) else {
             throw .otherVersion(UInt16(start.first!) | UInt16(start.last!) << 8, ours: version)

@@ -18,9 +18,9 @@ package struct ClientHello: Equatable, Sendable {
         self.version = version
     }
 
-    /// The version of the client protocol in this code: 2 added rules that are tried beside others, and recordings.
+    /// The version of the client protocol in this code: 2 added trial rules, recordings and figures.
     package static let version: UInt16 = 2
-    /// The oldest version that nodes still speak. They withhold from its clients what came later.
+    /// The oldest version that nodes still speak. They do not send newer features to its clients.
     package static let oldestVersion: UInt16 = 1
     /// The maximum length of a name, in bytes.
     package static let maximumNameBytes = 128
@@ -93,7 +93,7 @@ package struct ClientWelcome: Equatable, Sendable {
         do {
             let version = try reader.read(UInt16.self)
             guard ClientHello.isKnown(version) else {
-                throw ProtocolViolation("a node that welcomes in client protocol \(version)")
+                throw ProtocolViolation("the node replied with client protocol \(version)")
             }
             let welcome = ClientWelcome(
                 node: NodeID(try reader.read()), incarnation: try reader.read(), version: version)

@@ -1,7 +1,7 @@
 import FrontendBudget
 import NIOCore
 
-/// A connected embedded client. It is used on the event loop only, like everything here.
+/// A connected embedded client. Like everything here, it is confined to the event loop.
 final class ClientLink {
     let id: UInt64
     let name: String
@@ -44,14 +44,14 @@ final class ClientLink {
     /// The part of ``bufferedBytes`` that is not shared with other clients.
     var ownBytes: Int { output.ownBytes + ownBytesInChannel }
 
-    /// Reports how much memory the client uses. False if the node does not have as much.
+    /// Reports how much memory the client uses. False if the node does not have that much.
     func updateShare(evict: () -> @Sendable () -> Void) -> Bool {
         share.hold(unfinishedBytes + ownBytes, evict: evict)
     }
 
     func queue(_ message: [UInt8], sharing rest: ByteBuffer) { output.append(message, sharing: rest) }
 
-    /// Gives the output to the channel until it does not finish a write at once.
+    /// Writes output to the channel until a write does not complete immediately.
     func write() {
         while bytesInChannel == 0, let batch = output.next() {
             if connection.write(batch.bytes) { continue }

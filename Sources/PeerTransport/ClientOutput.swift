@@ -1,16 +1,16 @@
 package import NIOCore
 
-/// The messages that wait for one embedded client, oldest first.
+/// The messages queued for one embedded client, oldest first.
 ///
-/// Long parts that all clients get are shared. So a change of the rules costs the memory of one copy, however many
-/// clients there are, and even if none of them reads.
+/// Long parts that all clients get are shared. So a rule change costs the memory of one copy, however many clients
+/// there are, and even if none of them reads.
 package struct ClientOutput {
     private var batches: [Batch] = []
     /// Messages for this client alone, behind all ``batches``.
     private var last = ByteBuffer()
-    /// The number of bytes that wait.
+    /// The number of bytes queued.
     package private(set) var count = 0
-    /// The number of bytes that wait and are not shared.
+    /// The number of queued bytes that are not shared.
     package private(set) var ownBytes = 0
 
     private struct Batch {
@@ -18,14 +18,15 @@ package struct ClientOutput {
         var isShared: Bool
     }
 
-    /// The maximum length of a write, in bytes. With TLS, the channel encrypts all of it at once, also what is shared.
+    /// The maximum length of a write, in bytes. With TLS, the channel encrypts all of it at once, including shared
+    /// data.
     package static let batchBytes = 32 << 10
     /// A shorter part is copied, since that costs less than a write of its own.
     package static let minimumSharedBytes = 4 << 10
 
     package init() {}
 
-    /// Adds a message. Its end is `rest`, which other clients get, too.
+    /// Adds a message that ends with `rest`, which is shared with other clients.
     package mutating func append(_ message: [UInt8], sharing rest: ByteBuffer) {
         let isShared = rest.readableBytes >= Self.minimumSharedBytes
         let before = last.readableBytes

@@ -13,7 +13,7 @@ public protocol DatagramProtection: Sendable {
     /// A new random key of ``DatagramOffer/keyBytes`` bytes.
     func makeKey() -> [UInt8]
     func makeSeal(key: [UInt8]) -> any DatagramSeal
-    /// How much longer a sealed message is.
+    /// The overhead of sealing a message, in bytes.
     var sealBytes: Int { get }
 }
 
@@ -49,7 +49,7 @@ package struct DatagramOffer: Equatable {
     }
 }
 
-/// Datagrams between this node and one peer. Both directions have keys of their own.
+/// Datagrams between this node and one peer. Each direction has its own key.
 ///
 ///     lane      UInt64   ``DatagramOffer/lane``
 ///     number    UInt64   from 1
@@ -61,15 +61,15 @@ package struct DatagramLane {
     package static let maximumBytes = 1_200
     package static let headerBytes = 16
 
-    /// What this node has offered. It tells the peer's datagrams from others.
+    /// This node's offer, which identifies the peer's datagrams.
     package let offer: DatagramOffer
     private let incoming: any DatagramSeal
     private var window = DatagramWindow()
-    /// When a good datagram arrived last.
+    /// When the last valid datagram arrived.
     private var heardAt: NIODeadline?
     /// When the peer last showed that it hears this node's datagrams.
     private var confirmedAt: NIODeadline?
-    /// What the peer has offered; nil before that.
+    /// The peer's offer; nil until it arrives.
     private var outgoing: (lane: UInt64, seal: any DatagramSeal, address: SocketAddress)?
     private var last: UInt64 = 0
 
@@ -85,7 +85,7 @@ package struct DatagramLane {
         last = 0
     }
 
-    /// Whether datagrams have arrived lately in both directions. A firewall may drop only one of them.
+    /// Whether datagrams have arrived recently in both directions. A firewall may drop only one of them.
     package func works(at now: NIODeadline, limit: TimeAmount) -> Bool {
         outgoing != nil && confirmedAt.map { now - $0 < limit } ?? false
     }
@@ -108,9 +108,9 @@ package struct DatagramLane {
         return (outgoing.address, writer.bytes)
     }
 
-    /// The message of a datagram; nil if the peer has not sent it, or if it arrived before.
+    /// The message of a datagram; nil if the peer has not sent it, or if it is a duplicate.
     package mutating func open(_ sealed: ArraySlice<UInt8>, number: UInt64, at now: NIODeadline) -> [UInt8]? {
-        // The window only hears of datagrams that are genuine.
+        // Only authenticated datagrams update the window.
         guard let message = incoming.open(sealed, number: number), window.accept(number) else { return nil }
         heardAt = now
         if !message.isEmpty || number.isMultiple(of: 2) { confirmedAt = now }

@@ -1,5 +1,4 @@
-/// Tells which numbered datagrams have arrived already. Each counts once, and those that are far behind the newest one
-/// do not count at all.
+/// Tracks which numbered datagrams have arrived. It rejects duplicates, and datagrams far behind the newest one.
 package struct DatagramWindow {
     /// How far behind the newest one a datagram may be.
     package static let size: UInt64 = 1_024
@@ -10,7 +9,7 @@ package struct DatagramWindow {
 
     package init() {}
 
-    /// Notes a number, from 1. Returns whether it counts.
+    /// Records a sequence number, which starts at 1. Returns whether the datagram is accepted.
     package mutating func accept(_ number: UInt64) -> Bool {
         guard number > 0, number > newest || newest - number < Self.size else { return false }
         if number > newest {

@@ -3,7 +3,7 @@ import Basics
 /// Decides when to dial a peer again, by exponential backoff with full jitter. A node waits longer if the other one
 /// should dial.
 ///
-/// The node with the higher id dials (the *primary*). If the other node has waited in vain, it dials too, in case a
+/// The node with the higher id dials (the *primary*). If the other node is not dialled in time, it dials too, in case a
 /// firewall allows connections in one direction only. Once that has worked, it no longer waits. When a node starts, it
 /// dials at once in any case. It should not have to wait until others notice that it is back.
 package struct DialSchedule: Sendable {
@@ -11,14 +11,14 @@ package struct DialSchedule: Sendable {
     private let cap: Duration
     private let healthyAfter: Duration
     private let reverseDialAfter: Duration
-    private var isPatient: Bool
+    private var waitsForPrimary: Bool
     private var failures = 0
     private var generator: SplitMix64
 
     package init(
         isPrimary: Bool, base: Duration, cap: Duration, healthyAfter: Duration, reverseDialAfter: Duration, seed: UInt64
     ) {
-        isPatient = !isPrimary
+        waitsForPrimary = !isPrimary
         self.base = base
         self.cap = cap
         self.healthyAfter = healthyAfter
@@ -31,7 +31,7 @@ package struct DialSchedule: Sendable {
 
     /// Records the loss of a connection after `lifetime`. Returns how long to wait before the next dial.
     package mutating func lost(after lifetime: Duration, dialledByUs: Bool) -> Duration {
-        if dialledByUs { isPatient = false }
+        if dialledByUs { waitsForPrimary = false }
         if lifetime >= healthyAfter { failures = 0 }
         return next()
     }
@@ -40,7 +40,7 @@ package struct DialSchedule: Sendable {
         // 2^20 times any sensible base is beyond any sensible cap.
         let ceiling = min(cap, base * (1 << min(failures, 20)))
         failures += 1
-        return (isPatient ? reverseDialAfter : .zero) + generator.duration(upTo: ceiling)
+        return (waitsForPrimary ? reverseDialAfter : .zero) + generator.duration(upTo: ceiling)
     }
 }
 

@@ -30,7 +30,7 @@ package struct Frame: Equatable {
         case clientHello = 6
         /// The node's answer to a client's hello: ``ClientWelcome``. Messages may follow.
         case clientWelcome = 7
-        /// Sent every 50 ms. It shows that the sender is alive, and whom it hears: ``Pulse``.
+        /// Sent every 50 ms. It shows that the sender is alive, and lists the nodes that it hears: ``Pulse``.
         case pulse = 8
         /// The first frame of each side where nodes share a secret (module PeerSecurity).
         case greeting = 9

@@ -1,6 +1,6 @@
 package import Basics
 
-/// The first frame of each side. It says who the sender is, and whom it wants to reach.
+/// The first frame of each side. It says who the sender is, and which node it wants to reach.
 ///
 ///     magic        8 bytes   "MILLRACE"
 ///     version      UInt16    everything after it depends on it
@@ -10,14 +10,14 @@ package import Basics
 ///     incarnation  UInt64    of the sender
 ///     attempt      UInt64    the dialler's number for this dial (``PairState``); the listener repeats it
 ///
-/// In version 2, `cluster` is counted UTF-8: the list of all members. Nodes speak it only with those that know no newer
-/// version, during a rolling upgrade.
+/// In version 2, `cluster` is counted UTF-8: the list of all members. Nodes speak it only with peers that support
+/// nothing newer, during a rolling upgrade.
 package struct Hello: Equatable, Sendable {
     /// How a hello names the sender's cluster.
     package enum Cluster: Equatable, Sendable {
         /// 0 if the sender does not belong to one yet.
         case number(UInt64)
-        /// The list of all members, in the form that ``Hello/abbreviated(members:)`` gives it.
+        /// The list of all members, in the form that ``Hello/abbreviated(members:)`` returns.
         case members(String)
     }
 
@@ -57,13 +57,13 @@ package struct Hello: Equatable, Sendable {
         case otherVersion(UInt16)
     }
 
-    /// The list of members as version 2 has it. A long one, with long host names, is cut, and a hash of the whole
-    /// replaces the rest.
+    /// The member list in the format of version 2. A long list is truncated, and a hash of the whole list replaces the
+    /// rest.
     package static func abbreviated(members: String) -> String {
         guard members.utf8.count > maximumMembersBytes else { return members }
         // FNV-1a is enough to tell clusters apart. It does not protect them.
         let hash = FNV1a.hash(Array(members.utf8))
-        // If the cut divides a character, the text may become three bytes longer.
+        // If the cut splits a character, the text may become three bytes longer.
         return String(decoding: members.utf8.prefix(maximumMembersBytes - 32), as: UTF8.self)
             + "…" + String(hash, radix: 16)
     }
@@ -134,7 +134,7 @@ package struct Refusal: Equatable, Sendable {
         case noSecret = 12
         /// The nodes do not have the same secret.
         case otherSecret = 13
-        /// As ``unknownNode``, from a node that does not belong to a cluster itself.
+        /// Like ``unknownNode``, from a node that does not belong to a cluster itself.
         case noCluster = 14
         /// A reason that only newer versions know.
         case unknown = 255
@@ -148,7 +148,7 @@ package struct Refusal: Equatable, Sendable {
         self.text = text
     }
 
-    /// The maximum length of the text, in bytes. Longer ones are cut.
+    /// The maximum length of the text, in bytes. Longer text is truncated.
     package static let maximumTextBytes = 1024
 
     package func encoded() -> [UInt8] {
@@ -169,7 +169,7 @@ package struct Refusal: Equatable, Sendable {
         }
     }
 
-    /// Makes a stranger's text safe for logs: replaces control characters and cuts it at ``maximumTextBytes``.
+    /// Makes untrusted text safe for logs: replaces control characters and truncates it at ``maximumTextBytes``.
     static func printable(_ text: String) -> String {
         var clean = String.UnicodeScalarView()
         var bytes = 0

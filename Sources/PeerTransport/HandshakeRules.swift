@@ -1,6 +1,6 @@
 package import Basics
 
-/// Decides whether a hello fits this node. It needs no connection for that.
+/// Decides whether this node accepts a hello. It does no I/O.
 ///
 /// Strangers can read the refusals, so these never name this node's cluster.
 package struct HandshakeRules: Sendable {
@@ -20,7 +20,7 @@ package struct HandshakeRules: Sendable {
         self.incarnation = incarnation
     }
 
-    /// Why to refuse the sender of `reading`; nil if it can be the node that it claims to be.
+    /// The reason to refuse the sender of `reading`; nil if it can be the node that it claims to be.
     ///
     /// - Parameters:
     ///   - dialled: the node that we dialled; nil if the other side dialled.
@@ -32,7 +32,7 @@ package struct HandshakeRules: Sendable {
         case .otherVersion(let version): return otherVersion(version)
         }
         if let refusal = refusal(of: hello.node, in: hello.cluster) { return refusal }
-        // A seed may be a name that leads to all nodes, this one included.
+        // A seed may be a name that resolves to all nodes, this one included.
         if hello.node == node, hello.target == NodeID(0) {
             guard cluster != 0, hello.cluster == .number(0), hello.incarnation != incarnation else {
                 return redundant(node)
@@ -69,13 +69,13 @@ package struct HandshakeRules: Sendable {
             return Refusal(
                 cluster == 0 ? .noCluster : .unknownNode,
                 "node \(hello.node) is not a member of the cluster as node \(node) knows it; add it with 'millrace member"
-                    + " add', or start it with an id that is one")
+                    + " add', or start it with a member's id")
         }
         return nil
     }
 
-    /// Why to refuse a node for the cluster to which it belongs; nil to talk to it. A node without a cluster may talk
-    /// to every other one, since it has to find its cluster.
+    /// The reason to refuse a node because of its cluster; nil to accept it. A node without a cluster may talk to every
+    /// other one, since it has to find its cluster.
     package func refusal(of other: NodeID, in cluster: Hello.Cluster) -> Refusal? {
         switch cluster {
         case .number(let number): guard number != self.cluster, number != 0, self.cluster != 0 else { return nil }
@@ -97,7 +97,7 @@ package struct HandshakeRules: Sendable {
                 + " run releases of Millrace on all nodes that speak the same version")
     }
 
-    /// The refusal for a process whose node has connected as a newer process since.
+    /// The refusal for a process whose node has since connected as a newer process.
     package func duplicate(_ other: NodeID) -> Refusal {
         Refusal(
             .duplicateNode,

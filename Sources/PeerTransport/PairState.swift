@@ -23,8 +23,9 @@ package struct ConnectionIdentity: Equatable, Sendable {
 /// Decides which of several connections to one peer is kept, so that both ends keep the same one.
 ///
 /// A new process of a node replaces its predecessor at once, and the predecessor is never accepted again. An old
-/// incarnation that comes back is not a restart but a second process with the same id. But if nodes do not prove who
-/// they are, the new process may have been a stranger. Then the old one may come back as soon as the new one has gone.
+/// incarnation that comes back is not a restart but a second process with the same id. But if nodes do not authenticate
+/// each other, the new process may have been a stranger. Then the old one may come back as soon as the new one has
+/// gone.
 ///
 /// Between the same two processes, the later dial wins. A node dials again when a connection falls silent, which the
 /// other side may not have noticed. A Lamport clock decides which dial is later: a dialler takes a number above all
@@ -54,7 +55,7 @@ package struct PairState {
     /// The maximum number of earlier processes that are remembered.
     package static let maximumSuperseded = 64
 
-    /// Whether nodes prove who they are.
+    /// Whether nodes authenticate each other.
     private let isProtected: Bool
 
     package init(isProtected: Bool = true) { self.isProtected = isProtected }

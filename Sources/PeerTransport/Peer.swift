@@ -1,15 +1,15 @@
 import NIOCore
 import Basics
 
-/// The transport's state for one other member, or for a seed (``PeerTransport/Configuration/seeds``). It is used on the
-/// event loop only, like everything here.
+/// The transport's state for one other member, or for a seed (``PeerTransport/Configuration/seeds``). Like everything
+/// here, it is confined to the event loop.
 final class Peer {
-    /// 0 for a seed: whoever answers there.
+    /// 0 for a seed, where any node may answer.
     let id: NodeID
     /// Nil if only the peer knows how to connect.
     var address: Address?
     var pair: PairState
-    /// Signs relayed messages; nil if nobody does.
+    /// Signs relayed messages; nil if they are not signed.
     let relays: (any RelaySession)?
     var schedule: DialSchedule
     var statistics = PeerTransportStatistics.Peer()
@@ -32,6 +32,8 @@ final class Peer {
     var knowsOnlyOldVersion = false
     /// The version of the protocol on the last connection.
     private(set) var version = Hello.version
+    /// Whether there has been a connection. Until then, ``version`` is a guess.
+    private(set) var isVersionKnown = false
     /// The reason why it refused this node, if that cannot change by itself.
     var misfit: PeerTransportError.Code?
 
@@ -41,7 +43,7 @@ final class Peer {
     /// Whether the delegate was told that there is a direct connection.
     var isToldConnected = false
 
-    /// Whether nobody listened at its address since the last connection.
+    /// Whether its address has refused a connection since it was last connected.
     var refusesConnections = false
     /// Whether the delegate was told that its process has ended.
     var isToldEnded = false
@@ -75,6 +77,7 @@ final class Peer {
         self.connection = connection
         self.hello = hello
         version = hello.version
+        isVersionKnown = true
         connectedAt = now
         misfit = nil
         refusesConnections = false
@@ -84,7 +87,7 @@ final class Peer {
         timer = nil
     }
 
-    /// Forgets the connection and everything that waits for it. Returns how long it lasted.
+    /// Forgets the connection and everything queued for it. Returns how long it lasted.
     @discardableResult
     func disconnected(at now: NIODeadline) -> Duration {
         connection = nil
@@ -96,7 +99,7 @@ final class Peer {
         return lifetime(at: now)
     }
 
-    /// Drops everything that waits here. The channel keeps what it already has.
+    /// Drops all queued frames. The channel keeps the ones that it already has.
     func dropQueue() {
         statistics.droppedUnsent += UInt64(queue.frames)
         queue.removeAll()
@@ -115,8 +118,8 @@ final class Peer {
 
     private func count(bodyBytes: Int) { statistics.bytesSent += UInt64(Frame.lengthBytes + bodyBytes) }
 
-    /// Gives the channel one batch after the other, until it cannot write one at once. Drops frames that were queued
-    /// before `staleTime`.
+    /// Writes batches to the channel until a write does not complete immediately. Drops frames that were queued before
+    /// `staleTime`.
     ///
     /// So the channel holds at most one batch, and the frames behind it can still be dropped.
     func write(droppingBefore staleTime: NIODeadline) {

@@ -68,7 +68,7 @@ final class PeerConnection: ChannelInboundHandler {
     }
 
     /// Writes whole frames. Returns whether the kernel took all of them at once. (The channel's high-water mark is one
-    /// byte, so it is writable just when it holds nothing.)
+    /// byte, so it is writable only when it is empty.)
     func write(_ frames: ByteBuffer) -> Bool {
         guard isOpen, let context else { return true }
         context.writeAndFlush(wrapOutboundOut(frames), promise: nil)
@@ -101,7 +101,7 @@ final class PeerConnection: ChannelInboundHandler {
         written.assumeIsolated().whenComplete { _ in context.close(mode: .output, promise: nil) }
     }
 
-    /// Closes the connection without a reason.
+    /// Closes the connection without giving a reason.
     func end() {
         guard isOpen else { return }
         context?.close(promise: nil)
@@ -344,8 +344,8 @@ final class PeerConnection: ChannelInboundHandler {
             return refuse(refusal)
         }
         guard case .hello(let hello) = reading else { return end() }
-        // Now it is known which node answers at a seed. The seed itself may be a name for all nodes, for which none of
-        // them has a certificate.
+        // We now know which node answers at a seed. The seed itself may be a name for all nodes, for which none of them
+        // has a certificate.
         guard let peer = transport.peer(hello.node) ?? transport.stranger(hello.node) else { return end() }
         guard isNode(peer) else { return }
         let identity = ConnectionIdentity(

@@ -2,7 +2,7 @@ public import NIOCore
 
 /// Authenticates the nodes to each other and encrypts their connections.
 public protocol PeerProtection: Sendable {
-    /// Makes the handlers of one connection. They stand between the socket and the frames.
+    /// Makes the handlers of one connection. They sit between the socket and the frames.
     ///
     /// They pass nothing on before the other side has proved that it belongs to the cluster. If it cannot, they fire a
     /// ``ProtectionFailure`` and pass on the refusal that is written next.

@@ -19,7 +19,7 @@ extension PeerTransport {
         let maximumBytes = configuration.maximumBufferedBytesPerClient
         let own = client.ownBytes + Frame.lengthBytes + 1 + message.count
         let shared = client.bufferedBytes - client.ownBytes + rest.readableBytes
-        // A client may still be reading one copy of what is shared when the next one comes, however long they are.
+        // A client may still be reading one copy of the shared data when the next arrives, whatever their size.
         guard own <= maximumBytes, shared <= max(maximumBytes, 2 * total) else {
             return disconnect(
                 client, "more than \(maximumBytes) bytes wait for a client that does not read them: connect again")
@@ -35,7 +35,7 @@ extension PeerTransport {
     /// The connected clients, in the order in which they connected.
     public var clientIDs: [UInt64] { clients.keys.sorted() }
 
-    /// Whether a client speaks an older version of the protocol. It must not get what later versions have added.
+    /// Whether a client speaks an older version of the protocol. It must not be sent features of later versions.
     public func isOlder(client id: UInt64) -> Bool { clients[id].map { $0.version < ClientHello.version } ?? false }
 
     /// Disconnects the clients whose tokens are no longer valid.
@@ -51,7 +51,7 @@ extension PeerTransport {
         }
     }
 
-    /// Why to refuse a client; nil to accept it.
+    /// The reason to refuse a client; nil to accept it.
     func refusal(ofClient reading: ClientHello.Reading) -> Refusal? {
         guard case .hello(let hello) = reading else {
             guard case .otherVersion(let version) = reading else { return nil }
@@ -105,7 +105,7 @@ extension PeerTransport {
     func deliver(_ message: ArraySlice<UInt8>, from client: ClientLink) throws(ProtocolViolation) {
         totals.clientMessagesReceived += 1
         guard let delegate else { return }
-        if let mistake = delegate.received(message, fromClient: client.id) { throw ProtocolViolation(mistake) }
+        do { try delegate.received(message, fromClient: client.id) } catch { throw ProtocolViolation("\(error)") }
     }
 
     /// Counts the memory that a client uses. If the node is short of memory, the client that uses the most is

@@ -21,11 +21,10 @@ extension PeerTransport {
         public var clientListen: Address?
         /// The other members, without this node.
         public var peers: [NodeID: Address]
-        /// Addresses of nodes whose numbers are not known. A node that is connected to nobody asks there for its
-        /// cluster.
+        /// Addresses of nodes whose numbers are not known. A node with no connections looks for its cluster there.
         public var seeds: [Address] = []
-        /// Nodes that vote or form a new cluster with this one, and whose addresses are not known. They are looked for
-        /// at the seeds, too.
+        /// Nodes that vote or form a new cluster with this one, and whose addresses are not known. This node also looks
+        /// for them at the seeds.
         public var expected: [NodeID] = []
         /// Authenticates and encrypts connections between nodes; nil for neither.
         public var protection: (any PeerProtection)?
@@ -37,11 +36,11 @@ extension PeerTransport {
         /// The maximum length of a frame in bytes, without its four bytes of length. A peer that announces a longer one
         /// is disconnected.
         public var maximumFrameBytes = 16 << 20
-        /// The maximum number of bytes that wait for one peer before the kernel takes them. Beyond that, messages are
+        /// The maximum number of bytes queued for one peer before the kernel takes them. Beyond that, messages are
         /// dropped.
         public var maximumBufferedBytesPerPeer = 64 << 20
-        /// The maximum number of accepted connections of each port that are in their handshake. For one more, the
-        /// address with the most of them loses its oldest one.
+        /// The maximum number of unfinished handshakes on each port. Beyond that, the address with the most of them
+        /// loses its oldest one.
         public var maximumHandshakes = 256
 
         /// The maximum number of embedded clients. Further ones are sent to another node.
@@ -51,8 +50,8 @@ extension PeerTransport {
         /// The memory for half-read messages of all clients, and for messages that they have not read. The node's other
         /// ports may share it. The client that needs the most loses its connection.
         public var clientBudget = FrontendBudget()
-        /// The maximum number of bytes that wait for one client. Beyond that, it is disconnected. What it shares with
-        /// other clients counts separately, and may be twice as long as all that a new client gets.
+        /// The maximum number of bytes queued for one client. Beyond that, it is disconnected. Shared data counts
+        /// separately, and may be twice the size of what a new client receives.
         public var maximumBufferedBytesPerClient = 32 << 20
         /// Says why an embedded client with this token is refused; nil if it is not. Without this function, all are
         /// accepted.
@@ -75,7 +74,7 @@ extension PeerTransport {
         /// Reconnect attempt `n` (from 0) waits a random time up to `min(reconnectCap, reconnectBase * 2^n)`.
         public var reconnectBase: Duration = .milliseconds(20)
         public var reconnectCap: Duration = .milliseconds(500)
-        /// After a connection that lasted this long, the waits start again from the base.
+        /// After a connection that lasted this long, the backoff is reset.
         public var healthyAfter: Duration = .seconds(1)
         /// How long the node with the lower id waits to be dialled before it dials, too.
         public var reverseDialAfter: Duration = .seconds(2)
@@ -101,7 +100,7 @@ extension PeerTransport {
             self.seed = seed
         }
 
-        /// Adapts to slow networks: scales all times after which silence counts as a failure.
+        /// Adapts to slow networks: scales all failure detection timeouts.
         public mutating func scaleTimes(percent: Int64) {
             silenceLimit = silenceLimit * percent / 100
             queueingLimit = queueingLimit * percent / 100
@@ -117,7 +116,7 @@ extension PeerTransport {
         private var maximumRelayOverhead: Int { Frame.relayHeaderBytes + (protection?.maximumSignatureBytes ?? 0) }
 
         /// Traps if the caller has a bug. It never checks anything that operators write: a wrong name or address shows
-        /// when it is used.
+        /// up when it is used.
         func checkInvariants() {
             precondition(node.rawValue != 0, "node id 0 is reserved")
             precondition(peers[node] == nil, "node \(node) is listed among its own peers")

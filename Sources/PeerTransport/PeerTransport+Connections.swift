@@ -168,7 +168,8 @@ extension PeerTransport {
             logger.info("connection to node \(peer.id) lost", metadata: ["lasted": "\(lifetime)"])
             dial(peer, after: peer.schedule.lost(after: lifetime, dialledByUs: dialledByUs))
             tell(peer, isConnected: false)
-            // If the peer's process has ended, the others want to know at once that this node does not reach it either.
+            // If the peer's process has ended, the others need to know immediately that this node cannot reach it
+            // either.
             sendPulses()
             knockSoon(at: peer)
         }

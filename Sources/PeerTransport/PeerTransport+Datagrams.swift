@@ -35,7 +35,7 @@ extension PeerTransport {
             }.nonisolated()
     }
 
-    /// The channel ends when the system reports an error for any datagram, such as "network unreachable".
+    /// The channel closes when the system reports an error for any datagram, such as "network unreachable".
     private func listenAgainForDatagrams() {
         guard !isStopped else { return }
         loop.assumeIsolated().scheduleTask(in: .seconds(1)) { [weak self] in
@@ -45,7 +45,8 @@ extension PeerTransport {
 
     /// Tells a peer with a new connection how to send datagrams to this node.
     func offerDatagrams(to peer: Peer) {
-        guard let protection = configuration.datagrams, let port = datagramChannel?.localAddress?.port else { return }
+        // The channel may be closed for a moment. It reopens on the same port.
+        guard let protection = configuration.datagrams, let port = boundAddress?.port else { return }
         var generator = SystemRandomNumberGenerator()
         let offer = DatagramOffer(lane: generator.next(), port: UInt16(port), key: protection.makeKey())
         peer.datagrams = DatagramLane(offer: offer, protection)
@@ -53,7 +54,7 @@ extension PeerTransport {
     }
 
     func received(_ offer: DatagramOffer, from peer: Peer) {
-        // Expected: this node has no datagrams, or has only just got the connection.
+        // This is expected if this node does not use datagrams, or the connection is brand new.
         guard let protection = configuration.datagrams, let host = peer.connection?.remoteHost else { return }
         peer.datagrams?.accept(offer, at: host, protection)
         // Both use datagrams once each has heard the other.
@@ -61,7 +62,7 @@ extension PeerTransport {
         datagramChannel?.flush()
     }
 
-    /// Sends a message as a datagram if it is short enough and if datagrams have arrived lately. Returns whether it
+    /// Sends a message as a datagram if it is short enough and if datagrams have arrived recently. Returns whether it
     /// did.
     func sendAsDatagram(_ message: [UInt8], to peer: Peer) -> Bool {
         guard let protection = configuration.datagrams, let lane = peer.datagrams,
@@ -109,9 +110,9 @@ extension PeerTransport {
         guard !message.isEmpty else { return false }
         peer.statistics.messagesReceived += 1
         peer.statistics.datagramsReceived += 1
-        if let mistake = delegate?.received(message[...], from: peer.id) {
+        do { try delegate?.received(message[...], from: peer.id) } catch {
             totals.violations += 1
-            complainOnce(peer.id, .violation, "node \(peer.id) broke the protocol: \(mistake)")
+            complainOnce(peer.id, .violation, "node \(peer.id) broke the protocol: \(error)")
         }
         return true
     }
@@ -141,7 +142,7 @@ private final class DatagramReceiver: ChannelInboundHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        // Such as "port unreachable" from a node that has just stopped. Reports are repeated over connections.
+        // For example, "port unreachable" from a node that has just stopped. Reports are repeated over connections.
         transport.logger.debug("datagrams failed", metadata: ["error": "\(error)"])
     }
 }

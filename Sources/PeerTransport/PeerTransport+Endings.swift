@@ -16,7 +16,7 @@ extension PeerTransport {
     /// The maximum number of attempts after a lost connection. While a process ends, its port may still be open.
     private static let maximumKnocks = 5
 
-    /// Checks in a moment whether a peer still listens. Its connection was lost.
+    /// Schedules a check of whether a peer is still listening after its connection was lost.
     func knockSoon(at peer: Peer, attempt: Int = 1) {
         loop.assumeIsolated().scheduleTask(in: .milliseconds(attempt == 1 ? 1 : 10)) { [weak self] in
             self?.knock(at: peer, attempt: attempt)
@@ -36,9 +36,9 @@ extension PeerTransport {
         }
     }
 
-    /// Records that there was nobody at a peer's address.
+    /// Records that nothing is listening at a peer's address.
     func dialFailed(_ peer: Peer, _ error: any Error) {
-        // A node that has never been there may be about to start.
+        // A node that has never been connected may be about to start.
         guard error.saysNobodyListens, peer.connection == nil, peer.statistics.connects > 0 else { return }
         peer.refusesConnections = true
         reviewEndings()
@@ -47,8 +47,8 @@ extension PeerTransport {
     /// Whether another node reaches `peer`, as far as this one knows.
     package func othersReach(_ peer: NodeID) -> Bool { routes.othersReach(peer) }
 
-    /// Tells the delegate whose processes have ended: nobody listens there, and no other node reaches them. A firewall
-    /// refuses connections too, but rarely those of all nodes.
+    /// Tells the delegate whose processes have ended: nothing is listening at their addresses, and no other node
+    /// reaches them. A firewall refuses connections too, but rarely from all nodes.
     func reviewEndings() {
         for peer in peers where peer.refusesConnections && !peer.isToldEnded && !othersReach(peer.id) {
             peer.isToldEnded = true
@@ -58,7 +58,7 @@ extension PeerTransport {
 }
 
 extension Error {
-    /// Whether a machine has refused a connection. It does so if no process listens at the port.
+    /// Whether a machine has refused a connection. It does so if no process is listening on the port.
     fileprivate var saysNobodyListens: Bool {
         switch self {
         case let error as IOError: error.errnoCode == ECONNREFUSED

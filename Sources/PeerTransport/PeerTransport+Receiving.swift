@@ -14,7 +14,7 @@ extension PeerTransport {
 
     func deliver(_ message: ArraySlice<UInt8>, from peer: Peer) throws(ProtocolViolation) {
         peer.statistics.messagesReceived += 1
-        if let mistake = delegate?.received(message, from: peer.id) { throw ProtocolViolation(mistake) }
+        do { try delegate?.received(message, from: peer.id) } catch { throw ProtocolViolation("\(error)") }
     }
 
     /// Handles a message that goes through a third node. This node is either that third node or the destination. A
@@ -25,7 +25,7 @@ extension PeerTransport {
         guard relay.origin != me else {
             throw ProtocolViolation("node \(sender.id) relays a message that claims to be from node \(relay.origin)")
         }
-        // While the members change, some nodes know a new one earlier than others.
+        // During a membership change, some nodes learn of a new member before others.
         guard let origin = peer(relay.origin) else {
             sender.statistics.droppedRelays += 1
             return
@@ -69,7 +69,7 @@ extension PeerTransport {
         let opening: RelayOpening =
             switch (origin.relays, origin.address) {
             case (let relays?, let address?): relays.open(body, at: address.host)
-            // Nobody knows whose certificate that should be.
+            // Without the origin's address, there is no way to tell which certificate to expect.
             case (_?, nil): .ignored
             case (nil, _): .message(body)
             }
@@ -77,12 +77,13 @@ extension PeerTransport {
         case .message(let message):
             origin.statistics.messagesReceived += 1
             origin.statistics.relayedIn += 1
-            guard let mistake = delegate?.received(message, from: origin.id) else { return }
-            totals.violations += 1
-            complainOnce(
-                origin.id, .violation, "node \(origin.id) broke the protocol, through node \(relay): \(mistake)")
+            do { try delegate?.received(message, from: origin.id) } catch {
+                totals.violations += 1
+                complainOnce(
+                    origin.id, .violation, "node \(origin.id) broke the protocol, through node \(relay): \(error)")
+            }
         case .later(let checked):
-            // A slice would keep everything that was read with it.
+            // A slice would keep the whole read buffer alive.
             let copy = Array(body)
             checked.assumeIsolated().whenComplete { [weak self] _ in
                 guard let self, !isStopped, peer(origin.id) === origin else { return }

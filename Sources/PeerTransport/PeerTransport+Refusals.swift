@@ -13,7 +13,7 @@ struct Complaint: Hashable {
         case violation
         /// A relayed message may come from somebody else.
         case forged
-        case unprotected(Refusal.Reason)
+        case unprotected(Refusal.Reason, kind: CertificateFault.Kind?)
         case tooLarge
     }
 
@@ -55,7 +55,7 @@ extension PeerTransport {
         peer.connection?.refuse(refusal)
     }
 
-    /// Why to refuse a connection whose peer is the expected one; nil to accept it.
+    /// The reason to refuse a connection whose peer is the expected one; nil to accept it.
     func refusal(of identity: ConnectionIdentity, of peer: Peer) -> Refusal? {
         switch peer.pair.choice(for: identity) {
         case .adopt, .replace: return nil
@@ -101,7 +101,7 @@ extension PeerTransport {
         case .dialling, .awaitingHello, .awaitingClientHello, .client, .closed: return
         }
         guard refusal.reason != .redundant else { return }
-        // Without protection, anybody can claim to be this node, or refuse it. That must not end it.
+        // Without protection, anybody can claim to be this node, or refuse it. That must not stop the node.
         let isClaim = refusal.reason == .duplicateNode && configuration.protection == nil
         complainOnce(
             peer.id, .refusesUs(refusal.reason),
@@ -128,7 +128,7 @@ extension PeerTransport {
         totals.refusedHandshakes += 1
         let node = node(of: connection)
         complainOnce(
-            node, .unprotected(failure.reason),
+            node, .unprotected(failure.reason, kind: failure.kind),
             node == NodeID(0) ? "\(failure)" : "node \(node)\(failure.refusal == nil ? "" : ":") \(failure)",
             remote: connection.remoteAddress)
     }

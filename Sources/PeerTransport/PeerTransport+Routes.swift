@@ -43,7 +43,7 @@ extension PeerTransport {
         return pulse
     }
 
-    /// Handles changes of the routes to the peers.
+    /// Handles changes to the routes to the peers.
     func reviewRoutes() {
         for change in routes.check(at: loop.now) {
             // The delegate may have removed a peer or stopped this transport when it heard of the previous change.

@@ -25,7 +25,7 @@ extension PeerTransport {
                 (.tcpOption(.init(rawValue: TCP_USER_TIMEOUT)), Int(limit / .milliseconds(1))),
                 (.tcpOption(.init(rawValue: TCP_KEEPIDLE)), idle),
                 (.tcpOption(.init(rawValue: TCP_KEEPINTVL)), 1),
-                // The kernel takes no more than 127.
+                // The kernel accepts at most 127.
                 (.tcpOption(.init(rawValue: TCP_KEEPCNT)), min(127, seconds - idle)),
             ]
         #endif

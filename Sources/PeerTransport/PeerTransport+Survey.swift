@@ -3,7 +3,8 @@ package import Basics
 // What a node without a cluster has heard about the clusters of others.
 
 extension PeerTransport {
-    /// Whether the node at each seed belongs to a cluster, by its last answer. Seeds that have not said it are missing.
+    /// Whether the node at each seed belongs to a cluster, according to its last answer. Seeds that have not answered
+    /// are missing.
     package var answersOfSeeds: [Address: Bool] {
         var answers: [Address: Bool] = [:]
         for seed in seeds {

@@ -22,12 +22,12 @@ public final class PeerTransport {
         case queued
         /// It waits for ``flush()`` on the connection to a third node, which will relay it.
         case relayed
-        /// Dropped: there is no way to that node now, or it is not a member.
+        /// Dropped: there is no route to that node now, or it is not a member.
         case unreachable
-        /// Dropped: too many bytes wait for that node already.
+        /// Dropped: the queue for that node is full.
         case full
-        /// Dropped: longer than ``Configuration/maximumMessageBytes``. That is a bug of the caller. It is logged and
-        /// does not trap, since one oversized message should not end the node.
+        /// Dropped: longer than ``Configuration/maximumMessageBytes``. That is a bug in the caller. It is logged and
+        /// does not trap, since one oversized message should not crash the node.
         case tooLarge
     }
 
@@ -59,7 +59,7 @@ public final class PeerTransport {
     private(set) var isInCall = false
     /// Accepted connections that have not said yet which peer they are.
     var handshakes: HandshakePlaces<ObjectIdentifier>
-    /// The same for embedded clients. They have separate places, so that they cannot displace peers.
+    /// The same for embedded clients. They have separate capacity, so that they cannot displace peers.
     var clientHandshakes: HandshakePlaces<ObjectIdentifier>
     var routes: RouteTable
     var pulseTimer: Scheduled<Void>?
@@ -70,6 +70,8 @@ public final class PeerTransport {
     var totals = PeerTransportStatistics()
     /// When each complaint was last logged.
     var complaints: [Complaint: NIODeadline] = [:]
+    /// Whether peers may run the previous version. Then nothing is relayed to a peer whose version is unknown.
+    public var mayHaveOldPeers = false
     var fatalsTold: Set<PeerTransportError.Code> = []
 
     /// The size of a read, in bytes. It is large so that a burst of small messages takes few system calls.
@@ -204,8 +206,8 @@ public final class PeerTransport {
         inCall { for peer in peers { leaveOtherCluster(peer) } }
     }
 
-    /// Whether to accept nodes of this cluster that are not among the peers. A node that has missed changes of the
-    /// members needs them to catch up. They stay peers until the next ``setPeers(_:)``.
+    /// Whether to accept nodes of this cluster that are not among the peers. A node that has missed membership changes
+    /// needs them to catch up. They stay peers until the next ``setPeers(_:)``.
     public var acceptsUnknownMembers: Bool {
         get { handshake.acceptsUnknownMembers }
         set { handshake.acceptsUnknownMembers = newValue }
@@ -229,7 +231,7 @@ public final class PeerTransport {
     /// Whether there is no connection to any other node.
     private var isAlone: Bool { peers.allSatisfy { $0.connection == nil } }
 
-    /// Whether to dial the seeds: this node surveys them, is alone, or misses a node that only the seeds can lead to.
+    /// Whether to dial the seeds: this node surveys them, is alone, or needs a node that it can only find through them.
     package var needsSeeds: Bool {
         surveysSeeds || isAlone || peers.contains { $0.connection == nil && isExpected($0) }
     }
@@ -269,13 +271,13 @@ public final class PeerTransport {
             complainOnce(
                 target, .tooLarge,
                 "a message to node \(target) of \(message.count) bytes was dropped, at most"
-                    + " \(configuration.maximumMessageBytes) are allowed: this is a bug of Millrace, please report it")
+                    + " \(configuration.maximumMessageBytes) are allowed: this is a bug in Millrace, please report it")
             return .tooLarge
         }
         let next: Peer? =
             switch routes.route(to: target) {
             case .direct: peer
-            case .relayed(let relay): self.peer(relay)
+            case .relayed(let relay): peer.isVersionKnown || !mayHaveOldPeers ? self.peer(relay) : nil
             case .none: nil
             }
         guard let next else {
@@ -326,8 +328,8 @@ public final class PeerTransport {
     /// The peers to which there is a working direct connection, in ascending order.
     public var connectedPeers: [NodeID] { peers.map(\.id).filter { isConnected($0) } }
 
-    /// Makes these the peers: adds and moves as ``setPeer(_:address:)`` does, and removes all others. A node without an
-    /// address keeps the one that it has, or has to dial.
+    /// Replaces the set of peers. It adds and updates peers like ``setPeer(_:address:)``, and removes all others. A
+    /// node listed without an address keeps its current one, or has to dial this node.
     public func setPeers(_ addresses: [NodeID: Address?]) {
         for peer in peers where !addresses.keys.contains(peer.id) { removePeer(peer.id) }
         for (id, address) in addresses.sorted(by: { $0.key < $1.key }) {

@@ -2,8 +2,8 @@ public import Basics
 
 /// Receives messages and events. All methods are called on the transport's event loop.
 ///
-/// No method is called while a method of ``PeerTransport`` runs. So the delegate can send and flush in the middle of a
-/// change of its own state. Inside these methods, it may call all methods of the transport.
+/// No method is called while a method of ``PeerTransport`` runs. So the delegate can send and flush while it is
+/// changing its own state. Inside these methods, it may call all methods of the transport.
 public protocol PeerTransportDelegate: AnyObject {
     /// Handles a message from `peer`, which came directly or through a third node.
     ///
@@ -11,8 +11,8 @@ public protocol PeerTransportDelegate: AnyObject {
     /// message; rings 0 and 1 can read it without knowing NIO). Copy what you keep, since a slice keeps
     /// the whole buffer alive.
     ///
-    /// Returns nil, or why no correct node can have sent the message. The transport then closes the connection.
-    func received(_ message: ArraySlice<UInt8>, from peer: NodeID) -> String?
+    /// Throws if no correct node can have sent the message. The transport then closes the connection.
+    func received(_ message: ArraySlice<UInt8>, from peer: NodeID) throws
 
     /// All messages of one burst of reads were delivered. This is the time to handle them as one batch and to flush
     /// once.
@@ -37,7 +37,7 @@ public protocol PeerTransportDelegate: AnyObject {
     func clientConnected(_ client: UInt64)
 
     /// Handles a client's message, with the same rules as ``received(_:from:)``.
-    func received(_ message: ArraySlice<UInt8>, fromClient client: UInt64) -> String?
+    func received(_ message: ArraySlice<UInt8>, fromClient client: UInt64) throws
 
     /// The connection to a client is gone.
     func clientDisconnected(_ client: UInt64)
@@ -46,6 +46,8 @@ public protocol PeerTransportDelegate: AnyObject {
 extension PeerTransportDelegate {
     public func processEnded(of peer: NodeID) {}
     public func clientConnected(_ client: UInt64) {}
-    public func received(_ message: ArraySlice<UInt8>, fromClient client: UInt64) -> String? { "no clients here" }
+    public func received(_ message: ArraySlice<UInt8>, fromClient client: UInt64) throws {
+        throw ProtocolViolation("no clients here")
+    }
     public func clientDisconnected(_ client: UInt64) {}
 }

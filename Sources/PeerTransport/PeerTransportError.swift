@@ -23,7 +23,7 @@ public struct PeerTransportError: Error, Equatable, Sendable, CustomStringConver
     }
 
     public var code: Code
-    /// One sentence or two for the operator.
+    /// One or two sentences for the operator.
     public var message: String
 
     init(_ code: Code, _ message: String) {
@@ -38,5 +38,5 @@ public struct PeerTransportError: Error, Equatable, Sendable, CustomStringConver
 package struct ProtocolViolation: Error, Equatable, CustomStringConvertible {
     package var description: String
 
-    init(_ description: String) { self.description = description }
+    package init(_ description: String) { self.description = description }
 }

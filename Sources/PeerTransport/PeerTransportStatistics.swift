@@ -1,6 +1,6 @@
 public import Basics
 
-/// Counters since the transport was made.
+/// Counters since the transport was created.
 public struct PeerTransportStatistics: Equatable, Sendable {
     /// Traffic between this node and one peer.
     public struct Peer: Equatable, Sendable {
@@ -13,7 +13,7 @@ public struct PeerTransportStatistics: Equatable, Sendable {
         /// Bytes of frames queued for the connection to this peer, its own and relayed ones.
         public var bytesSent: UInt64 = 0
 
-        /// Messages to this peer that left as datagrams, and those from it that arrived as such.
+        /// Messages sent to and received from this peer as datagrams.
         public var datagramsSent: UInt64 = 0
         public var datagramsReceived: UInt64 = 0
 
@@ -26,8 +26,8 @@ public struct PeerTransportStatistics: Equatable, Sendable {
         public var relayedAway: UInt64 = 0
         /// Messages from this peer that came through a third node.
         public var relayedIn: UInt64 = 0
-        /// Relayed messages that were dropped because it is not sure that this peer has sent them now: its direct
-        /// connection works, or the signature does not fit.
+        /// Relayed messages that were dropped because they may be forged or replayed: the peer's direct connection
+        /// works, or the signature does not match.
         public var droppedRelays: UInt64 = 0
         /// Messages from other nodes that this node relayed to this peer.
         public var relayedFor: UInt64 = 0
@@ -49,7 +49,7 @@ public struct PeerTransportStatistics: Equatable, Sendable {
     public var refusedHandshakes: UInt64 = 0
     /// Connections that this node closed because the other side violated the protocol.
     public var violations: UInt64 = 0
-    /// Datagrams that no peer has sealed, or that arrived before.
+    /// Datagrams that failed authentication or were duplicates.
     public var droppedDatagrams: UInt64 = 0
     /// Accepted connections that were closed because too many were in their handshake.
     public var rejectedAccepts: UInt64 = 0

@@ -7,6 +7,8 @@ package struct ProtectionFailure: Error, Equatable, CustomStringConvertible {
     package var reason: Refusal.Reason
     /// The refusal for the other side; nil if the other side has refused this node.
     package var refusal: Refusal?
+    /// What was wrong with a certificate; nil for other failures.
+    var kind: CertificateFault.Kind?
 
     package init(_ description: String, telling refusal: Refusal) {
         self.description = description
@@ -29,17 +31,17 @@ package struct ProtectionFailure: Error, Equatable, CustomStringConvertible {
         "a node without the cluster's secret was refused: \(remedy)",
         telling: Refusal(.unauthorised, "this node talks only to those that have the cluster's secret: \(remedy)"))
     package static let diallerHasOtherSecret = ProtectionFailure(
-        "a node with another secret was refused: \(remedy)",
-        telling: Refusal(.otherSecret, "this node has another secret: \(remedy)"))
+        "a node with a different secret was refused: \(remedy)",
+        telling: Refusal(.otherSecret, "this node has a different secret: \(remedy)"))
     package static let listenerHasOtherSecret = ProtectionFailure(
         "the node that answered does not have the cluster's secret, or its answer was changed on its way: \(remedy)",
-        telling: Refusal(.otherSecret, "the answer does not fit the secret of the node that dials: \(remedy)"))
+        telling: Refusal(.otherSecret, "the answer does not match the dialling node's secret: \(remedy)"))
     package static let diallerIsClient = ProtectionFailure(
         "an embedded client was refused, because this port is for nodes",
         telling: Refusal(.wrongPort, "this port is for the nodes of the cluster: use the address of --clients"))
     package static let changedOnItsWay = ProtectionFailure(
-        "something was changed, repeated or left out on its way: if this happens again, somebody is tampering with the network",
-        telling: Refusal(.violation, "something was changed, repeated or left out on its way"))
+        "data was modified, replayed or dropped in transit: if this recurs, somebody is tampering with the network",
+        telling: Refusal(.violation, "data was modified, replayed or dropped in transit"))
 
     package static func otherVersion(_ theirs: UInt16, ours: UInt16) -> ProtectionFailure {
         let text =
@@ -54,10 +56,11 @@ package struct ProtectionFailure: Error, Equatable, CustomStringConvertible {
     }
 
     /// One of the two certificates was not accepted.
-    package init(certificate fault: String) {
+    package init(certificate fault: CertificateFault) {
         self.init(
-            "a connection between nodes was refused: \(fault)",
-            telling: Refusal(.unauthorised, "the certificates do not fit: the log of the other node says why"))
+            "a connection between nodes was refused: \(fault.text)",
+            telling: Refusal(.unauthorised, "the certificates do not match: the log of the other node says why"))
+        kind = fault.kind
     }
 
     /// The certificate is valid, but for another node.
@@ -73,7 +76,7 @@ package struct ProtectionFailure: Error, Equatable, CustomStringConvertible {
         let text =
             switch reason {
             case .noSecret: "it has no secret: \(remedy)"
-            case .otherSecret: "it has another secret: \(remedy)"
+            case .otherSecret: "it has a different secret: \(remedy)"
             case .otherVersion: "it encrypts in another way: run the same release of Millrace on all nodes"
             case .wrongPort: "that is its port for embedded clients: correct its address in --cluster"
             default: "it does not encrypt (\(reason)): run the same release of Millrace on all nodes, and \(remedy)"

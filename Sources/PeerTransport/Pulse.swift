@@ -1,7 +1,7 @@
 package import Basics
 
-/// The message that a node sends to each connected peer every 50 ms. It shows that the node is alive, and whom it
-/// hears.
+/// The message that a node sends to each connected peer every 50 ms. It shows that the node is alive, and lists the
+/// nodes that it hears.
 ///
 ///     cluster        UInt64         the sender's cluster, which it may have found since its hello; 0 for none. Not in
 ///                                   version 2
@@ -18,7 +18,7 @@ package struct Pulse: Equatable, Sendable {
         self.reaches = reaches
     }
 
-    /// The maximum number of nodes in ``reaches``. No cluster has as many members.
+    /// The maximum number of nodes in ``reaches``. No cluster has that many members.
     package static let maximumNodes = 64
 
     package func encoded(version: UInt16 = Hello.version) -> [UInt8] {

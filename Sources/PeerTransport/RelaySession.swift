@@ -18,7 +18,7 @@ public enum RelayOpening {
     case message(ArraySlice<UInt8>)
     /// The other node's certificate is being checked. When the future completes, open the same bytes again.
     case later(EventLoopFuture<Void>)
-    /// The message is repeated, late, or cannot be checked yet. This also happens if nobody interferes.
+    /// The message is repeated, late, or cannot be checked yet. This also happens without an attacker.
     case ignored
     /// The message cannot come from the other node, for this reason.
     case refused(String)

@@ -1,11 +1,11 @@
 package import NIOCore
 package import Basics
 
-/// Knows which peers can be reached directly, and through which node to reach the others.
+/// Tracks which peers can be reached directly, and through which node to reach the others.
 ///
-/// A connection may stay open long after the network has stopped carrying it, because the kernel only gives it up after
-/// seconds. So each side says every 50 ms whom it hears (``Pulse``). A peer counts as unreachable when it falls silent,
-/// or when it says that it does not hear this node. Messages for it then go through a third node.
+/// A connection may stay open long after the network has stopped carrying it, because the kernel only gives up after
+/// several seconds. So each side reports every 50 ms which nodes it hears (``Pulse``). A peer counts as unreachable
+/// when it falls silent, or when it says that it does not hear this node. Messages for it then go through a third node.
 package struct RouteTable {
     package enum Route: Equatable {
         case direct
@@ -79,7 +79,7 @@ package struct RouteTable {
         return changes
     }
 
-    /// If this process stood still, it may not have read what the peers sent in the meantime. So that time does not
+    /// If this process was paused, it may not have read what the peers sent in the meantime. So that time does not
     /// count as their silence.
     private mutating func discountPause(at now: NIODeadline) {
         defer { lastCheck = now }
@@ -98,7 +98,7 @@ package struct RouteTable {
         var relayIsSure = false
         for link in links where link.isReachable {
             if link.peer == target { return .direct }
-            // A peer that has not said yet whom it reaches is better than no route.
+            // A peer that has not yet reported which nodes it reaches is better than no route.
             let isSure = link.pulse?.reaches.contains(target) == true
             guard isSure || link.pulse == nil, relay == nil || isSure && !relayIsSure else { continue }
             relay = link.peer
@@ -107,7 +107,7 @@ package struct RouteTable {
         return relay.map { .relayed(by: $0) } ?? .none
     }
 
-    /// Whether another node reaches `peer`, or has not said yet whom it reaches.
+    /// Whether another node reaches `peer`, or has not yet reported which nodes it reaches.
     package func othersReach(_ peer: NodeID) -> Bool {
         links.contains { $0.peer != peer && $0.isReachable && $0.pulse?.reaches.contains(peer) != false }
     }

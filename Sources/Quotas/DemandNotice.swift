@@ -1,15 +1,15 @@
 public import Basics
 public import LimiterCore
 
-/// What a node tells the others of its data planes: how many requests they have for each bucket.
+/// A message that tells other nodes the request rate of this node's data planes for each bucket.
 ///
 ///     format   UInt8    ``format``, which no other message between nodes begins with
 ///     count    UInt32   the number of buckets
-///     buckets           the id (two UInt64) and the requests in a second (a Double's bits), for each
+///     buckets           the id (two UInt64) and the requests per second (a Double's bits), for each
 public struct DemandNotice: Equatable, Sendable {
     public struct Item: Equatable, Sendable {
         public var bucket: BucketID
-        /// Requests in a second; 0 if the node no longer has data planes for this bucket.
+        /// Requests per second; 0 if the node no longer has data planes for this bucket.
         public var demand: Double
 
         public init(bucket: BucketID, demand: Double) {
@@ -43,7 +43,7 @@ public struct DemandNotice: Equatable, Sendable {
 
     public init(decoding bytes: ArraySlice<UInt8>) throws(DecodingFailure) {
         var reader = ByteReader(slice: bytes)
-        guard try reader.read(UInt8.self) == DemandNotice.format else { throw DecodingFailure("no notice of a demand") }
+        guard try reader.read(UInt8.self) == DemandNotice.format else { throw DecodingFailure("not a demand notice") }
         items = try reader.readEach(limit: DemandNotice.maximumItems, bytesEach: 24) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Item in
             let bucket = BucketID(high: try reader.read(), low: try reader.read())

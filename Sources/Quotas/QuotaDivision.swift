@@ -1,17 +1,17 @@
 public import Basics
 public import LimiterCore
 
-/// Divides a bucket by demand among the data planes that are connected to this node. What the data planes of other
-/// nodes want stays in the bucket.
+/// Divides a bucket by demand among the data planes that are connected to this node. The share of other nodes' data
+/// planes stays in the bucket.
 ///
-/// It buys tokens from the bucket, and each data plane gets a part of them as an assignment. Nothing ever comes back
-/// into an assignment. So the data planes admit at most what was bought, however late their messages arrive
+/// It buys tokens from the bucket, and each data plane gets a part of them as an assignment. An assignment never
+/// refills. So the data planes admit at most what was bought, however late their messages arrive
 /// (docs/decisions/0017-quotas.md).
 ///
-///     division.report(usage, from: plane, at: now)      // a data plane tells how many requests it had
-///     let step = division.next(at: now)                 // after each event, and every `pause`: who has to hear what
+///     division.report(usage, from: plane, at: now)      // a data plane reports how many requests it had
+///     let step = division.next(at: now)                 // after each event, and every `pause`: the orders to send
 ///     if let cost = step.cost { … }                     // ask the bucket for this many tokens
-///     orders = division.bought(resetAfter: 7, at: now)  // it has given them; otherwise call `refused`
+///     orders = division.bought(resetAfter: 7, at: now)  // on success; otherwise call `refused`
 public struct QuotaDivision: Sendable {
     public typealias Order = (plane: DataPlaneID, order: QuotaOrder)
 
@@ -22,7 +22,7 @@ public struct QuotaDivision: Sendable {
         public var cost: Int64?
     }
 
-    /// What a data plane gets of the tokens that are being bought.
+    /// A data plane's share of the tokens being bought.
     private struct Portion {
         let plane: DataPlaneID
         var tokens: Int64
@@ -36,32 +36,38 @@ public struct QuotaDivision: Sendable {
     private var portions: [Portion] = []
     /// The number of tokens in the full bucket.
     private let burst: Int64
-    /// The number of tokens that come back in a second.
+    /// The refill rate, in tokens per second.
     private let rate: Double
     /// How long an assignment is valid, in seconds: the time in which the bucket refills, and at least ten.
     private let life: Int64
-    /// The number of tokens that the bucket had when it answered last.
+    /// The number of tokens that the bucket had when it last answered.
     private var known: (tokens: Double, time: ClockTime)?
     /// Before this time, only new data planes get something.
     private var nextRound: ClockTime?
-    /// Before this time, the bucket is not asked, because nobody could answer for it.
+    /// The earliest time to retry after the bucket was unavailable.
     private var nextAttempt: ClockTime?
 
     /// How long to wait between two calls of ``next(at:)``, in nanoseconds.
-    public let pause: Int64
+    public private(set) var pause: Int64
+    /// The ``pause``, except while the burst runs out.
+    private let usualPause: Int64
+    /// How long an assignment should last at most, in seconds; infinite unless the demand exceeds the rate.
+    private var horizon = Double.infinity
 
     /// The maximum number of data planes that share a bucket at a node.
     public static let maximumPlanes = 1024
-    /// The shortest life of an assignment, in seconds. Envoy needs up to five to find another node.
+    /// The minimum lifetime of an assignment, in seconds. Envoy needs up to five to find another node.
     static let minimumLife: Int64 = 10
-    /// The longest one, in seconds: a year.
+    /// The maximum lifetime, in seconds: a year.
     static let maximumLife: Int64 = 365 * 86_400
     /// After this time without a request, in seconds, a data plane is told to forget the bucket.
     static let idleTime: Int64 = 60
-    /// The time between two reports of Envoy, in seconds.
+    /// Envoy's reporting interval, in seconds.
     private static let reportTime = 5.0
-    /// Any data plane may have so many requests at once, however few it has reported.
+    /// The minimum burst assumed for any data plane, whatever it has reported.
     private static let minimumNeed = 32.0
+    /// The minimum assumed while the bucket's burst is running out.
+    private static let minimumPacedNeed = 4.0
     /// The shortest ``pause``, in nanoseconds.
     public static let minimumPause: Int64 = 250_000_000
     /// The longest ``pause``, in nanoseconds.
@@ -72,15 +78,15 @@ public struct QuotaDivision: Sendable {
         rate = Double(bucket.terms.unit) * 1e9 / Double(max(1, bucket.terms.emissionInterval))
         let seconds = bucket.room / 1_000_000_000
         life = min(max(seconds, QuotaDivision.minimumLife), QuotaDivision.maximumLife)
-        pause = min(max(bucket.room / 128, QuotaDivision.minimumPause), QuotaDivision.maximumPause)
+        usualPause = min(max(bucket.room / 128, QuotaDivision.minimumPause), QuotaDivision.maximumPause)
+        pause = usualPause
     }
 
     public var isEmpty: Bool { planes.isEmpty }
 
     // MARK: Data planes
 
-    /// A data plane tells how many requests it had. The first report subscribes it. Returns false if there are too many
-    /// data planes.
+    /// Records a data plane's usage. The first report subscribes it. Returns false if there are too many data planes.
     public mutating func report(_ usage: QuotaUsage, from id: DataPlaneID, at now: ClockTime) -> Bool {
         if let i = planes.firstIndex(where: { $0.id == id }) {
             planes[i].report(usage, at: now)
@@ -91,13 +97,13 @@ public struct QuotaDivision: Sendable {
         return true
     }
 
-    /// A data plane has gone. It may use what it has until that ends.
+    /// Removes a data plane that has left. It may still use its assignment until that expires.
     public mutating func leave(_ id: DataPlaneID) { planes.removeAll { $0.id == id } }
 
-    /// The requests in a second that the data planes of this node have.
+    /// The total request rate of this node's data planes, per second.
     public var demand: Double { weights.reduce(0, +) }
 
-    /// Another node says what its data planes have.
+    /// Records another node's demand.
     public mutating func hear(_ demand: Double, from node: NodeID, at now: ClockTime) {
         share.hear(demand, from: node, at: now)
     }
@@ -110,6 +116,7 @@ public struct QuotaDivision: Sendable {
         step.orders = abandonIdle(at: now)
         let level = level(at: now)
         let share = share.limit(demand: demand, rate: rate, burst: burst, level: level, at: now)
+        pace(level: level)
         guard level >= 1, share >= 1, nextAttempt.map({ $0 <= now }) ?? true else {
             // Without any assignment, a data plane may let everything pass.
             step.orders += planes.indices.filter { !planes[$0].hasAssignment(at: now, life: life) }
@@ -124,7 +131,7 @@ public struct QuotaDivision: Sendable {
         return step
     }
 
-    /// The bucket has given the tokens, and will be full after `resetAfter` nanoseconds. Returns the assignments.
+    /// Records a successful purchase. The bucket will be full after `resetAfter` nanoseconds. Returns the assignments.
     public mutating func bought(resetAfter: Int64, at now: ClockTime) -> [Order] {
         known = (tokens(resetAfter: resetAfter), now)
         share.spend(portions.map(\.tokens).reduce(0, +))
@@ -139,8 +146,8 @@ public struct QuotaDivision: Sendable {
         }
     }
 
-    /// The bucket has too few tokens, and will be full after `resetAfter` nanoseconds; nil if nobody could answer for
-    /// it.
+    /// Records a refused purchase. The bucket will be full after `resetAfter` nanoseconds; nil means that it was
+    /// unavailable.
     public mutating func refused(resetAfter: Int64?, at now: ClockTime) {
         let cost = portions.map(\.tokens).reduce(0, +)
         portions = []
@@ -166,27 +173,44 @@ public struct QuotaDivision: Sendable {
         return min(Double(burst), known.tokens + rate * known.time.seconds(until: now))
     }
 
+    /// Makes assignments shorter as the burst runs out, so that all data planes run short together. Otherwise those
+    /// with few requests would keep admitting from their last assignments long after the others.
+    private mutating func pace(level: Double) {
+        (pause, horizon) = (usualPause, .infinity)
+        let excess = demand + share.othersDemand - rate
+        guard excess > 0 else { return }
+        // An assignment ends in time even if the demand of its data plane falls to an eighth.
+        let seconds = level / excess / 8
+        if level > QuotaDivision.minimumNeed + 4 * rate * Double(usualPause) / 1e9 {
+            pause = max(QuotaDivision.minimumPause, Int64(min(Double(usualPause), seconds * 1e9 / 8)))
+        }
+        horizon = max(seconds, 2 * Double(pause) / 1e9)
+    }
+
     /// The demand of each data plane, as far as it is known.
     private var weights: [Double] {
         let equal = rate / Double(planes.count)
         let demands = planes.compactMap(\.demand)
         // A new data plane is assumed to have the average demand.
         let average = demands.isEmpty ? equal : demands.reduce(0, +) / Double(demands.count)
-        // Every data plane gets something, since the next requests may come anywhere.
+        // Every data plane gets something, since the next requests may arrive at any of them.
         return planes.map { max($0.demand ?? average, equal / 32) }
     }
 
     /// The number of tokens that are worth buying for a data plane with this demand: enough until its next report, or a
-    /// part of the bucket in case its demand grows. More would be missing elsewhere, since nothing can be taken back.
+    /// part of the bucket in case its demand grows. Buying more would starve others, since nothing can be taken back.
     private func need(of demand: Double, level: Double) -> Double {
-        max(demand * (QuotaDivision.reportTime + Double(pause) / 1e9), level / 8, QuotaDivision.minimumNeed)
+        let untilReport = demand * (QuotaDivision.reportTime + Double(pause) / 1e9)
+        return min(
+            max(untilReport, level / 12, QuotaDivision.minimumNeed),
+            max(QuotaDivision.minimumPacedNeed, demand * horizon))
     }
 
     /// The data planes that should get new tokens now, with their demand. There are at most `maximumTokens` tokens for
     /// them.
     ///
-    /// An assignment replaces what is left of the one before. So the less the bucket has, the longer data planes have
-    /// to wait until theirs is used up.
+    /// An assignment replaces the remainder of the previous one. So the emptier the bucket, the more of its assignment
+    /// a data plane must use before it gets a new one.
     private func shares(
         of maximumTokens: Double, fullness: Double, at now: ClockTime
     ) -> [(index: Int, weight: Double)] {
@@ -202,12 +226,14 @@ public struct QuotaDivision: Sendable {
             // Its demand may have grown since its last report.
             let use = max(planes[i].demand ?? equal, equal * fullness / 2)
             let left = Double(assignment.tokens) - use * age
+            // Short assignments are replaced often, so their unused remainders would add up.
+            guard horizon >= QuotaDivision.reportTime else { return left <= 0 }
             let margin = need(of: weight, level: fullness * Double(burst)) / 8 + use * Double(pause) / 1e9
             return left <= min(maximumTokens * weight / total / 2, margin) * fullness
         }
     }
 
-    /// Notes what each data plane will get of `tokens`, and returns their sum.
+    /// Records what each data plane will get of `tokens`, and returns their sum.
     private mutating func divide(_ tokens: Int64, by shares: [(index: Int, weight: Double)]) -> Int64 {
         let total = shares.map(\.weight).reduce(0, +)
         portions = shares.map { i, weight in
@@ -215,7 +241,7 @@ public struct QuotaDivision: Sendable {
             return Portion(
                 plane: planes[i].id, tokens: Int64(share), rest: share - share.rounded(.down) + planes[i].rest)
         }
-        // The tokens that are left over go to those who have waited for one longest.
+        // Leftover tokens go to the data planes that have waited longest for one.
         let left = Int(clamping: tokens - portions.map(\.tokens).reduce(0, +))
         let order = portions.indices.sorted { (portions[$1].rest, $0) < (portions[$0].rest, $1) }
         for i in order.prefix(max(0, left)) {

@@ -5,7 +5,7 @@ public struct QuotaFigures: Equatable, Sendable {
     /// The buckets of all data planes.
     public var subscriptions = 0
     public var assignments: UInt64 = 0
-    /// The tokens in them.
+    /// The tokens in all assignments.
     public var tokens: UInt64 = 0
     /// The requests that data planes have reported.
     public var allowed: UInt64 = 0

@@ -7,13 +7,13 @@ public enum QuotaOrder: Hashable, Sendable {
     case abandon
 }
 
-/// Tokens that a data plane may use without asking. They replace what is left of its assignment before.
+/// Tokens that a data plane may use without asking. They replace what is left of its previous assignment.
 public struct QuotaAssignment: Hashable, Sendable {
     /// With 0, nothing is allowed.
     public var tokens: Int64
     /// How long it is valid after its arrival.
     public var seconds: Int64
-    /// Whether the data plane cannot have had an assignment before this one.
+    /// Whether this is certainly the data plane's first assignment.
     public var isFirst: Bool
 
     public init(tokens: Int64, seconds: Int64, isFirst: Bool = false) {

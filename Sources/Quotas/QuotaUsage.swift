@@ -2,7 +2,7 @@
 public struct QuotaUsage: Hashable, Sendable {
     public var allowed: UInt64
     public var denied: UInt64
-    /// Whether the data plane has just heard of the bucket, so that it cannot have an assignment from anybody.
+    /// Whether the bucket is new to the data plane. If so, it has no assignment from any node.
     public var isFirst: Bool
 
     public init(allowed: UInt64 = 0, denied: UInt64 = 0, isFirst: Bool = false) {

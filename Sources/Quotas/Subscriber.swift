@@ -3,11 +3,11 @@ import LimiterCore
 /// What is known about a data plane that has requests for a bucket.
 struct Subscriber: Sendable {
     let id: DataPlaneID
-    /// Its requests in a second, as its last report says; nil after the first one.
+    /// Its requests per second according to its last report; nil until the second report.
     private(set) var demand: Double?
-    /// What it was sent last.
+    /// The last assignment sent to it.
     private(set) var assignment: (tokens: Int64, time: ClockTime)?
-    /// Whether it cannot have an assignment from anybody.
+    /// Whether it certainly has no assignment from any node.
     private(set) var isNew: Bool
     /// The fraction of a token that it is still owed; negative after it has got more than its share.
     var rest = 0.0
@@ -15,7 +15,7 @@ struct Subscriber: Sendable {
     /// Requests since ``countedSince``.
     private var count = 0.0
     private var countedSince: ClockTime
-    /// When it reported a request last.
+    /// When it last reported a request.
     private var lastRequest: ClockTime
     /// The tokens that it may have used and has not reported.
     private var unreported: Int64
@@ -53,7 +53,7 @@ struct Subscriber: Sendable {
         unreported = max(0, unreported - allowed)
     }
 
-    /// Takes what it owes out of its new tokens, and returns the others.
+    /// Pays its debt from its new tokens, and returns the remainder.
     mutating func pay(_ tokens: Int64) -> Int64 {
         let paid = min(debt, tokens)
         debt -= paid
@@ -70,7 +70,7 @@ struct Subscriber: Sendable {
         assignment.map { $0.time.seconds(until: now) < Double(life) } ?? false
     }
 
-    /// Whether it has had no request for a long time, or none lately while nothing was left for it.
+    /// Whether it has had no request for a long time, or none recently while nothing was left for it.
     func isIdle(at now: ClockTime, life: Int64) -> Bool {
         demand == 0 && !hasAssignment(at: now, life: life)
             || lastRequest.seconds(until: now) >= Double(max(life, QuotaDivision.idleTime))

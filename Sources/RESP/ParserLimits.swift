@@ -22,8 +22,8 @@ public struct ParserLimits: Equatable, Sendable {
         self.isBeforeAuthentication = isBeforeAuthentication
     }
 
-    /// The limits for clients that have logged in, or need not. A request for tokens has 5 KB at most. Somewhat longer
-    /// keys are still read, so that the error can say what is wrong.
+    /// The limits for clients that have logged in, or do not have to. A request for tokens has 5 KB at most. Somewhat
+    /// longer keys are still read, so that the error can say what is wrong.
     public static let standard = ParserLimits(
         arguments: CommandParser.maximumArguments, bulk: 16 << 10, command: 64 << 10, inline: 16 << 10)
 

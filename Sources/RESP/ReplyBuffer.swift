@@ -98,7 +98,7 @@ public struct ReplyBuffer: ~Copyable {
         text.withUTF8 { bulk(UnsafeRawBufferPointer($0)) }
     }
 
-    /// Adds text for people: a verbatim string, or a bulk string in RESP2.
+    /// Adds human-readable text: a verbatim string, or a bulk string in RESP2.
     public mutating func verbatim(_ text: String) {
         guard version == .resp3 else { return bulk(text) }
         header(UInt8(ascii: "="), Int64(text.utf8.count + 4))

@@ -21,6 +21,8 @@ final class ConnectionHandler: ChannelDuplexHandler {
     private let slots: any SlotHandler
     private let totals: SharedCounts
     private var share: FrontendBudget.Share
+    /// The seat of the connection, until the client is known.
+    var strangerSeat: FrontendBudget.Seat?
     private let idleTimeout: TimeAmount?
     private let logger: Logger
     /// Nil after the connection has been closed.
@@ -110,6 +112,8 @@ final class ConnectionHandler: ChannelDuplexHandler {
             isInputClosed = true
             withdrawSlots()
             if isClosing { context.close(promise: nil) } else { proceed() }
+        } else if event is Dismissal, session.isSettled, !isClosing {
+            context.writeAndFlush(wrapOutboundOut(ByteBuffer(string: Gate.refusal)), promise: nil)
         }
         context.fireUserInboundEventTriggered(event)
     }
@@ -213,6 +217,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
 
     private func send(_ context: ChannelHandlerContext) {
         guard !session.output.isEmpty else { return }
+        if strangerSeat != nil, session.isAuthenticated { strangerSeat.take()?.recognize() }
         outgoing.clear()
         _ = session.output.withBytes { outgoing.writeBytes($0) }
         session.output.removeAll()
@@ -282,8 +287,8 @@ final class ConnectionHandler: ChannelDuplexHandler {
                 mailbox.eventLoop.execute {
                     let isWanted = mailbox.connection(number)?.take(answer, for: reply) ?? false
                     // The client has disconnected.
-                    if !isWanted, case .take(let id, _, _, _, _) = request, case .granted = answer {
-                        slots.submit(.giveBack(id)) { _ in }
+                    if !isWanted, case .take(let id, _, _, _, _) = request, case .granted(_, _, _, let kept) = answer {
+                        slots.submit(.giveBack(kept ?? id)) { _ in }
                     }
                 }
             }

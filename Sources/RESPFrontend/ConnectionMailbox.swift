@@ -7,8 +7,8 @@ final class ConnectionMailbox: LoopMailbox, @unchecked Sendable {
     private var connections: [UInt32: ConnectionHandler] = [:]
     private var lastNumber: UInt32 = 0
 
-    /// A number for a new connection, the upper half of those of its requests. No open connection has it, but numbers
-    /// of closed connections are reused after 2^32 others.
+    /// A number for a new connection. It forms the upper half of the connection's request numbers. No open connection
+    /// has it, but numbers of closed connections are reused after 2^32 others.
     func newNumber() -> UInt32 {
         eventLoop.preconditionInEventLoop()
         repeat { lastNumber &+= 1 } while connections[lastNumber] != nil

@@ -18,6 +18,8 @@ final class Gate: Sendable {
     /// The port on which the server listens. It may have been chosen by the system.
     private let port: Atomic<Int>
 
+    static let refusal = "-ERR max number of clients reached\r\n"
+
     init(
         options: RESPServer.Options, path: DecisionPath, totals: SharedCounts, mailboxes: [ConnectionMailbox],
         slots: any SlotHandler, logger: Logger
@@ -41,16 +43,17 @@ final class Gate: Sendable {
         guard !isClosed.load(ordering: .sequentiallyConsistent) else { throw ChannelError.ioOnClosedChannel }
         let (totals, budget) = (totals, options.budget)
         try options.prepareConnection?(channel)
-        guard budget.enter() else {
+        try ReadBuffers.use(for: channel, keptBytes: 2 << 10)
+        guard let seat = budget.enter(channel) else {
             totals.add(.refusedConnections)
             return try channel.pipeline.syncOperations.addHandler(
-                RefusingHandler(answer: "-ERR max number of clients reached\r\n"))
+                RefusingHandler(answer: Gate.refusal, budget: budget))
         }
         totals.add(.acceptedConnections)
         totals.add(.openConnections)
         channel.closeFuture.whenComplete { _ in
             totals.add(.openConnections, -1)
-            budget.leave()
+            seat.leave()
         }
         guard let mailbox = mailboxes[ObjectIdentifier(channel.eventLoop)] else {
             preconditionFailure("the connection's event loop does not belong to the server's group")
@@ -62,8 +65,9 @@ final class Gate: Sendable {
             number: mailbox.newNumber(), clientID: lastClient.add(1, ordering: .relaxed).newValue, peer: peer,
             options: options,
             path: path, totals: totals)
-        try channel.pipeline.syncOperations.addHandler(
-            ConnectionHandler(
-                session: session, mailbox: mailbox, slots: slots, totals: totals, options: options, logger: logger))
+        let handler = ConnectionHandler(
+            session: session, mailbox: mailbox, slots: slots, totals: totals, options: options, logger: logger)
+        handler.strangerSeat = seat
+        try channel.pipeline.syncOperations.addHandler(handler)
     }
 }

@@ -3,7 +3,7 @@ public import FrontendBudget
 public import NIOCore
 
 extension RESPServer {
-    /// Where the server listens, whom it lets in, and its limits.
+    /// The server's address, access control and limits.
     public struct Options: Sendable {
         /// An IP address or a host name.
         public var host: String
@@ -16,37 +16,31 @@ extension RESPServer {
         public var budget: FrontendBudget
         /// The maximum number of replies that wait on one connection. At this limit, no more commands are read. Replies
         /// that are ready also count if they are behind one that is not.
-        public var maximumWaiting: Int
+        public var maximumWaiting = 1024
         /// The maximum number of bytes of replies that wait on one connection. At this limit, no more commands are
         /// read. The last reply may exceed the limit.
-        public var maximumOutput: Int
+        public var maximumOutput = 256 << 10
         /// How long a connection may be idle. It is closed after this time at the earliest, and twice this time at the
         /// latest. Nil means forever.
         public var idleTimeout: TimeAmount?
         /// How long a graceful shutdown waits for the answers to earlier commands. Then it closes their connections.
         public var shutdownTime: TimeAmount
         /// The version that `HELLO` and `INFO` show.
-        public var version: String
+        public var version = "0.1.0"
         /// Called first for each new connection, for example to add TLS.
         public var prepareConnection: (@Sendable (any Channel) throws -> Void)?
 
         public init(
             host: String = "127.0.0.1", port: Int = 6380, access: PortAccess = .open,
-            budget: FrontendBudget = FrontendBudget(),
-            maximumWaiting: Int = 1024, maximumOutput: Int = 256 << 10, idleTimeout: TimeAmount? = .hours(1),
-            shutdownTime: TimeAmount = .seconds(5), version: String = "0.1.0",
-            prepareConnection: (@Sendable (any Channel) throws -> Void)? = nil
+            budget: FrontendBudget = FrontendBudget(), idleTimeout: TimeAmount? = .hours(1),
+            shutdownTime: TimeAmount = .seconds(5)
         ) {
             self.host = host
             self.port = port
             self.access = access
             self.budget = budget
-            self.maximumWaiting = maximumWaiting
-            self.maximumOutput = maximumOutput
             self.idleTimeout = idleTimeout
             self.shutdownTime = shutdownTime
-            self.version = version
-            self.prepareConnection = prepareConnection
         }
     }
 }

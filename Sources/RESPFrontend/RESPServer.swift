@@ -17,7 +17,7 @@ public import Slots
 /// The server for Redis clients.
 ///
 /// Requests that the node's table can decide are answered at once. The others go to the ``PendingRequestHandler``.
-/// Replies always have the order of the commands.
+/// Replies are always sent in the order of the commands.
 ///
 /// Run it as a service. A graceful shutdown stops accepting connections and reading commands. Each connection is closed
 /// when its commands are answered, or after ``Options/shutdownTime``.

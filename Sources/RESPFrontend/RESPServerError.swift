@@ -1,4 +1,4 @@
-/// Why the server does not run. The description says what to do.
+/// Why the server is not running. The description says what to do.
 public struct RESPServerError: Error, CustomStringConvertible {
     /// The kind of an error.
     public struct Code: Hashable, Sendable {

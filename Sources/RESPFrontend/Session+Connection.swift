@@ -88,7 +88,7 @@ extension Session {
     /// The password is a token or the port's own password. The user is the token's name, or `default`, which Redis
     /// clients send if they have only a password.
     private mutating func logIn(user: Int?, password: Int, _ bytes: UnsafeRawBufferPointer) -> Bool {
-        let name = user.map { argument($0, bytes) }.flatMap { $0 == "default" ? nil : $0 }
+        let name = user.map { Session.text(parser.argument($0, in: bytes)) }.flatMap { $0 == "default" ? nil : $0 }
         if options.access.isOpen, name == nil { return true }
         guard let token = options.access.token(parser.argument(password, in: bytes), name: name) else {
             fail("WRONGPASS invalid username-password pair or user is disabled.", .notAuthenticated)
@@ -120,7 +120,7 @@ extension Session {
         }
         var at = 2
         while at < parser.argumentCount {
-            let option = argument(at, bytes)
+            let option = Session.text(parser.argument(at, in: bytes))
             let left = parser.argumentCount - at - 1
             if option.lowercased() == "auth", left >= 2 {
                 credentials = at + 1
@@ -180,7 +180,7 @@ extension Session {
     }
 
     private mutating func client(_ bytes: UnsafeRawBufferPointer) {
-        let given = argument(1, bytes)
+        let given = Session.text(parser.argument(1, in: bytes))
         let subcommand = given.lowercased()
         let wanted: Int? =
             switch subcommand {
@@ -214,7 +214,7 @@ extension Session {
     }
 
     private mutating func setInfo(_ bytes: UnsafeRawBufferPointer) {
-        let attribute = argument(2, bytes).lowercased()
+        let attribute = Session.text(parser.argument(2, in: bytes)).lowercased()
         let value = argument(3, bytes)
         guard attribute == "lib-name" || attribute == "lib-ver" else {
             return fail("ERR Unrecognized option '\(Session.text(parser.argument(2, in: bytes)))'")

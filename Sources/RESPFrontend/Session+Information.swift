@@ -8,7 +8,7 @@ extension Session {
     mutating func info(_ bytes: UnsafeRawBufferPointer) {
         var wanted: Set<String> = []
         for i in 1..<max(1, parser.argumentCount) {
-            wanted.insert(String(decoding: parser.argument(i, in: bytes), as: UTF8.self).lowercased())
+            wanted.insert(Session.text(parser.argument(i, in: bytes)).lowercased())
         }
         let isAll = wanted.isEmpty || !wanted.isDisjoint(with: ["all", "default", "everything"])
         let statistics = totals.snapshot
@@ -46,7 +46,7 @@ extension Session {
             for command in commands { describe(command) }
             return
         }
-        let subcommand = String(decoding: parser.argument(1, in: bytes), as: UTF8.self).lowercased()
+        let subcommand = Session.text(parser.argument(1, in: bytes)).lowercased()
         switch subcommand {
         case "count": output.integer(Int64(commands.count))
         case "list":

@@ -25,7 +25,7 @@ extension Session {
         ask(limit, key: key, cost: quantity)
     }
 
-    /// `GCRA key max_burst tokens_per_period period [TOKENS count]`, where the period may be a fraction of seconds.
+    /// `GCRA key max_burst tokens_per_period period [TOKENS count]`, where the period may have fractional seconds.
     mutating func gcra(_ bytes: UnsafeRawBufferPointer) {
         guard parser.argumentCount == 5 || parser.argumentCount == 7 else {
             return refuse(.badArguments, wrongNumberText(.gcra))

@@ -2,7 +2,7 @@ import LimiterCore
 import RESP
 package import Slots
 
-/// The commands for slots: the right to be in progress.
+/// The commands for slots, which limit concurrency.
 extension Session {
     /// `MR.ENTER rule key [CLIENT name] [WAIT milliseconds]`. The reply is an identifier, the slot, its generation and
     /// the lease in milliseconds, or nothing if no slot is free in time.
@@ -56,17 +56,17 @@ extension Session {
         slotRequests.append((replies.append(.waitingForSlot(request)), request))
     }
 
-    /// Handles the answer to a request for a slot. Returns whether somebody has waited for it.
+    /// Handles the answer to a request for a slot. Returns whether a reply was waiting for it.
     package mutating func answered(_ number: UInt32, _ answer: SlotAnswer) -> Bool {
         guard case .waitingForSlot(let request) = replies[number] else { return false }
         let mark = output.count
         switch answer {
-        case .granted(let slot, let generation, let lease):
+        case .granted(let slot, let generation, let lease, let kept):
             if case .renew = request {
                 output.integer(lease / 1_000_000)
             } else {
                 output.array(count: 4)
-                output.bulk(request.id.description)
+                output.bulk((kept ?? request.id).description)
                 output.integer(Int64(slot))
                 output.integer(Int64(clamping: generation))
                 output.integer(lease / 1_000_000)
@@ -80,25 +80,27 @@ extension Session {
                 "ERR \(SlotTable.maximumClaims) callers have a slot or wait for one; try again when some have given theirs back"
             )
         case .refused(.full), .refused(.forgotten): output.null()
+        case .unavailable(.timeout):
+            output.error("CLUSTERDOWN no majority of the nodes answered in time; try again, or ask another node")
         case .unavailable(let cause): output.error(cause.errorText)
         }
         let bytes = output.cut(from: mark)
-        if case .take(let id, _, _, _, _) = request, case .granted = answer {
-            replies[number] = .granted(id, bytes)
+        if case .take(let id, _, _, _, _) = request, case .granted(_, _, _, let kept) = answer {
+            replies[number] = .granted(kept ?? id, bytes)
         } else {
             replies[number] = .bytes(bytes)
         }
         return true
     }
 
-    /// The slots for which the client waits until somebody has finished.
+    /// The slots that the client is waiting for.
     package var awaitedSlots: [SlotID] {
         replies.waiting.compactMap { reply in
             if case .waitingForSlot(.take(let id, _, _, _, let wait)) = reply, wait > 0 { id } else { nil }
         }
     }
 
-    /// The slots that the client has, and has not heard of.
+    /// The slots that were granted to the client but not yet reported to it.
     package var unknownSlots: [SlotID] {
         replies.waiting.compactMap { if case .granted(let id, _) = $0 { id } else { nil } }
     }

@@ -3,7 +3,7 @@ package import LimiterCore
 package import RESP
 package import Slots
 
-/// The state of one client's connection: bytes go in; replies come out, and requests that only the runtime can decide.
+/// The state of one client's connection. It consumes bytes, and produces replies and requests for the runtime.
 ///
 /// It does no I/O: ``ConnectionHandler`` passes the input and sends the output. All commands of one read are decided
 /// with one reading of the clock, taken after the bytes arrived.
@@ -15,7 +15,7 @@ package struct Session: ~Copyable {
         var libraryVersion = ""
     }
 
-    /// The number of this connection in its ``ConnectionMailbox``: the upper half of those of its requests.
+    /// The number of this connection in its ``ConnectionMailbox``: the upper half of its request numbers.
     let number: UInt32
     /// The number that `CLIENT ID` shows. It is unique in this server.
     let clientID: Int

@@ -8,16 +8,17 @@ public enum ChangeOutcome: Equatable, Sendable {
         /// This leader has not committed an entry of its own yet, or is handing over to another node; try again in a
         /// moment.
         case notReady
-        /// The voters are changing just now; try again when that is complete.
+        /// The voters are already changing; try again when that is complete.
         case changingVoters
         /// The driver does not allow changes yet (``RaftNode/mayChangeMembers``).
         case notAllowed
-        /// No cluster can have these members: there is no voter, a node is named twice, or there are more than
+        /// The membership is invalid: there is no voter, a node is named twice, or there are more than
         /// ``Member/maximumMembers``.
         case impossible
     }
 
-    /// The wish is in the log at this place. If it is committed there, this leader and all later ones work towards it.
+    /// The requested membership is in the log at this position. If it is committed there, this leader and all later
+    /// ones work towards it.
     case appended(index: LogIndex, term: Term)
     case refused(Refusal)
 }

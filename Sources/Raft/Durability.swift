@@ -67,9 +67,9 @@ struct Durability: Sendable {
     /// The next write, to be carried out by the driver.
     mutating func takeWrite(_ state: HardState, log: RaftLog, messagesAfterSync: [Message]) -> Write {
         let mustSync = mustWrite(state, lastIndex: log.lastIndex)
-        // The hard state reaches the disk before the entries of the same write, and a crash may come in between. Then a
-        // commit index that includes those entries would declare older ones committed that they were to replace. So it
-        // only includes what is durable already. It is just a hint, so it travels with writes that are needed anyway.
+        // The hard state reaches the disk before the entries of the same write, and a crash may come in between. If the
+        // commit index included the new entries, it would then mark the old entries in their place as committed. So it
+        // includes only what is already durable. It is just a hint, so it travels with writes that are needed anyway.
         var hardState = state
         hardState.commit = max(writtenHardState.commit, min(state.commit, durableIndex))
         let entries = firstUnwritten <= log.lastIndex ? Array(log.entries(firstUnwritten...log.lastIndex)) : []

@@ -15,7 +15,7 @@ package struct Electorate: Sendable {
         outgoing = all.indices.filter { membership.outgoing.contains(all[$0]) }
     }
 
-    /// The position for which an answer of `sender` counts, or nil if it counts for none.
+    /// The position that `sender`'s answers count towards; nil if they do not count.
     package func position(of sender: Member) -> Int? {
         members.firstIndex(of: sender) ?? members.firstIndex { $0.includes(sender) }
     }

@@ -28,16 +28,15 @@ public struct Entry: Codable, Equatable, Sendable {
         self.payload = payload
     }
 
-    /// What an entry counts towards every limit in bytes: its payload, and a flat charge so that empty entries are not
-    /// free.
+    /// The entry's size for all byte limits: its payload plus a flat charge so that empty entries are not free.
     public var weight: Int { payload.count + Entry.overhead }
 
     /// The flat charge, in bytes; about what an entry costs on the wire and on the disk beside its payload.
     public static let overhead = 32
 }
 
-/// The term and vote that must be durable before a node answers for them (figure 2: "persistent state"), and the commit
-/// index, a hint that saves work after a restart.
+/// The term and vote that must be durable before a node replies (figure 2: "persistent state"), and the commit index, a
+/// hint that saves work after a restart.
 public struct HardState: Equatable, Sendable {
     /// The latest term that the node has heard of.
     public var term: Term

@@ -1,3 +1,2 @@
-// Raft's interface names nodes and positions in the log: whoever imports it can use them without importing `Basics`,
-// too.
+// Raft's interface uses node ids and log positions from `Basics`. This re-export saves users a second import.
 @_exported public import Basics

@@ -5,7 +5,7 @@
 public struct Member: Codable, Hashable, Sendable {
     /// The node.
     public var id: NodeID
-    /// The number of its disk. It is 0 if this one is not known yet, or if the driver does not tell disks apart. Then
+    /// The number of its disk. It is 0 if the disk is not known yet, or if the driver does not tell disks apart. Then
     /// any disk counts, except one that was empty when it joined an existing cluster.
     public var disk: UInt64
 
@@ -19,7 +19,7 @@ public struct Member: Codable, Hashable, Sendable {
         self.disk = disk
     }
 
-    /// Marks the number of a disk that was empty when it got the number, and on a node that knew no members.
+    /// The bit in a disk number that marks a disk that started empty, on a node that knew no members.
     private static let beganEmpty: UInt64 = 1 << 63
 
     /// The number for a disk that has none yet. It stays 0 if the driver does not tell disks apart.
@@ -27,10 +27,10 @@ public struct Member: Codable, Hashable, Sendable {
         beganEmpty && random != 0 ? random | Member.beganEmpty : random & ~Member.beganEmpty
     }
 
-    /// Whether what `other` says counts for this member.
+    /// Whether messages from `other` count for this member.
     ///
-    /// If the log does not name the member's disk yet, that disk was there before disks had numbers. So one that began
-    /// empty is not it, and knows nothing of its promises.
+    /// If the log does not name the member's disk yet, that disk predates disk numbers. A disk that started empty must
+    /// be a different one, and knows nothing of its promises.
     func includes(_ other: Member) -> Bool {
         id == other.id && (disk == other.disk || disk == 0 && other.disk & Member.beganEmpty == 0)
     }

@@ -8,7 +8,7 @@ extension Membership {
     func firstStep(to roster: Roster) -> Membership {
         let current = voters.map(\.id)
         var next = self
-        // A voter that is a learner, too, has a new disk.
+        // A voter that is also a learner has a new disk.
         next.learners = (roster.voters + roster.learners).filter { !current.contains($0) || learners.contains($0) }
             .sorted()
         let keepsVoters = roster.voters == current && !next.learners.contains { current.contains($0) }
@@ -24,7 +24,7 @@ extension Membership {
         return next
     }
 
-    /// Takes back ``replacingDisk(of:)``.
+    /// Undoes ``replacingDisk(of:)``.
     func keepingDisk(of node: NodeID) -> Membership {
         var next = self
         next.learners.removeAll { $0 == node }

@@ -14,7 +14,7 @@ public struct Membership: Codable, Equatable, Sendable {
     /// The nodes that get the log and do not vote, in ascending order. A node that is also a voter has a new disk, and
     /// votes again once that has caught up.
     public var learners: [NodeID]
-    /// The members that the cluster is on its way to, or nil if it has them. Each leader goes on with the change.
+    /// The target membership; nil once the cluster has reached it. Each new leader continues the change.
     public var wanted: Roster?
 
     /// A membership with these parts.
@@ -41,7 +41,7 @@ public struct Membership: Codable, Equatable, Sendable {
         voters.contains { $0.id == node } || outgoing.contains { $0.id == node } || learners.contains(node)
     }
 
-    /// The members that the cluster is on its way to, or has.
+    /// The target membership, or the current one if no change is in progress.
     public var heading: Roster { wanted ?? Roster(voters: voters.map(\.id), learners: learners) }
 
     /// Whether the member can be elected. A member that is about to leave still can, since the others may need it to
@@ -68,7 +68,7 @@ extension Membership {
         return writer.bytes
     }
 
-    /// Decodes members. Throws if no correct node can have written the bytes.
+    /// Decodes members. Throws if no correct node could have written the bytes.
     public init(encoded bytes: some Collection<UInt8>) throws(DecodingFailure) {
         var reader = ByteReader(bytes)
         let voters = try reader.readMembers()
@@ -85,23 +85,23 @@ extension Membership {
         }
         try reader.finish()
         self.init(voters: voters, outgoing: outgoing, learners: learners, wanted: wanted)
-        // There is only one way to write them.
+        // Accept only the canonical encoding.
         guard isConsistent, encoded.elementsEqual(bytes) else {
-            throw DecodingFailure("members that no cluster can have: \(self)")
+            throw DecodingFailure("invalid membership: \(self)")
         }
     }
 
     /// During a change, new voters and voters with new disks are learners, too.
     static let maximumLearnersInChange = RaftNode.maximumLearners + 2 * RaftNode.maximumVoters
 
-    /// Whether a correct node can have written this.
+    /// Whether a correct node could have written this.
     var isConsistent: Bool {
         if isUnknown { return self == Membership() }
         let heading = heading
         return voters.count <= RaftNode.maximumVoters && outgoing.count <= RaftNode.maximumVoters
             && voters.map(\.id).isStrictlyAscending && outgoing.map(\.id).isStrictlyAscending
             && learners.isStrictlyAscending && heading.isPossible
-            // A learner is wanted, or it is a voter with a new disk.
+            // Each learner is either in the target membership or a voter with a new disk.
             && learners.allSatisfy { node in
                 heading.voters.contains(node) || heading.learners.contains(node)
                     || (voters + outgoing).contains { $0.id == node }

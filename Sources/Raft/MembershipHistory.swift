@@ -1,5 +1,4 @@
-/// The members in the order in which the log names them. So the earlier ones come back if a new leader replaces the
-/// entry that changed them.
+/// The memberships in log order. If a new leader overwrites a membership entry, the previous membership applies again.
 package struct MembershipHistory: Sendable {
     package struct Record: Equatable, Sendable {
         /// The entry that brought these members; 0 if they were given at the start.

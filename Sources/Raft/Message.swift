@@ -31,8 +31,8 @@ public struct Message: Codable, Equatable, Sendable {
         case preVote(lastIndex: LogIndex, lastTerm: Term, round: UInt64)
         /// Answers a pre-vote. It promises nothing.
         case preVoteResponse(granted: Bool, round: UInt64)
-        /// RequestVote (paper, figure 2). `isTransfer` if the leader asked for this election: then also those who still
-        /// hear the leader vote (thesis 4.2.3).
+        /// RequestVote (paper, figure 2). `isTransfer` means that the leader asked for this election. Nodes then vote
+        /// even if they still hear from the leader (thesis 4.2.3).
         case vote(lastIndex: LogIndex, lastTerm: Term, isTransfer: Bool = false)
         /// Answers a vote request. If granted, the vote is durable.
         case voteResponse(granted: Bool)
@@ -41,16 +41,16 @@ public struct Message: Codable, Equatable, Sendable {
         case append(previousIndex: LogIndex, previousTerm: Term, commit: LogIndex, entries: [Entry])
         /// "My durable log equals yours up to and including `match`."
         case appendResponse(match: LogIndex)
-        /// "My log has another entry at `previousIndex`, or none." The hint is this node's last entry at or before
+        /// "My log has a different entry at `previousIndex`, or none." The hint is this node's last entry at or before
         /// `previousIndex` whose term is not later than the refused one.
         case appendRejection(previousIndex: LogIndex, hintIndex: LogIndex, hintTerm: Term)
-        /// Tells that the leader is alive. `commit` is never beyond what the receiver acknowledged; `sequence` is the
+        /// Shows that the leader is alive. `commit` is never beyond what the receiver acknowledged; `sequence` is the
         /// leader's tick count.
         case heartbeat(commit: LogIndex, sequence: UInt64)
         /// Answers the heartbeat of this `sequence`. `context` is the sender's ``RaftNode/heartbeatContext``.
         case heartbeatResponse(sequence: UInt64, context: [UInt8])
-        /// "Count on nothing of mine after `match`." Answers a heartbeat whose commit index is beyond the part of the
-        /// log that this node knows to equal the leader's. It has restarted since it acknowledged more, perhaps from
+        /// "Do not rely on my log after `match`." Answers a heartbeat whose commit index is beyond the part of the log
+        /// that this node knows to equal the leader's. It has restarted since it acknowledged more, perhaps from
         /// another disk.
         case unmatched(match: LogIndex)
         /// "This disk has acknowledged entry `index` of `term` to me in this term." Answers a follower that lacks the

@@ -1,4 +1,4 @@
-/// An error for a message that no correct node of this cluster can have sent.
+/// An error for a message that no correct node of this cluster could have sent.
 ///
 /// Close the connection and tell an operator. The cause is a wrong configuration, a disk that lost what it had synced,
 /// or a bug.

@@ -10,11 +10,11 @@ struct Progress: Sendable {
         case snapshot(SnapshotTransfer)
     }
 
-    /// The member. Its disk is that of the first answer, if the log does not name it.
+    /// The member. If the log does not name its disk, the leader takes the disk from its first answer.
     var member: Member
-    /// Whether its copies do not count yet, or will never.
+    /// Whether it is a learner, whose copies do not count towards a majority.
     var isLearner = false
-    /// Whether its answers count for the voter in whose place it is. They do not if it has lost the voter's disk.
+    /// Whether its answers count for the voter at this position. They do not if it has lost the voter's disk.
     var counts = true
     /// The tick until which a removed node still gets the log; nil for members.
     var leavesAt: UInt64?
@@ -26,8 +26,8 @@ struct Progress: Sendable {
     var inflights: Inflights
     /// When the last message of this term came from it, in ticks.
     var lastContact: UInt64
-    /// The last entry when it became a learner, or when it came with another disk. Only what it acknowledges from here
-    /// on is certainly on its present disk.
+    /// The last entry when it became a learner, or when it returned with a different disk. Only what it acknowledges
+    /// from here on is certainly on its present disk.
     var learnerSince: LogIndex
     /// The commit index that the last append carried.
     var commitSent: LogIndex = 0

@@ -60,7 +60,7 @@ package struct RaftLog: Sendable {
         return entries[start..<end]
     }
 
-    /// What the entries of `range` weigh together.
+    /// The total weight of the entries in `range`.
     package func weight(of range: ClosedRange<LogIndex>) -> Int {
         entries(range).reduce(0) { $0 + $1.weight }
     }

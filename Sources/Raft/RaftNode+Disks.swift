@@ -1,7 +1,13 @@
-/// Nodes that have restarted with an older copy of their own disk (decision 16).
+/// Nodes that have restarted with an empty disk, or an older copy of their own (decision 16).
 extension RaftNode {
-    /// The leader's side. Returns false if nobody can know, since the entry was compacted or disks are not told apart,
-    /// or if the node must not know, since its members cannot change.
+    /// Whether `peer` would mistake this node's new disk for the one that it has lost. An older version does not tell
+    /// disks apart, so it would count votes and acknowledgements that may break the lost disk's promises.
+    func wouldBeMistaken(by peer: Member) -> Bool {
+        peer.disk == 0 && !mayChangeMembers && !Member(id: id).includes(ownMember)
+    }
+
+    /// The leader's side. Returns false if it cannot ask: the entry was compacted, disks have no numbers, or membership
+    /// changes are disabled.
     mutating func askWhetherForgotten(_ position: Int) -> Bool {
         let follower = progress[position]
         guard mayChangeMembers, follower.member.disk != 0, let term = log.term(at: follower.match) else { return false }
@@ -15,8 +21,8 @@ extension RaftNode {
         guard disk != 0, disk == self.disk, entry.index > log.baseIndex, log.term(at: entry.index) != entry.term else {
             return
         }
-        // The old disk may also have voted, in this term or a later one, and nobody can say for whom. So it never
-        // speaks again, and this node goes on as a member that has promised nothing.
+        // The old disk may also have voted, in this term or a later one, and nobody can say for whom. So its number is
+        // retired, and this node continues as a member that has promised nothing.
         self.disk = Member.number(generator.next() | 1, beganEmpty: true)
         outboxAfterSync = []
         pendingAcknowledgement = nil

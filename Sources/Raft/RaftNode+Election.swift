@@ -6,16 +6,16 @@ extension RaftNode {
     /// Stands for election now, or asks for pre-votes first if the configuration says so.
     public mutating func campaign() {
         guard mayStand else { return noticeRemoval() }
-        if configuration.preVote {
+        if configuration.usesPreVote {
             startPreVote()
         } else {
             startCampaign()
         }
     }
 
-    /// Says that the process of a node has ended, as far as others can tell. If it led, the voters wait no longer.
+    /// Reports that a node's process seems to have ended. If it was the leader, the voters skip the election timeout.
     ///
-    /// They stand in the order of their ids, so that they do not split the votes. If the leader lives after all, its
+    /// They stand in the order of their ids, so that they do not split the votes. If the leader is still alive, its
     /// next heartbeat restores everything.
     public mutating func processEnded(of node: NodeID) {
         guard role == .follower, leader == node else { return }
@@ -25,8 +25,8 @@ extension RaftNode {
         electionDeadline = min(electionDeadline, now + 1 + UInt64(predecessors) * configuration.heartbeatTicks)
     }
 
-    /// Stands for election because the leader asked for it. No pre-votes: the others hear the leader and would refuse
-    /// them.
+    /// Stands for election because the leader asked for it. No pre-votes: the others hear from the leader and would
+    /// refuse them.
     mutating func standForLeader() {
         if mayStand { startCampaign(isTransfer: true) }
     }
@@ -48,7 +48,7 @@ extension RaftNode {
         if mayStand { startCampaign() }
     }
 
-    /// Asks for pre-votes. Nothing has to be durable for that, since a question promises nothing.
+    /// Asks for pre-votes. Nothing has to be durable for that, since a pre-vote promises nothing.
     private mutating func startPreVote() {
         role = .preCandidate
         leader = nil
@@ -153,9 +153,9 @@ extension RaftNode {
     mutating func adoptTerm(of message: Message) throws(PeerViolation) -> Bool {
         switch message.body {
         case .preVote:
-            // A question changes nothing. If the sender's term is really newer, a later message will show it.
+            // A pre-vote changes nothing. If the sender's term is really newer, a later message will show it.
             return true
-        case .vote(_, _, isTransfer: false) where configuration.checkQuorum && hearsLeader:
+        case .vote(_, _, isTransfer: false) where configuration.checksQuorum && hearsLeader:
             // Its term is not adopted either, since that would depose the leader as well.
             _ = dismiss(message.from)
             return false
@@ -166,8 +166,8 @@ extension RaftNode {
             guard message.term - term <= Self.maximumTermJump else {
                 let previous = term
                 // Forged messages can drive the terms of correct nodes far apart. If these nodes adopted nothing from
-                // each other, they could never elect a leader again. So each message raises the term by what is
-                // allowed.
+                // each other, they could never elect a leader again. So each message raises the term by the maximum
+                // step.
                 enter(term + Self.maximumTermJump)
                 throw PeerViolation(
                     .malformed,
@@ -260,9 +260,11 @@ extension RaftNode {
         let isFirstRefusal = !granted && !answers.contains(false)
         record(granted, from: voter)
         // A majority had promised its votes a moment ago, so another candidate was about as fast. If it wins, its first
-        // heartbeat comes long before the retry. If nobody wins, both try again after times that differ, and the
-        // cluster does not stay without a leader for another full timeout.
-        if isFirstRefusal, configuration.preVote { electionDeadline = min(electionDeadline, now + drawRetryDelay()) }
+        // heartbeat comes long before the retry. If nobody wins, both try again after different delays, and the cluster
+        // does not stay without a leader for another full timeout.
+        if isFirstRefusal, configuration.usesPreVote {
+            electionDeadline = min(electionDeadline, now + drawRetryDelay())
+        }
     }
 
     // MARK: - Time
@@ -277,8 +279,8 @@ extension RaftNode {
             + generator.next(below: configuration.electionTicks - configuration.heartbeatTicks)
     }
 
-    /// Steps down if this leader did not hear a majority within `electionTicks`. Clients should not wait for a leader
-    /// that cannot commit, and the other nodes may elect one that can.
+    /// Steps down if this leader did not hear from a majority within `electionTicks`. Clients should not wait for a
+    /// leader that cannot commit, and the other nodes may elect one that can.
     mutating func checkQuorum() {
         let heardFrom = majority { progress[$0].member == ownMember ? now : progress[$0].lastContact }
         quorumDeadline = heardFrom + configuration.electionTicks + 1

@@ -1,13 +1,14 @@
-/// Changes of the members: section 6 of the paper, section 4 of the thesis.
+/// Membership changes: section 6 of the paper, section 4 of the thesis.
 ///
-/// The wish is in the log, and each leader works towards it, one step at a time (`Membership+Changes.swift`). A voter
-/// whose disk was lost or replaced is another member, so the leader replaces it in the same way, by itself.
+/// The target membership is in the log, and each leader works towards it one step at a time
+/// (`Membership+Changes.swift`). A voter whose disk was lost or replaced is a different member, so the leader
+/// automatically replaces it in the same way.
 extension RaftNode {
     /// Makes `roster` the members of the cluster. Only the leader can do this.
     ///
     /// New voters first get the log, and do not vote before they have caught up. So a slow or dead one does no harm.
     /// Then all voters change at once. Each step takes a tick and a commit. During a change, another call replaces the
-    /// wish, unless the voters are changing just then.
+    /// target, unless the voters are already changing.
     public mutating func change(to roster: Roster) -> ChangeOutcome {
         guard role == .leader else { return .refused(.notLeader) }
         guard mayChangeMembers else { return .refused(.notAllowed) }
@@ -20,10 +21,10 @@ extension RaftNode {
         return .appended(index: log.lastIndex, term: term)
     }
 
-    /// The entry that removed this node from the cluster, or nil if it belongs to it as far as it knows. A removed node
-    /// never stands for election, and its process can stop.
+    /// The entry that removed this node from the cluster, or nil if the node knows of none. A removed node never stands
+    /// for election, and its process can stop.
     public var removedSince: LogIndex? {
-        // If there are newer members in the log now, and it is one of them, it was added again.
+        // If the log has a newer membership that includes this node, the node was added again.
         guard let removal, removal.known == log.memberships.latest || !membership.contains(id) else { return nil }
         return removal.index
     }
@@ -76,6 +77,16 @@ extension RaftNode {
             && !places.contains { progress[$0].isLearner && isRecentlyActive($0) }
     }
 
+    /// Whether the disk that a learner would replace has acknowledged its own replacement. This happens when a volume
+    /// is mounted late. The empty folder that stood in for it is then gone, and must not become a voter.
+    private func oldDiskIsBack(of learner: Progress) -> Bool {
+        progress.indices.contains { position in
+            let voter = progress[position]
+            return voter.member.id == learner.member.id && !voter.isLearner && voter.match >= learner.learnerSince
+                && isRecentlyActive(position)
+        }
+    }
+
     /// The wanted voters with their disks; nil until all new ones and a majority have caught up.
     private func caughtUpVoters(_ wanted: Roster) -> [Member]? {
         var voters: [Member] = []
@@ -88,6 +99,7 @@ extension RaftNode {
             let isReady = node == id || (isRecentlyActive(position) && progress[position].match >= catchUpMark.index)
             // What it acknowledged before it became a learner may have been on a disk that it has lost.
             if isNew, !isReady || progress[position].match < progress[position].learnerSince { return nil }
+            if isNew, oldDiskIsBack(of: progress[position]) { return nil }
             if isReady { ready += 1 }
             voters.append(progress[position].member)
         }
@@ -99,7 +111,7 @@ extension RaftNode {
         followMembers()
     }
 
-    // MARK: - Whom the leader sends to
+    // MARK: - The leader's followers
 
     /// Keeps what is known about members that stay. Nodes that were removed still get the log for a while, so that they
     /// learn of their removal.
@@ -109,12 +121,12 @@ extension RaftNode {
             before.first { member.includes($0.member) } ?? newProgress(of: member)
         }
         let learners = membership.learners.map { node in
-            // A voter that is a learner, too, has a new disk, about which nothing is known.
+            // A voter that is also a learner has a new disk, about which nothing is known.
             let known = before.first {
                 $0.member.id == node && ($0.isLearner || !electorate.members.contains { $0.id == node })
             }
             guard var known else { return newProgress(of: Member(id: node)) }
-            // Its disk may have been replaced while it was no learner.
+            // Its disk may have been replaced while it was not a learner.
             if !known.isLearner || known.leavesAt != nil { known.learnerSince = log.lastIndex }
             return known
         }
@@ -140,7 +152,7 @@ extension RaftNode {
         electorate.reached { progress[$0].counts ? value($0) : 0 }
     }
 
-    /// The position of the follower that sent an answer, or nil if the answer counts for none.
+    /// The position of the follower that sent an answer, or nil if the answer does not count.
     mutating func recognise(_ sender: Member) -> Int? {
         // A learner may have any disk. A voter that has lost its disk is replaced as soon as members can change.
         if let position = progress.firstIndex(where: {
@@ -157,8 +169,8 @@ extension RaftNode {
         }) {
             // Nodes of older versions do not name their disks.
             guard sender.disk != 0 else { return position }
-            // A learner has promised nothing, so it can start again with another disk. A voter has. If its disk began
-            // empty, it gets the log, and the others must decide without it until members can change.
+            // A learner has promised nothing, so it can start again with another disk. A voter has made promises. If
+            // its disk began empty, it gets the log, and the others must decide without it until members can change.
             let isLearner = progress[position].isLearner
             progress[position] = newProgress(of: sender).with(isLearner: isLearner)
             progress[position].counts = isLearner || electorate.members[position].includes(sender)
@@ -173,7 +185,7 @@ extension RaftNode {
 
     // MARK: - Leaving
 
-    /// Tells removed nodes that they are, once they have the entry that says so. Called at each tick.
+    /// Notifies removed nodes once they have the entry that removes them. Called at each tick.
     mutating func dismissRemoved() {
         guard let last = progress.last, last.leavesAt != nil else { return }
         let removal = log.memberships.latest.index
@@ -221,7 +233,7 @@ extension RaftNode {
         if role != .follower { becomeFollower() }
     }
 
-    /// Called if no leader is heard: the log may say why.
+    /// Called when the leader is silent. The log may show that this node was removed.
     mutating func noticeRemoval() {
         if let index = removal(of: id), log.memberships.named(id, before: index) {
             removal = Removal(index: index, known: log.memberships.latest)

@@ -14,7 +14,7 @@ extension RaftNode {
         guard leader == id || mayChangeMembers else { return .refused(.notAllowed) }
         guard reads.count < configuration.maximumWaitingReads else { return .refused(.tooManyReads) }
         lastRead.number += 1
-        reads.append(WaitingRead(id: lastRead, deadline: now + readPatience))
+        reads.append(WaitingRead(id: lastRead, deadline: now + readTimeout))
         if leader == id {
             noteReadRequest(lastRead)
         } else {
@@ -23,16 +23,16 @@ extension RaftNode {
         return .waiting(lastRead)
     }
 
-    private var readPatience: UInt64 { 2 * configuration.electionTicks }
+    private var readTimeout: UInt64 { 2 * configuration.electionTicks }
 
     // MARK: - The leader's side
 
     mutating func noteReadRequest(_ id: ReadID) {
-        // Beyond the limit, the reader gives up by itself.
+        // Drop reads over the limit. The reader will time out.
         guard role == .leader, readRequests.count < configuration.maximumWaitingReads else { return }
         // A new leader may not know yet what is committed. But all of it comes before the leader's first own entry.
         readRequests.append(
-            ReadRequest(id: id, index: max(commitIndex, firstOwnIndex), deadline: now + readPatience))
+            ReadRequest(id: id, index: max(commitIndex, firstOwnIndex), deadline: now + readTimeout))
     }
 
     /// Whether reads wait for a heartbeat. Those that arrive while one is under way wait for its answers, and share the
@@ -93,7 +93,7 @@ extension RaftNode {
 /// A read that this node has asked for.
 struct WaitingRead: Sendable {
     let id: ReadID
-    /// The tick at which it is given up.
+    /// The tick at which it expires.
     let deadline: UInt64
     /// How far the log must be applied, once the leader has answered.
     var index: LogIndex?

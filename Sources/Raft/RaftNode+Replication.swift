@@ -90,7 +90,7 @@ extension RaftNode {
         heartbeatDeadline = now + configuration.heartbeatTicks
         heartbeatSequence = max(now, heartbeatSequence + 1)
         for position in progress.indices where progress[position].member.id != id {
-            // After `match`, the follower's log may contain other entries than those committed here.
+            // After `match`, the follower's log may contain entries that differ from those committed here.
             let commit = min(commitIndex, progress[position].match)
             send(.heartbeat(commit: commit, sequence: heartbeatSequence), to: progress[position].member.id)
         }
@@ -185,7 +185,7 @@ extension RaftNode {
         answerReads()
         switch progress[position].state {
         case .probe(awaiting: true):
-            // The peer is there, so the probe or its answer may have been lost.
+            // The peer is alive, so the probe or its answer may have been lost.
             progress[position].state = .probe(awaiting: false)
             replicationDue = true
         case .replicate:

@@ -1,7 +1,7 @@
 /// Sending the state machine's state to a follower whose next entry was compacted away: section 7 of the paper.
 ///
-/// A chunk is sent when the one before it is answered. The answer says how much is there, so a transfer goes on where
-/// it was even if the leader changes, as long as the new leader's snapshot has the same bytes.
+/// The leader sends a chunk once the previous one is answered. The answer says how many bytes have arrived. So a new
+/// leader can resume the transfer, as long as its snapshot has the same bytes.
 extension RaftNode {
     // MARK: - The leader's side
 
@@ -12,14 +12,14 @@ extension RaftNode {
         transfer.sentAt = now
         progress[position].state = .snapshot(transfer)
         let chunk = SnapshotChunk(
-            index: snapshot.index, term: snapshot.term, members: snapshot.members,
+            lastEntry: (index: snapshot.index, term: snapshot.term), members: snapshot.members,
             totalBytes: UInt64(snapshot.data.count), checksum: transfer.checksum, offset: UInt64(transfer.offset),
             bytes: Array(snapshot.data[transfer.offset..<end]))
         send(.snapshotChunk(chunk), to: progress[position].member.id)
     }
 
     /// Sends the last chunk again if it has been unanswered for too long; called when the follower shows that it is
-    /// there.
+    /// alive.
     mutating func retryChunk(to position: Int) {
         guard case .snapshot(var transfer) = progress[position].state, let sentAt = transfer.sentAt else { return }
         guard now >= sentAt + configuration.electionTicks else { return }
@@ -33,7 +33,7 @@ extension RaftNode {
     ) throws(PeerViolation) {
         guard role == .leader, let position = recognise(sender) else { return }
         progress[position].lastContact = now
-        // About a transfer that is over, or about a chunk that was answered before.
+        // Ignore answers about a finished transfer or an already acknowledged chunk.
         guard case .snapshot(var transfer) = progress[position].state,
             transfer.snapshot.index == index, transfer.snapshot.term == snapshotTerm,
             transfer.sentAt != nil, offset == UInt64(transfer.offset)
@@ -59,7 +59,7 @@ extension RaftNode {
                     "the leader's snapshot ends with entry \(chunk.index) of term \(chunk.term), but the committed one "
                         + "here is of term \(own)")
             }
-            // Nothing new in it. The acknowledgement tells the leader where to go on.
+            // Nothing new in it. The acknowledgement tells the leader where to continue.
             acknowledge(commitIndex)
             return
         }
@@ -72,7 +72,7 @@ extension RaftNode {
         }
         var staged = IncomingSnapshot(chunk)
         if let incoming, incoming.isSame(as: staged) { staged = incoming }
-        // The copy here must be the only one, or every chunk would copy all before it.
+        // Keep the buffer uniquely referenced, or each chunk would copy all earlier ones.
         incoming = nil
         if chunk.offset == UInt64(staged.data.count) { staged.data += chunk.bytes }
         guard UInt64(staged.data.count) == chunk.totalBytes else {
@@ -88,7 +88,7 @@ extension RaftNode {
         guard snapshot.checksum == chunk.checksum else {
             throw PeerViolation(
                 .corruptSnapshot,
-                "the snapshot of entry \(chunk.index) from node \(peer) has another checksum than announced; "
+                "the snapshot of entry \(chunk.index) from node \(peer) does not match its announced checksum; "
                     + "it will be fetched again from the start")
         }
         install(snapshot)

@@ -20,15 +20,15 @@ extension RaftNode {
     /// The term of the entry at `index`, or nil if it was compacted or is not there yet.
     public func term(at index: LogIndex) -> Term? { log.term(at: index) }
 
-    /// The entries held from `index` on, committed or not: as many as weigh at most `maximumBytes` together, but at
-    /// least one if there is one.
+    /// The entries from `index` on, committed or not, up to a total weight of `maximumBytes`. The first entry is
+    /// included even if it is larger.
     public func entries(from index: LogIndex, maximumBytes: Int = .max) -> [Entry] {
         let start = max(index, log.firstIndex)
         guard start <= log.lastIndex else { return [] }
         return Array(log.entries(from: start, bytes: maximumBytes, atLeastOne: true))
     }
 
-    /// The members of the cluster, as the newest entry about them in this node's log names them, committed or not.
+    /// The latest membership in this node's log, committed or not.
     public var membership: Membership { log.memberships.latest.members }
 
     /// The members after the entry at `index`.
@@ -40,7 +40,8 @@ extension RaftNode {
     /// A view of this node and, if it leads, of its followers.
     public var status: Status {
         Status(
-            id: id, role: role, term: term, leader: leader, firstIndex: firstIndex, lastIndex: lastIndex,
+            id: id, isVoter: membership.canElect(ownMember), role: role, term: term, leader: leader,
+            firstIndex: firstIndex, lastIndex: lastIndex,
             commitIndex: commitIndex, appliedIndex: appliedIndex, durableIndex: durableIndex,
             snapshotIndex: snapshotIndex, ticks: now,
             peers: progress.indices.filter { progress[$0].member.id != id }.map { peerStatus($0) })
@@ -55,9 +56,10 @@ extension RaftNode {
             case .snapshot: .snapshot
             }
         return PeerStatus(
-            id: progress.member.id, isVoter: !progress.isLearner && progress.leavesAt == nil, match: progress.match,
+            id: progress.member.id, isVoter: !progress.isLearner && progress.leavesAt == nil && progress.counts,
+            match: progress.match,
             next: progress.next, state: state,
-            recentlyActive: isRecentlyActive(position))
+            isRecentlyActive: isRecentlyActive(position))
     }
 
     func isRecentlyActive(_ position: Int) -> Bool {

@@ -3,8 +3,8 @@ extension RaftNode {
     /// Asks `target` to lead instead of this node, for example before this process stops.
     ///
     /// The target first gets the entries it lacks. Then it stands for election at once, without pre-votes, and the
-    /// others vote for it although they still hear this leader. That takes about two round trips instead of an election
-    /// timeout.
+    /// others vote for it although they still hear from this leader. That takes about two round trips instead of an
+    /// election timeout.
     ///
     /// Until then this node refuses proposals with ``ProposalOutcome/Refusal/transferringLeadership``. If it still
     /// leads after ``Configuration/electionTicks``, the transfer has failed: ``transferTarget`` is nil, and proposals
@@ -28,8 +28,7 @@ extension RaftNode {
     /// The node that this leader has asked to take over, until that succeeds or fails.
     public var transferTarget: NodeID? { transfer?.target }
 
-    /// Stops leading at once, and does not stand for election again before the writes that are under way now are
-    /// durable.
+    /// Stops leading at once, and does not stand for election again until the writes now in flight are durable.
     ///
     /// For a node whose disk does not finish its writes. Such a leader could go on committing with the disks of the
     /// others, but would never apply what it commits. The follower that is least behind is asked to stand for election.
@@ -38,7 +37,7 @@ extension RaftNode {
         standsAfterWrite = durability.lastNumber
         guard role != .follower else { return }
         if role == .leader, let successor = bestSuccessor {
-            // What was proposed is not lost with this leader's term if the others have it.
+            // Replicate first, so that pending proposals survive this leader's term.
             if replicationDue { replicate() }
             send(.timeoutNow, to: successor)
         }
@@ -74,6 +73,6 @@ extension RaftNode {
 /// A leader's attempt to make another node lead.
 struct LeadershipTransfer: Sendable {
     let target: NodeID
-    /// The tick at which the attempt has failed.
+    /// The tick at which the attempt times out.
     let deadline: UInt64
 }

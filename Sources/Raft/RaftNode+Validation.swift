@@ -1,5 +1,5 @@
-/// Checks of messages before anything is done with them. Nothing from outside is trusted: otherwise one node could send
-/// a number that overflows in all others, and end them.
+/// Validates messages before they are handled. No external input is trusted. Otherwise one node could crash all the
+/// others with a number that overflows.
 extension RaftNode {
     func validate(_ message: Message) throws(PeerViolation) {
         guard message.to == id else {

@@ -6,7 +6,7 @@
 /// The driver feeds it events (``tick()``, ``step(_:)``, ``propose(_:)``, ``written(_:)``) and carries out what
 /// ``takeReady()`` returns. The same events in the same order always give the same results.
 ///
-/// It differs from the paper's figure 2 in this:
+/// It differs from the paper's figure 2 as follows:
 /// - PreVote and CheckQuorum (thesis 9.6, 6.2) are on by default.
 /// - Appends leave before the leader's own write is durable (thesis 10.2.1). Its own copy counts towards a commit only
 ///   after ``written(_:)``, and so does its own vote.
@@ -63,7 +63,7 @@ public struct RaftNode: Sendable {
     var firstOwnIndex: LogIndex = 0
     var heartbeatSequence: UInt64 = 0
     var catchUpMark = CatchUpMark(lastIndex: 0, now: 0, period: 0)
-    /// The voters whose nodes have answered from another disk than the log names.
+    /// The voters whose nodes have answered from a different disk than the log names.
     var replacedDisks: [NodeID] = []
     var readRequests: [ReadRequest] = []
 
@@ -74,8 +74,8 @@ public struct RaftNode: Sendable {
     var standsAfterWrite: UInt64 = 0
 
     // A follower's state.
-    /// The last entry up to which an append of this term has shown the log to equal the leader's, since this node
-    /// started. (Committed entries are equal anyway.)
+    /// The log matches the leader's up to this entry, as shown by appends in this term since this node started.
+    /// (Committed entries always match.)
     var matchedIndex: LogIndex = 0
     var incoming: IncomingSnapshot?
     /// The acknowledgement to send to the leader of this term; later ones include earlier ones.
@@ -102,12 +102,12 @@ public struct RaftNode: Sendable {
         }
     }
 
-    /// Whether this node may use what an older version does not know: entries about members, and messages about reads,
+    /// Whether this node may use features that older versions lack: entries about members, and messages about reads,
     /// removed nodes and lost disks. During a rolling upgrade, set it to false until no node of the older version is
     /// left.
     ///
-    /// Without it, members cannot change. A node that comes back with an empty disk gets the log, but does not count as
-    /// a voter before this is true.
+    /// While it is false, members cannot change. A node that returns with an empty disk gets the log, but does not
+    /// count as a voter until this is true.
     public var mayChangeMembers = true
 
     /// The limit of ``heartbeatContext``.
@@ -123,7 +123,7 @@ public struct RaftNode: Sendable {
     /// billion a second they would last 146 years.
     static let absurd: UInt64 = 1 << 62
 
-    /// By how much one message can raise this node's term.
+    /// How much one message can raise this node's term.
     ///
     /// An election takes tens of milliseconds at least, so no correct node gets this far ahead within a year of
     /// campaigning alone. A term that was adopted can never be taken back. Without this limit, one forged message with
@@ -131,8 +131,8 @@ public struct RaftNode: Sendable {
     /// billions of them.
     static let maximumTermJump: UInt64 = 1 << 32
 
-    /// How far a snapshot may be ahead of this node's log: nine years at a million entries a second. Nothing else that
-    /// arrives can move the end of the log by more than it brings.
+    /// How far a snapshot may be ahead of this node's log: nine years at a million entries a second. Any other message
+    /// can extend the log only by the entries that it carries.
     static let maximumIndexJump: UInt64 = 1 << 48
 
     /// A node that starts with the state on its disk.
@@ -146,7 +146,7 @@ public struct RaftNode: Sendable {
     ///   - restored: the state on the disk. The state machine starts at its snapshot, and gets the committed entries
     ///     after it again.
     ///   - newDisk: a random number for the disk, used if `restored` has none. With 0, a node that lost its data is
-    ///     taken for what it was before, and that can lose committed entries.
+    ///     mistaken for its former self, and that can lose committed entries.
     ///   - seed: decides the election timeouts. It should differ between nodes and between starts.
     public init(
         id: NodeID, voters: [NodeID], configuration: Configuration = Configuration(),
@@ -177,7 +177,7 @@ public struct RaftNode: Sendable {
 
     // MARK: - Events
 
-    /// Says that one unit of time has passed. The cost is constant unless something is due.
+    /// Reports that one unit of time has passed. The cost is constant unless something is due.
     public mutating func tick() {
         now += 1
         expireReads()
@@ -187,7 +187,7 @@ public struct RaftNode: Sendable {
             advanceChange()
             dismissRemoved()
             if now >= heartbeatDeadline { broadcastHeartbeat() }
-            if configuration.checkQuorum, now >= quorumDeadline { checkQuorum() }
+            if configuration.checksQuorum, now >= quorumDeadline { checkQuorum() }
         } else if now >= electionDeadline {
             campaign()
         }
@@ -200,6 +200,8 @@ public struct RaftNode: Sendable {
     /// - Throws: if no correct node of this cluster can have sent it.
     public mutating func step(_ message: Message) throws(PeerViolation) {
         try validate(message)
+        // Expected if a disk is lost during an upgrade.
+        guard !wouldBeMistaken(by: message.sender) else { return }
         if message.term > term {
             guard try adoptTerm(of: message) else { return }
         } else if message.term < term {
@@ -255,7 +257,7 @@ public struct RaftNode: Sendable {
         }
     }
 
-    /// Says that the writes up to and including `number` are durable.
+    /// Reports that the writes up to and including `number` are durable.
     public mutating func written(_ number: UInt64) {
         // Reports may come late or twice. A number that was reported before changes nothing.
         durableSnapshot = durability.complete(number) ?? durableSnapshot
@@ -305,7 +307,7 @@ public struct RaftNode: Sendable {
         return snapshot
     }
 
-    /// Says that the last messages to `peer` are probably lost, for example because a connection was closed.
+    /// Reports that the last messages to `peer` are probably lost, for example because a connection was closed.
     public mutating func unreachable(_ peer: NodeID) {
         guard role == .leader, peer != id else { return }
         for position in progress.indices where progress[position].member.id == peer {

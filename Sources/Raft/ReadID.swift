@@ -3,7 +3,7 @@
 public struct ReadID: Codable, Hashable, Sendable {
     /// The node that reads.
     public var node: NodeID
-    /// A random number for the start of its process.
+    /// A random number chosen when its process started.
     public var start: UInt64
     /// The count of its reads since then.
     public var number: UInt64
@@ -22,7 +22,7 @@ public enum ReadOutcome: Equatable, Sendable {
     public enum Refusal: Equatable, Sendable {
         /// No leader is known; try again after an election.
         case noLeader
-        /// Another node leads, and it may be of a version that does not know reads (``RaftNode/mayChangeMembers``).
+        /// Another node leads, and it may run a version that does not support reads (``RaftNode/mayChangeMembers``).
         case notAllowed
         /// Too many reads are waiting (``RaftNode/Configuration/maximumWaitingReads``). One read can serve many
         /// clients.

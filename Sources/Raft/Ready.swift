@@ -45,7 +45,7 @@ public struct Write: Equatable, Sendable {
     /// Whether log entries after the snapshot's index survive it. False in every write of a `RaftNode`: a log that
     /// agrees with a received snapshot needs none of it. A driver that persists what
     /// ``RaftNode/compact(through:state:)`` returned keeps them.
-    public var entriesKeptAfterSnapshot: Bool
+    public var entriesKeptAfterSnapshot = false
     /// The new hard state, if the term, the vote or the commit index has changed. The commit index is only a hint. It
     /// may be old, because a new one alone causes no write.
     public var hardState: HardState?
@@ -58,12 +58,11 @@ public struct Write: Equatable, Sendable {
 
     /// A write with these parts. By default it must be synced.
     public init(
-        number: UInt64, snapshot: Snapshot? = nil, entriesKeptAfterSnapshot: Bool = false, hardState: HardState? = nil,
-        entries: [Entry] = [], mustSync: Bool = true, messagesAfterSync: [Message] = []
+        number: UInt64, snapshot: Snapshot? = nil, hardState: HardState? = nil, entries: [Entry] = [],
+        mustSync: Bool = true, messagesAfterSync: [Message] = []
     ) {
         self.number = number
         self.snapshot = snapshot
-        self.entriesKeptAfterSnapshot = entriesKeptAfterSnapshot
         self.hardState = hardState
         self.entries = entries
         self.mustSync = mustSync

@@ -6,22 +6,22 @@ public struct SnapshotChunk: Codable, Equatable, Sendable {
     public var term: Term
     /// The members of the cluster after that entry.
     public var members: Membership
-    /// The size of the whole, in bytes.
+    /// The size of the whole snapshot, in bytes.
     public var totalBytes: UInt64
-    /// ``Snapshot/checksum`` of the whole. It shows whether pieces from different leaders belong together.
+    /// ``Snapshot/checksum`` of the whole snapshot. It shows whether pieces from different leaders belong together.
     public var checksum: UInt64
-    /// Where the piece begins in the whole.
+    /// The offset of this piece in the snapshot.
     public var offset: UInt64
     /// The piece.
     public var bytes: [UInt8]
 
     /// A piece as it is sent.
     public init(
-        index: LogIndex, term: Term, members: Membership, totalBytes: UInt64, checksum: UInt64, offset: UInt64,
+        lastEntry: (index: LogIndex, term: Term), members: Membership, totalBytes: UInt64, checksum: UInt64,
+        offset: UInt64,
         bytes: [UInt8]
     ) {
-        self.index = index
-        self.term = term
+        (index, term) = lastEntry
         self.members = members
         self.totalBytes = totalBytes
         self.checksum = checksum

@@ -3,7 +3,7 @@
 struct SnapshotTransfer: Sendable {
     let snapshot: Snapshot
     let checksum: UInt64
-    /// The bytes before it have arrived.
+    /// The number of bytes that have arrived.
     var offset = 0
     /// The tick at which the chunk at `offset` was sent, or nil if it is to be sent.
     var sentAt: UInt64?

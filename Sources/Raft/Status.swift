@@ -11,6 +11,8 @@ public enum Role: Equatable, Sendable {
 public struct Status: Equatable, Sendable {
     /// The node.
     public var id: NodeID
+    /// Whether its vote counts, as far as it knows.
+    public var isVoter: Bool
     /// Its role in this term.
     public var role: Role
     /// The latest term that it has heard of.
@@ -32,7 +34,7 @@ public struct Status: Equatable, Sendable {
     /// Ticks since the node started.
     public var ticks: UInt64
     /// The nodes that get the log from this one: the other voters in ascending order, then the learners, and then those
-    /// that were removed a moment ago. Empty unless this node leads. A voter that has a new disk is there twice.
+    /// that were removed a moment ago. Empty unless this node leads. A voter that has a new disk is listed twice.
     public var peers: [PeerStatus]
 }
 
@@ -42,7 +44,7 @@ public struct PeerStatus: Equatable, Sendable {
     public enum State: Equatable, Sendable {
         /// Looking for where the logs agree.
         case probe
-        /// Up to date, or on the way there by appends.
+        /// Up to date, or catching up through appends.
         case replicate
         /// Being sent a snapshot.
         case snapshot
@@ -59,5 +61,5 @@ public struct PeerStatus: Equatable, Sendable {
     /// How the leader sends to it now.
     public var state: State
     /// Whether it was heard from within the last `electionTicks`.
-    public var recentlyActive: Bool
+    public var isRecentlyActive: Bool
 }

@@ -3,7 +3,7 @@
 public struct TraceEvent: Equatable, Sendable {
     /// What happened.
     public enum Kind: Equatable, Sendable {
-        /// The node's disk has forgotten promises, so it goes on as another member.
+        /// The node's disk has forgotten promises, so it continues as a new member.
         case renewed(insteadOf: Member)
         /// `currentTerm` is now the event's term.
         case enteredTerm
@@ -39,7 +39,7 @@ public struct TraceEvent: Equatable, Sendable {
 }
 
 extension RaftNode {
-    /// What this node did in the event since it had the state `earlier`.
+    /// What this node has done since `earlier`, its state before the event.
     ///
     /// Nodes are values, so a driver that wants a trace keeps a copy from before each event. Without a trace, nothing
     /// is recorded and it costs nothing. Linear in the number of uncommitted entries.

@@ -38,10 +38,11 @@ extension Recording {
         private static let linesPerPart = 4_096
     }
 
-    /// The recording as text. `started` is the time of its start as ISO 8601 has it, and `length` its length in
-    /// nanoseconds; later requests are left out.
+    /// The recording as text. `started` is the start time in ISO 8601, and `length` its length in nanoseconds; later
+    /// requests are left out.
     public func files(rules: [Rule], started: String, length: Int64) -> Files {
         let order = order(until: length)
+        let demands = firstDemands(order)
         var numbers: [Int: Int] = [:]
         var (heads, names): ([String], [String]) = ([], [])
         let limits = Dictionary(rules.map { ($0.name, $0.limit) }) { first, _ in first }
@@ -51,7 +52,7 @@ extension Recording {
             let number = numbers[request.key] ?? numbers.count
             if number == numbers.count {
                 numbers[request.key] = number
-                heads.append(head(of: request.key, number: number, limits: limits))
+                heads.append(head(of: request.key, number: number, demand: demands[request.key], limits: limits))
                 names.append(Recording.name(keys[request.key].key.name, number: number))
             }
             lines.append((at, Recording.line(request, of: sources[request.source], at: at, number: number)))
@@ -65,20 +66,37 @@ extension Recording {
         return Files(head: head, lines: lines, names: names)
     }
 
-    /// The requests' places in ``requests``, with the times since the start, in this order.
+    /// The indices into ``requests`` with their times since the start, sorted by time.
     private func order(until end: Int64) -> [(place: Int, at: Int64)] {
         var order: [(place: Int, at: Int64)] = []
         for (place, request) in requests.enumerated() {
-            // What seems to be a little earlier came at the start.
+            // Clamp slightly earlier times to the start.
             let at = max(0, request.at + sources[request.source].offset)
             if at <= end { order.append((place, at)) }
         }
         return order.sorted { a, b in a.at != b.at ? a.at < b.at : a.place < b.place }
     }
 
-    private func head(of key: Int, number: Int, limits: [String: Limit]) -> String {
+    /// What a node holds of a nearly full bucket, in nanoseconds: an allowance, and the rest of the one before.
+    private static let lentToEachNode: Int64 = 150_000_000
+    private static let second: Int64 = 1_000_000_000
+
+    /// For each key, the tokens that it asked for in its first second; infinite if it did not get them all.
+    private func firstDemands(_ order: [(place: Int, at: Int64)]) -> [Double] {
+        var demands = [Double](repeating: 0, count: keys.count)
+        var starts = [Int64](repeating: .max, count: keys.count)
+        for (i, at) in order {
+            let (key, record) = (requests[i].key, requests[i].record)
+            starts[key] = min(starts[key], at)
+            guard at - starts[key] < Recording.second else { continue }
+            demands[key] += record.outcome == .allowed ? Double(record.cost) : .infinity
+        }
+        return demands
+    }
+
+    private func head(of key: Int, number: Int, demand: Double, limits: [String: Limit]) -> String {
         let (name, _, sightings) = keys[key]
-        // Where a process has asked first, the bucket was as it says.
+        // Take the bucket's initial state from the process that asked first.
         guard
             let first = sightings.min(by: { $0.at + sources[$0.source].offset < $1.at + sources[$1.source].offset })
         else { preconditionFailure("a key that no process has seen") }
@@ -87,11 +105,17 @@ extension Recording {
         if name.terms == nil { text += ",\"rule\":\(RuleFile.quoted(name.rule))" }
         let hasRuleLimit = limits[name.rule].map { BucketTerms($0).hasSameArithmetic(as: terms) } ?? false
         if !hasRuleLimit { text += ",\"limit\":\(Recording.limit(terms))" }
-        let tokens = Double(first.left) / Double(terms.emissionInterval) * Double(terms.unit)
+        // Allowances make a bucket look used. Under a generous limit they are thousands of tokens, which would empty
+        // the bucket of a stricter one in a replay. A key that stays below its rate has not used them.
+        let rate = Double(Recording.second) / Double(terms.emissionInterval) * Double(terms.unit)
+        let lent = Recording.lentToEachNode * Int64(nodes.count)
+        let isOnlyLent = first.left >= terms.tolerance - lent && demand < rate
+        let tokens =
+            Double(isOnlyLent ? terms.tolerance : first.left) / Double(terms.emissionInterval) * Double(terms.unit)
         return text + ",\"tokens\":\((tokens * 1_000).rounded() / 1_000)}"
     }
 
-    /// The limit of a bucket as rules write it. Their shortest period is a millisecond.
+    /// The limit of a bucket in rule syntax, where the shortest period is a millisecond.
     private static func limit(_ terms: BucketTerms) -> String {
         let times = max(1, (RuleFile.minimumPeriod + terms.emissionInterval - 1) / terms.emissionInterval)
         let (tokens, period) = (Amount(terms.unit) * times, Amount(terms.emissionInterval) * times)

@@ -3,16 +3,16 @@ import LimiterCore
 
 /// A recording of a cluster's traffic, put together from the batches of all processes.
 ///
-/// Each process has a clock of its own. The batch that took the shortest way shows best how the clocks differ.
+/// Each process has its own clock. The batch with the shortest delay gives the best estimate of its offset.
 public struct Recording: Sendable {
     struct Key: Hashable, Sendable {
         var rule: String
         var name: [UInt8]
-        /// Only if callers bring the limit, which then belongs to the bucket's identity.
+        /// Set only if callers supply the limit, which is then part of the bucket's identity.
         var terms: BucketTerms?
     }
 
-    /// What a process says of a key.
+    /// A key's state as one process reports it.
     struct Sighting: Sendable {
         var source: Int
         /// By the process's clock.
@@ -41,39 +41,52 @@ public struct Recording: Sendable {
         var keys: [UInt32: Int] = [:]
     }
 
-    /// The maximum number of keys. If there are more, the recording goes on with half of them.
+    /// The maximum number of keys. If there are more, the recording continues with half of them.
     public static let maximumKeys = 100_000
-    /// The maximum number of requests. Then the recording is over.
+    /// The maximum number of requests. The recording ends when it is reached.
     public static let maximumRequests = 2_000_000
     /// The maximum number of processes: clients come and go. Further ones are left out.
     static let maximumSources = 65_536
 
     /// Only keys with at most this sample number are recorded.
     public private(set) var sampled: UInt32
+    /// The value of ``sampled`` at the start.
+    private let requested: UInt32
     private(set) var sources: [Source] = []
     private var places: [UInt64: Int] = [:]
     private(set) var keys: [(key: Key, sample: UInt32, sightings: [Sighting])] = []
     private var numbers: [Key: Int] = [:]
     private(set) var requests: [Request] = []
+    private var silences: [UInt32: Silence] = [:]
 
     /// A recording of the keys whose sample number is at most `sampled`.
-    public init(sampled: UInt32 = .max) { self.sampled = sampled }
+    public init(sampled: UInt32 = .max) { (self.sampled, requested) = (sampled, sampled) }
 
     /// Whether there is no room for more requests.
     public var isFull: Bool { requests.count >= Recording.maximumRequests }
 
-    /// The part of all keys that is recorded.
+    /// The fraction of all keys that is recorded.
     public var part: Double { (Double(sampled) + 1) / 4_294_967_296 }
 
     /// The nodes that have sent something.
-    public var nodes: Set<UInt32> { Set(sources.map(\.node)) }
+    public var nodes: Set<UInt32> { Set(silences.keys) }
+
+    /// Nodes send ten batches a second, even empty ones. A pause of more nanoseconds than this is a gap.
+    private static let maximumPause: Int64 = 700_000_000
+
+    /// The longest gap in the batches of a node before `end`, in nanoseconds since the start; nil if there is none.
+    public func gap(of node: UInt32, until end: Int64) -> Range<Int64>? {
+        let longest = silences[node, default: Silence()].longest(until: end)
+        return longest.upperBound - longest.lowerBound > Recording.maximumPause ? longest : nil
+    }
 
     /// The number of requests that did not arrive.
     public var lost: UInt64 { sources.reduce(0) { $0 &+ ($1.total > $1.received ? $1.total - $1.received : 0) } }
 
     /// Takes a batch that came from `node`, or from one of its clients, `time` nanoseconds after the start.
     public mutating func add(_ batch: RecordedBatch, of node: UInt32, at time: Int64) {
-        guard let source = place(of: batch, node, at: time) else { return }
+        guard !isLeftOver(batch, at: time), let source = place(of: batch, node, at: time) else { return }
+        silences[sources[source].node, default: Silence()].hear(at: time)
         sources[source].offset = min(sources[source].offset, time - batch.madeAt.ns)
         sources[source].total = max(sources[source].total, batch.total)
         // The first request of each new key.
@@ -93,6 +106,13 @@ public struct Recording: Sendable {
             guard key >= 0 else { continue }
             requests.append(Request(key: key, source: source, at: batch.madeAt.ns - request.age, record: request))
         }
+    }
+
+    /// Whether a batch was made for an earlier recording, by a process that had not heard of this one yet.
+    private func isLeftOver(_ batch: RecordedBatch, at time: Int64) -> Bool {
+        guard places[batch.process] == nil, time < Recording.maximumPause else { return false }
+        // A new recorder counts its keys from 0, and shrinks its sample only when it is full.
+        return batch.firstKey > 0 || batch.sampled < requested && batch.keys.count < Recorder.maximumKeys
     }
 
     private mutating func place(of batch: RecordedBatch, _ node: UInt32, at time: Int64) -> Int? {
@@ -122,7 +142,7 @@ public struct Recording: Sendable {
     /// The number of keys that do not belong to the sample.
     private static let leftOut = -1
 
-    /// Goes on with fewer keys, and forgets all requests of the others.
+    /// Shrinks the sample of keys, and drops all requests for the other keys.
     private mutating func shrink(to sampled: UInt32) {
         self.sampled = sampled
         var places: [Int] = []

@@ -13,7 +13,7 @@ public struct RecordingStream: Sendable {
 
     public init() {}
 
-    /// Takes the next bytes of the answer. Returns the batches that are complete with them.
+    /// Consumes the next bytes of the response. Returns the batches that they complete.
     public mutating func read(
         _ bytes: some Collection<UInt8>
     ) throws(DecodingFailure) -> [(node: UInt32, batch: RecordedBatch)] {

@@ -1,3 +1,5 @@
+import LimiterCore
+
 /// A position in a text. Line and column begin with 1; the column counts Unicode scalars.
 package struct Position: Equatable, Sendable {
     package var line: Int
@@ -8,6 +10,15 @@ package struct Position: Equatable, Sendable {
     package init(line: Int, column: Int) {
         self.line = line
         self.column = column
+    }
+
+    /// Moves past a byte of UTF-8. The column counts scalars, so continuation bytes do not count.
+    mutating func advance(over byte: UInt8) {
+        if byte == UInt8(ascii: "\n") {
+            self = Position(line: line + 1, column: 1)
+        } else if byte & 0xC0 != 0x80 {
+            column += 1
+        }
     }
 }
 
@@ -59,7 +70,13 @@ package struct Document: Sendable {
         for scalar in text.unicodeScalars.prefix(40) {
             excerpt.unicodeScalars.append(scalar.properties.generalCategory == .control ? "\u{FFFD}" : scalar)
         }
-        return text.unicodeScalars.count > 40 ? excerpt + "…" : excerpt
+        return text.unicodeScalars.dropFirst(40).isEmpty ? excerpt : excerpt + "…"
+    }
+
+    /// Returns a key or a value, unless it would take too long to compare.
+    static func checked(_ text: String, at position: Position) throws(DocumentError) -> String {
+        guard text.hasTooManyMarks else { return text }
+        throw DocumentError(position: position, message: "more than \(String.maximumMarks) combining marks in a row")
     }
 
     /// Whether an unquoted word means "no value" in YAML or JSON.

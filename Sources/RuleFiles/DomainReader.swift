@@ -45,12 +45,15 @@ struct DomainReader {
         var domain: String
         var parent: Int?
         var path: [(key: String, value: String)] = []
+        /// The path in messages.
+        var trail = ""
 
         /// Its name in messages.
-        var text: String {
-            path.isEmpty
-                ? "domain '\(Document.excerpt(domain))'"
-                : "descriptor '\(path.map { Document.excerpt($0.value.isEmpty ? $0.key : "\($0.key)=\($0.value)") }.joined(separator: " > "))'"
+        var text: String { path.isEmpty ? "domain '\(Document.excerpt(domain))'" : "descriptor '\(trail)'" }
+
+        mutating func descend(key: String, value: String) {
+            trail += (path.isEmpty ? "" : " > ") + Document.excerpt(value.isEmpty ? key : "\(key)=\(value)")
+            path.append((key, value))
         }
     }
 
@@ -74,20 +77,13 @@ struct DomainReader {
                 reader.report(item.position, "\(place.text): a descriptor has no 'key'")
                 continue
             }
-            if value.isEmpty, key.hasSuffix("*") {
-                reader.report(
-                    item.position,
-                    "\(place.text): a key cannot end with '*': write the whole key (without a value, all values match), "
-                        + "or a 'value' that ends with '*'")
-                continue
-            }
             guard max(key.utf8.count, value.utf8.count) <= Descriptor.maximumTextBytes else {
                 reader.report(
                     item.position, "\(place.text): at most \(Descriptor.maximumTextBytes) bytes a key and a value")
                 continue
             }
             var below = place
-            below.path.append((key, value))
+            below.descend(key: key, value: value)
             if let first = joined.updateValue(item.position, forKey: value.isEmpty ? key : key + "_" + value) {
                 reader.report(
                     item.position, "\(below.text): the same key and value as in line \(first.line): keep one of them")
@@ -111,7 +107,7 @@ struct DomainReader {
         let isQuota = flag(fields["quota_mode"], path: place.text, name: "quota_mode")
         for name in ["detailed_metric", "value_to_metric"] { _ = flag(fields[name], path: place.text, name: name) }
         descriptor.sharesBucket = flag(fields["share_threshold"], path: place.text, name: "share_threshold")
-        if let node = fields["share_threshold"], descriptor.sharesBucket, !value.contains("*") {
+        if let node = fields["share_threshold"], descriptor.sharesBucket, !(key + value).contains("*") {
             reader.report(node.position, "\(place.text): 'share_threshold' needs a value with '*'")
         }
         if let node = fields["rate_limit"] {

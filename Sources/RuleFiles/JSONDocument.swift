@@ -1,11 +1,14 @@
-/// A strict parser for JSON (RFC 8259) with a limit on nesting.
+/// A strict parser for JSON (RFC 8259) with limits on nesting and size.
 package struct JSONDocument {
     private let bytes: [UInt8]
     private var offset = 0
     private var position = Position.start
+    private var values = 0
 
     /// The maximum depth of nested lists and mappings. Rules need five levels.
     static let maximumDepth = 16
+    /// The maximum number of values, lists and mappings.
+    static let maximumValues = 500_000
 
     /// Parses `text`, which must contain exactly one value. `start` is its place in the whole file.
     package static func read(_ text: String, at start: Position = .start) throws(DocumentError) -> Document {
@@ -34,14 +37,8 @@ package struct JSONDocument {
     }
 
     private mutating func advance() {
-        let byte = bytes[offset]
+        position.advance(over: bytes[offset])
         offset += 1
-        if byte == UInt8(ascii: "\n") {
-            position = Position(line: position.line + 1, column: 1)
-        } else if byte & 0xC0 != 0x80 {
-            // The column counts scalars, so continuation bytes of UTF-8 do not count.
-            position.column += 1
-        }
     }
 
     private mutating func skipSpace() {
@@ -57,6 +54,11 @@ package struct JSONDocument {
     private mutating func value(depth: Int) throws(DocumentError) -> Document {
         guard depth < JSONDocument.maximumDepth else {
             throw DocumentError(position: position, message: "nested deeper than \(JSONDocument.maximumDepth) levels")
+        }
+        values += 1
+        guard values <= JSONDocument.maximumValues else {
+            throw DocumentError(
+                position: position, message: "more than \(JSONDocument.maximumValues) values: split the file")
         }
         let start = position
         switch next {
@@ -136,7 +138,7 @@ package struct JSONDocument {
             switch next {
             case UInt8(ascii: "\""):
                 advance()
-                return String(decoding: text, as: UTF8.self)
+                return try Document.checked(String(decoding: text, as: UTF8.self), at: position)
             case UInt8(ascii: "\\"):
                 text.append(contentsOf: UTF8.encode(try escape())!)
             case nil: throw error("expected '\"' at the end of the string")

@@ -1,5 +1,8 @@
 /// Suggests names for a mistyped one.
 package enum NearestName {
+    /// The maximum number of pairs of letters that one search compares. Anybody can send unknown names.
+    static let maximumComparisons = 1 << 16
+
     /// The candidates that differ from `name` in at most a third of its letters, or in one; closest first, at most
     /// `limit`.
     ///
@@ -8,9 +11,11 @@ package enum NearestName {
         let wanted = Array(name.lowercased().utf8.prefix(64))
         let maximumDistance = max(1, wanted.count / 3)
         var found: [(distance: Int, name: String)] = []
-        for candidate in candidates {
+        var comparisons = 0
+        for candidate in candidates where comparisons < maximumComparisons {
             let letters = Array(candidate.lowercased().utf8.prefix(64))
             if abs(letters.count - wanted.count) > maximumDistance { continue }
+            comparisons += wanted.count * letters.count
             let distance = distance(wanted, letters)
             if distance <= maximumDistance { found.append((distance, candidate)) }
         }

@@ -283,7 +283,7 @@ package struct RuleReader {
                 isComplete = false
                 continue
             }
-            // Yams drops this character, so the key would not survive a round trip through YAML.
+            // Some YAML tools drop this character, so the key would not survive a round trip.
             guard entry.key.unicodeScalars.first != "\u{FEFF}" else {
                 report(entry.position, "\(entryPath): the key begins with a byte order mark (U+FEFF): remove it")
                 isComplete = false
@@ -330,7 +330,9 @@ package struct RuleReader {
     }
 
     package func hint(_ name: String, among known: [String]) -> String {
-        NearestName.near(name, among: known, limit: 1).first.map { ": did you mean '\($0)'?" } ?? ""
+        // Further problems are only counted.
+        guard problems.count < RuleFileError.maximumProblems else { return "" }
+        return NearestName.near(name, among: known, limit: 1).first.map { ": did you mean '\($0)'?" } ?? ""
     }
 
     /// The text of a value. In YAML it may have no quotes.

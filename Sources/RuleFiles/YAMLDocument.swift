@@ -1,136 +1,169 @@
-import Yams
-
 /// A parser for YAML 1.1, based on libYAML. It refuses tags, and aliases that stand for too much.
-package enum YAMLDocument {
+///
+/// It builds the document from libYAML's events, and stops at the first that exceeds a limit. Yams's own parser has no
+/// limits, and a short text can take minutes and gigabytes there.
+package struct YAMLDocument: ~Copyable {
     /// The maximum number of values, keys, lists and mappings.
     static let maximumNodes = 1_000_000
+    /// The maximum depth of nested lists and mappings. Each level of Envoy's descriptors needs two.
+    static let maximumDepth = 128
+    /// The maximum number of bytes that all aliases of a file stand for, and the same for all that `<<` merges. Each
+    /// value counts four more than its text.
+    static let maximumAliasBytes = 4 << 20
+    /// The maximum number of levels of what an alias refers to.
+    static let maximumAliasDepth = 64
+    /// The maximum number of lines that begin with `%TAG`. libYAML compares each with all others.
+    static let maximumDirectives = 16
 
-    /// Parses `text`. Nil if it is empty.
-    package static func read(_ text: String) throws(DocumentError) -> Document? {
-        try refuseBombs(text)
-        try YAMLAliases.check(text)
-        do {
-            // No resolver: `RuleReader` decides what a word means, and the resolver's regular expressions are slow.
-            let parser = try Parser(yaml: text, resolver: .basic, encoding: .utf8)
-            guard let root = try parser.singleRoot() else { return nil }
-            // Nodes keep only weak references to anchors, so the parser must live as long as they do.
-            return try withExtendedLifetime(parser) { try convert(root) }
-        } catch let error as YamlError {
-            throw describe(error)
-        } catch let error as DocumentError {
-            throw error
-        } catch {
-            throw DocumentError(position: .start, message: "not valid YAML: \(error)")
+    /// A value with the size that it would have without aliases.
+    private struct Value {
+        var document: Document
+        var size = Size()
+    }
+
+    private struct Size {
+        var bytes = 4
+        var depth = 1
+
+        mutating func include(_ part: Size) {
+            bytes += part.bytes
+            depth = max(depth, part.depth + 1)
         }
     }
 
+    private var events: YAMLEvents
+    private var anchors: [String: Value] = [:]
+    private var aliasBytes = 0
+    private var mergedBytes = 0
+
+    private init(_ text: String) { events = YAMLEvents(text) }
+
+    /// Parses `text`. Nil if it is empty.
+    package static func read(_ text: String) throws(DocumentError) -> Document? {
+        try refuseBombs(Array(text.utf8))
+        var reader = YAMLDocument(text)
+        let root = try reader.value(depth: 0)
+        let next = try reader.events.next()
+        guard next.kind == .end else {
+            throw DocumentError(
+                position: next.position,
+                message: "not valid YAML: expected a single document, but found another document")
+        }
+        return root?.document
+    }
+
     /// Refuses texts that would take too long to parse, before anything is built.
-    private static func refuseBombs(_ text: String) throws(DocumentError) {
+    private static func refuseBombs(_ bytes: [UInt8]) throws(DocumentError) {
         var position = Position.start
-        var separators = 0
+        var (separators, directives) = (0, 0)
         var before: UInt8 = 0x0A
-        for byte in text.utf8 {
+        for (offset, byte) in bytes.enumerated() {
             switch byte {
             case UInt8(ascii: ","), UInt8(ascii: "["), UInt8(ascii: "{"): separators += 1
-            case 0x0A, 0x0D, 0x20, 0x09:
+            // Some of YAML's line breaks are not ASCII.
+            case 0x0A, 0x0D, 0x20, 0x09, 0xC2, 0xE2:
                 if before == UInt8(ascii: ":") || before == UInt8(ascii: "-") || before == UInt8(ascii: "?") {
                     separators += 1
                 }
+            case UInt8(ascii: "%") where !(0x20..<0x80).contains(before):
+                if bytes[offset...].starts(with: "%TAG".utf8) { directives += 1 }
             default: break
             }
             if separators > maximumNodes / 2 {
                 throw DocumentError(
                     position: position, message: "more than about \(maximumNodes) values: split the file")
             }
-            if byte == 0x0A {
-                position = Position(line: position.line + 1, column: 1)
-            } else if byte & 0xC0 != 0x80 {
-                position.column += 1
+            if directives > maximumDirectives {
+                throw DocumentError(position: position, message: "tags are not supported: remove the lines with %TAG")
             }
+            position.advance(over: byte)
             before = byte
         }
     }
 
-    private static func convert(_ node: Node) throws(DocumentError) -> Document {
-        let position = position(of: node)
-        switch node {
-        case .scalar(let scalar):
-            let tag = scalar.tag.rawValue
-            let isQuoted = scalar.style != .plain
-            guard tag == "" || (isQuoted && tag == Tag.Name.str.rawValue) else { throw tagError(tag, position) }
-            return Document(content: isQuoted ? .text(scalar.string) : .bare(scalar.string), position: position)
-        case .sequence(let sequence):
-            guard sequence.tag.rawValue == "" else { throw tagError(sequence.tag.rawValue, position) }
-            var items: [Document] = []
-            items.reserveCapacity(sequence.count)
-            for item in sequence { items.append(try convert(item)) }
-            return Document(content: .list(items), position: position)
-        case .mapping(let mapping):
-            guard mapping.tag.rawValue == "" else { throw tagError(mapping.tag.rawValue, position) }
-            var entries: [Document.Entry] = []
-            var merged: [Document.Entry] = []
-            entries.reserveCapacity(mapping.count)
-            for (key, value) in mapping {
-                if case .scalar(let name) = key, name.string == "<<", name.style == .plain {
-                    merged = try convert(value).entriesToMerge()
-                    continue
-                }
-                guard case .scalar(let name) = key, key.anchor == nil else {
-                    throw DocumentError(
-                        position: self.position(of: key), message: "a field's name must be plain text")
-                }
-                entries.append(
-                    Document.Entry(key: name.string, position: self.position(of: key), value: try convert(value)))
-            }
-            // What the mapping says itself counts.
-            let own = Set(entries.map(\.key))
-            entries += merged.filter { !own.contains($0.key) }
-            return Document(content: .map(entries), position: position)
-        case .alias:
-            throw DocumentError(position: position, message: "this alias refers to nothing: write the value out")
+    /// The next value; nil at the end of a list or of the text.
+    private mutating func value(depth: Int) throws(DocumentError) -> Value? {
+        let event = try nextEvent()
+        guard depth < Self.maximumDepth || event.kind == .end else {
+            throw DocumentError(position: event.position, message: "nested deeper than \(Self.maximumDepth) levels")
         }
+        var size = Size()
+        let content: Document.Content
+        switch event.kind {
+        case .end: return nil
+        case .alias(let anchor): return try resolve(anchor, at: event.position)
+        case .scalar(let text, let isQuoted):
+            size.bytes += text.utf8.count
+            content = isQuoted ? .text(text) : .bare(text)
+        case .list:
+            var items: [Document] = []
+            while let item = try self.value(depth: depth + 1) {
+                size.include(item.size)
+                items.append(item.document)
+            }
+            content = .list(items)
+        case .mapping: content = .map(try entries(depth: depth, size: &size))
+        }
+        let value = Value(document: Document(content: content, position: event.position), size: size)
+        if let anchor = event.anchor { anchors[anchor] = value }
+        return value
     }
 
-    private static func tagError(_ tag: String, _ position: Position) -> DocumentError {
-        DocumentError(
-            position: position,
+    private mutating func entries(depth: Int, size: inout Size) throws(DocumentError) -> [Document.Entry] {
+        var (entries, merged): ([Document.Entry], [Document.Entry]) = ([], [])
+        var places: [String: Position] = [:]
+        while case let key = try nextEvent(), key.kind != .end {
+            guard case .scalar(let name, let isQuoted) = key.kind, key.anchor == nil,
+                let value = try value(depth: depth + 1)
+            else { throw DocumentError(position: key.position, message: "a field's name must be plain text") }
+            if let first = places.updateValue(key.position, forKey: name) {
+                throw DocumentError(
+                    position: first, message: "'\(Document.excerpt(name))' is given more than once here: keep one")
+            }
+            size.bytes += 4 + name.utf8.count
+            size.include(value.size)
+            if name == "<<", !isQuoted {
+                mergedBytes += value.size.bytes
+                guard mergedBytes <= Self.maximumAliasBytes else { throw Self.excess(at: key.position) }
+                merged = try value.document.entriesToMerge()
+            } else {
+                entries.append(Document.Entry(key: name, position: key.position, value: value.document))
+            }
+        }
+        // What the mapping says itself counts.
+        entries += merged.filter { places[$0.key] == nil }
+        return entries
+    }
+
+    private mutating func nextEvent() throws(DocumentError) -> YAMLEvents.Event {
+        let event = try events.next()
+        if case .scalar(let text, _) = event.kind { _ = try Document.checked(text, at: event.position) }
+        guard let tag = event.tag else { return event }
+        if case .scalar(_, isQuoted: true) = event.kind, tag.utf8.elementsEqual("tag:yaml.org,2002:str".utf8) {
+            return event
+        }
+        throw DocumentError(
+            position: event.position,
             message: "the tag '\(Document.excerpt(tag))' is not supported: write the value without '!'")
     }
 
-    private static func position(of node: Node) -> Position { node.mark.map(position(of:)) ?? .start }
-
-    private static func position(of mark: Mark) -> Position { Position(line: mark.line, column: mark.column) }
-
-    private static func describe(_ error: YamlError) -> DocumentError {
-        switch error {
-        case .scanner(let context, let problem, let mark, _), .parser(let context, let problem, let mark, _),
-            .composer(let context, let problem, let mark, _):
-            let context = context.map { " \($0.text)" } ?? ""
-            let hint = problem.contains("cannot start any token") ? " (indent with spaces, not with tabs)" : ""
-            return DocumentError(
-                position: position(of: mark), message: "not valid YAML:\(context) \(problem)\(hint)")
-        case .reader(let problem, let offset, _, let text):
-            return DocumentError(
-                position: position(inText: text, characters: offset ?? 0), message: "not valid YAML: \(problem)")
-        case .duplicatedKeysInMapping(let keys, let context):
-            let names = keys.prefix(5).map { "'\(Document.excerpt($0))'" }.joined(separator: ", ")
-            return DocumentError(
-                position: position(of: context.mark), message: "\(names) is given more than once here: keep one")
-        default:
-            return DocumentError(position: .start, message: "not valid YAML: \(error)")
+    private mutating func resolve(_ anchor: String, at position: Position) throws(DocumentError) -> Value {
+        guard let value = anchors[anchor] else {
+            throw DocumentError(position: position, message: "not valid YAML: this alias refers to nothing")
         }
+        aliasBytes += value.size.bytes
+        guard aliasBytes <= Self.maximumAliasBytes, value.size.depth <= Self.maximumAliasDepth else {
+            throw Self.excess(at: position)
+        }
+        return value
     }
 
-    private static func position(inText text: String, characters: Int) -> Position {
-        var position = Position.start
-        for character in text.prefix(characters) {
-            if character.isNewline {
-                position = Position(line: position.line + 1, column: 1)
-            } else {
-                position.column += 1
-            }
-        }
-        return position
+    private static func excess(at position: Position) -> DocumentError {
+        DocumentError(
+            position: position,
+            message:
+                "the aliases stand for more than \(maximumAliasBytes) bytes or \(maximumAliasDepth) levels: "
+                + "use fewer of them, or split the file")
     }
 }
 

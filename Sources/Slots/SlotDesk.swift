@@ -2,9 +2,9 @@ public import LimiterCore
 
 /// A node's part in handing out slots: it puts its callers' requests into the log, and answers when they are applied.
 ///
-/// A value without clock or I/O, like a ``SlotTable``. The leader's desk also finds out which leases are over. That
-/// needs no common clock: a caller counts its lease from before the entry that began it was committed, and a leader
-/// counts from after it has applied the same entry (proof, "Slots").
+/// Like ``SlotTable``, it has no clock and does no I/O. The leader's desk also detects expired leases. That needs no
+/// shared clock. A caller starts timing its lease before the granting entry commits, and a leader starts after applying
+/// that entry (proof, "Slots").
 public struct SlotDesk: Sendable {
     /// A caller that waits for its answer.
     private struct Caller: Sendable {
@@ -27,7 +27,7 @@ public struct SlotDesk: Sendable {
         var operations: [SlotOperation]
     }
 
-    /// A lease as this node has seen it begin.
+    /// A lease, timed from when this node saw it begin.
     private struct Lease: Sendable {
         /// The entry with which it began.
         var since: UInt64
@@ -44,35 +44,40 @@ public struct SlotDesk: Sendable {
     /// The maximum number of requests for the same slot that wait for an answer. A correct caller has one or two.
     static let maximumPerSlot = 16
     /// How long this desk remembers a caller that has its answer, in nanoseconds.
-    private static let deadlinePatience: Int64 = 10_000_000_000
+    private static let deadlineRetention: Int64 = 10_000_000_000
     /// The maximum number of batches in flight. Operations that arrive meanwhile share the next batch.
     static let maximumBatches = 2
     /// How long a request waits for the log, in nanoseconds.
-    static let logPatience: Int64 = 2_000_000_000
-    /// How long even a caller that does not want to wait is kept waiting, in nanoseconds. An embedded client may keep a
-    /// slot for its next caller, and gives it up at once when it hears that somebody else waits.
-    static let returnPatience: Int64 = 20_000_000
+    static let logTimeout: Int64 = 2_000_000_000
+    /// The minimum wait in nanoseconds, even for callers that asked not to wait. An embedded client may be keeping a
+    /// slot for its next caller. It gives that slot up as soon as it learns that someone else is waiting.
+    static let returnTimeout: Int64 = 20_000_000
     /// A proposal without an answer is repeated after this time, in nanoseconds.
-    static let proposalPatience: Int64 = 300_000_000
-    /// How often the leader looks for leases that are over, in ticks.
+    static let proposalTimeout: Int64 = 300_000_000
+    /// How often the leader looks for expired leases, in ticks.
     private static let ticksBetweenLooks: UInt64 = 10
+    /// How often the desk forgets which keys are full, in ticks.
+    private static let fullPoolTicks: UInt64 = 100
 
     private let incarnation: UInt64
     public var drift = DriftBound.standard
     private var callers: [UInt64: Caller] = [:]
-    /// The numbers of the callers that wait for something about a slot, in the order of their operations.
+    /// The numbers of the callers waiting on each slot, in the order of their operations.
     private var waiting: [SlotID: [UInt64]] = [:]
     private var deadlines = Deadlines()
     private var queue: [SlotOperation] = []
     private var inFlight: [Batch] = []
     private var nextBatch: UInt64 = 1
-    /// When the newest of this node's batches that were applied was first proposed. Later entries were committed after
-    /// that.
+    /// When this node first proposed its newest applied batch. Later entries were committed after that.
     private var mark: ClockTime?
     private var leases: [SlotID: Lease] = [:]
     private var ticks: UInt64 = 0
     private var answers: [(number: UInt64, answer: SlotAnswer)] = []
     private var wanted: [BucketID] = []
+    private var spares = SpareSlots()
+    /// The keys for which a caller has recently timed out. A queue alone does not show that a key is full, since
+    /// kept slots may be about to come back.
+    private var fullPools: Set<BucketID> = []
 
     public init(incarnation: UInt64) { self.incarnation = incarnation }
 
@@ -87,9 +92,11 @@ public struct SlotDesk: Sendable {
 
     // MARK: Callers
 
-    /// Takes a request. The answer will have the same number. `directory` has the rules in force.
+    /// Takes a request. The answer will have the same number. `directory` has the rules in force. `spare` is a new
+    /// random id, under which this node may keep a slot; nil for callers that keep their own.
     public mutating func submit(
-        _ request: SlotRequest, number: UInt64, directory: RuleDirectory?, table: borrowing SlotTable, now: ClockTime
+        _ request: SlotRequest, number: UInt64, spare: SlotID? = nil, directory: RuleDirectory?,
+        table: borrowing SlotTable, now: ClockTime
     ) {
         guard callers.count < SlotDesk.maximumCallers, queue.count < SlotDesk.maximumQueued,
             waiting[request.id, default: []].count < SlotDesk.maximumPerSlot
@@ -97,42 +104,45 @@ public struct SlotDesk: Sendable {
             return answer(number, .unavailable(.overloaded))
         }
         guard let directory else { return answer(number, .unavailable(.starting)) }
-        var caller = Caller(number: number, request: request, arrived: now, deadline: now + SlotDesk.logPatience)
+        var caller = Caller(number: number, request: request, arrived: now, deadline: now + SlotDesk.logTimeout)
         switch request {
         case .take(let id, let rule, let key, let client, let wait):
             guard let concurrency = directory.concurrency(ofRule: rule) else {
                 return answer(number, .refused(.noSlots))
             }
             let claim = SlotClaim(
-                id: id, rule: rule, pool: directory.slots(ofRule: rule, key: key), client: directory.hash(of: client),
-                weight: UInt8(concurrency.weight(of: client)), lease: concurrency.lease, origin: incarnation)
+                id: id, rule: rule, pool: directory.slots(ofRule: rule, key: key),
+                client: (hash: directory.hash(of: client), weight: UInt8(concurrency.weight(of: client))),
+                lease: concurrency.lease, origin: incarnation)
+            if spare != nil, let kept = handOutSpare(for: claim, table: table, now: now) { return answer(number, kept) }
             caller.claim = claim
-            if wait == 0, table.usage(of: claim.pool).waiting > 0,
+            if wait == 0, fullPools.contains(claim.pool), table.usage(of: claim.pool).waiting > 0,
                 !table.isWithinShare(claim, of: concurrency.slots)
             {
-                // Others wait already, and come first. So a flood of requests for a full key never reaches the log.
+                // Waiting callers come first. So a flood of requests for a full key stays out of the log.
                 return answer(number, .refused(.full))
             }
-            caller.deadline = now + max(wait, SlotDesk.logPatience)
+            caller.deadline = now + max(wait, SlotDesk.logTimeout)
             queue.append(.take(claim))
         case .renew(let id): queue.append(.renew(id))
         case .giveBack(let id):
-            // This is also how an embedded client says that its caller no longer waits.
+            // This is also how an embedded client says that its caller is no longer waiting.
             if let claimant = claimant(of: id) { dismiss(claimant, .unknown) }
             queue.append(.giveBack(id))
+            if let spare, waiting[id] == nil { keep(id, as: spare, directory: directory, table: table, now: now) }
         }
         callers[number] = caller
         waiting[request.id, default: []].append(number)
         look(after: caller, now: now)
     }
 
-    /// Looks at a caller again at its deadline, or earlier. Most callers have their answers by then, and are not
-    /// remembered for as long as they would have waited.
+    /// Schedules a check of a caller at or before its deadline. Most callers have their answer by then, so the desk
+    /// need not remember them for their full wait.
     private mutating func look(after caller: Caller, now: ClockTime) {
-        deadlines.insert(caller.number, at: min(caller.deadline, now + SlotDesk.deadlinePatience))
+        deadlines.insert(caller.number, at: min(caller.deadline, now + SlotDesk.deadlineRetention))
     }
 
-    /// Records that a caller no longer waits for the slot that it has asked for. It gets none.
+    /// Records that a caller is no longer waiting for the slot that it has asked for. It gets none.
     public mutating func withdraw(_ id: SlotID) {
         guard let caller = claimant(of: id) else { return }  // it has its answer
         dismiss(caller, .unknown)
@@ -148,7 +158,7 @@ public struct SlotDesk: Sendable {
     /// Answers a request that cannot be handled yet.
     public mutating func refuse(_ number: UInt64, _ cause: Decision.Cause) { answer(number, .unavailable(cause)) }
 
-    /// The keys for whose slots somebody has begun to wait since the last call.
+    /// The keys that have gained a waiting caller since the last call.
     public mutating func takeWanted() -> [BucketID] {
         defer { wanted = [] }
         return wanted
@@ -179,14 +189,44 @@ public struct SlotDesk: Sendable {
         waiting[request.id]?.lazy.compactMap { callers[$0] }.first { $0.request == request }
     }
 
+    // MARK: Spares
+
+    /// Takes a slot for the next caller in place of one that is given back. It is never the last free one of its key,
+    /// because a spare stays taken for a lease if this node dies.
+    private mutating func keep(
+        _ id: SlotID, as spare: SlotID, directory: RuleDirectory, table: SlotTable, now: ClockTime
+    ) {
+        guard let returned = table.claim(of: id), let slots = directory.concurrency(ofRule: returned.rule)?.slots,
+            table.usage(of: returned.pool).held < slots,
+            let claim = spares.replace(returned, by: spare, slots: slots, now: now)
+        else { return }
+        queue.append(.take(claim))
+    }
+
+    private mutating func handOutSpare(for claim: SlotClaim, table: SlotTable, now: ClockTime) -> SlotAnswer? {
+        guard let spare = spares.take(for: claim, table: table, now: now), let grant = table.grant(of: spare.claim.id)
+        else { return nil }
+        let left = drift.shortest(spare.claim.lease) - drift.longest(max(0, now - spare.askedAt))
+        return .granted(slot: grant.slot, generation: grant.generation, lease: left, id: spare.claim.id)
+    }
+
+    private mutating func giveBackUnwantedSpares(table: SlotTable, now: ClockTime) {
+        guard !spares.isEmpty else { return }
+        queue += spares.takeUnwanted(table: table, now: now).map { .giveBack($0) }
+    }
+
+    /// Gives back all slots that this node keeps, because the rules have changed or the node is about to stop.
+    public mutating func giveBackSpares() { queue += spares.takeAll().map { .giveBack($0) } }
+
     // MARK: The log
 
-    /// Takes note of what an entry has done. `batch` is the number of its batch if it comes from this process.
+    /// Handles what an entry has done. `batch` is the number of its batch if it comes from this process.
     public mutating func applied(
         _ events: [SlotEvent], batch: UInt64?, at index: UInt64, table: borrowing SlotTable, now: ClockTime
     ) {
         let own = inFlight.firstIndex { $0.number == batch }
         if let own { mark = max(mark ?? inFlight[own].since, inFlight.remove(at: own).since) }
+        giveBackUnwantedSpares(table: table, now: now)
         for event in events {
             switch event {
             case .granted(let id):
@@ -196,18 +236,21 @@ public struct SlotDesk: Sendable {
                 if let pool = table.claim(of: id)?.pool { wanted.append(pool) }
                 guard var caller = claimant(of: id), case .take(_, _, _, _, let wait) = caller.request
                 else { continue }
-                caller.deadline = max(caller.arrived + wait, now + SlotDesk.returnPatience)
+                // A kept slot needs a commit to come back, which takes about as long as this one did.
+                let commit = min(now - caller.arrived, SlotShelf.time)
+                caller.deadline = max(caller.arrived + wait, now + (SlotDesk.returnTimeout + 2 * commit))
                 callers[caller.number] = caller
                 look(after: caller, now: now)
             case .renewed(let id):
                 note(id, at: index, table: table, now: now)
                 // Only this node's own batch answers its callers, and only the first copy of it.
-                guard own != nil, let grant = table.grant(of: id) else { continue }
-                // The caller got its slot a while ago. This node has renewed it to know how long the lease lasts.
+                guard own != nil, let grant = table.grant(of: id), !grant.isOffer else { continue }
+                // This node renews the slot of a claimant to accept it, or to know how long the lease lasts.
                 if let caller = claimant(of: id) ?? caller(asking: .renew(id)) {
                     tell(caller, of: grant)
                 }
             case .refused(let id, let refusal):
+                if table.grant(of: id) == nil { leases[id] = nil }
                 guard let caller = claimant(of: id), let claim = caller.claim else { continue }
                 if refusal == .forgotten {
                     queue.append(.take(claim))
@@ -239,7 +282,9 @@ public struct SlotDesk: Sendable {
 
     private mutating func granted(_ id: SlotID, table: borrowing SlotTable, now: ClockTime) {
         // It may be free again by the end of the same entry.
-        guard let claim = table.claim(of: id), let grant = table.grant(of: id), claim.origin == incarnation else {
+        guard let claim = table.claim(of: id), let grant = table.grant(of: id), claim.origin == incarnation,
+            !spares.contains(id)
+        else {
             return
         }
         guard let caller = claimant(of: id) else {
@@ -247,15 +292,18 @@ public struct SlotDesk: Sendable {
             queue.append(.giveBack(id))
             return
         }
-        // The entry was committed after the mark. If that was long ago, renew the slot first.
-        guard let mark, now - mark < claim.lease / 4 else {
+        // The entry was committed after the mark. If that was long ago, renew the slot first. That also accepts
+        // an offer.
+        guard !grant.isOffer, let mark, now - mark < claim.lease / 4 else {
+            // The caller now waits for the log, and no longer for a slot.
+            callers[caller.number]?.deadline = max(caller.deadline, now + SlotDesk.proposalTimeout)
             queue.append(.renew(id))
             return
         }
         tell(caller, of: grant)
     }
 
-    /// Tells a caller that it has the slot, and for how long. The entry with which its lease began was committed after
+    /// Tells a caller that it has the slot, and for how long. The entry that started its lease was committed after
     /// ``mark``.
     private mutating func tell(_ caller: Caller, of grant: SlotTable.Grant) {
         guard let lease = leases[caller.request.id]?.duration, let mark else { return }
@@ -265,8 +313,8 @@ public struct SlotDesk: Sendable {
         answer(caller.number, .granted(slot: grant.slot, generation: grant.generation, lease: left))
     }
 
-    /// Continues with a table that came from a snapshot. It does not say which operations it contains, so all callers
-    /// ask again.
+    /// Continues with a table that came from a snapshot. A snapshot does not say which operations it contains, so all
+    /// callers ask again.
     public mutating func restored(_ table: borrowing SlotTable, now: ClockTime) {
         inFlight = []
         leases = [:]
@@ -295,6 +343,7 @@ public struct SlotDesk: Sendable {
     public mutating func distrustClock(now: ClockTime) {
         for id in leases.keys { leases[id]!.seenAt = now }
         mark = nil
+        giveBackSpares()
     }
 
     // MARK: Time
@@ -302,6 +351,8 @@ public struct SlotDesk: Sendable {
     /// Times out callers whose deadline has passed.
     public mutating func tick(table: borrowing SlotTable, now: ClockTime) {
         ticks += 1
+        if ticks % SlotDesk.fullPoolTicks == 0 { fullPools = [] }
+        giveBackUnwantedSpares(table: table, now: now)
         while let number = deadlines.takeDue(at: now) {
             guard let caller = callers[number] else { continue }  // it has its answer
             guard caller.deadline <= now else {
@@ -309,18 +360,19 @@ public struct SlotDesk: Sendable {
                 continue
             }
             _ = forget(number)
-            guard caller.claim != nil else {
+            guard let claim = caller.claim else {
                 answer(number, .unavailable(.timeout))
                 continue
             }
             let isQueued = table.claim(of: caller.request.id) != nil
+            if isQueued { fullPools.insert(claim.pool) }
             answer(number, isQueued ? .refused(.full) : .unavailable(.timeout))
             queue.append(.giveBack(caller.request.id))
         }
     }
 
-    /// The leader's work: it ends leases that are over, and claims of processes that are gone. `processes` has the
-    /// incarnations of all that are alive; nil if this leader does not know them all yet.
+    /// Ends expired leases and the claims of dead processes. Only the leader calls it. `processes` has the incarnations
+    /// of all live processes; nil if this leader does not know them all yet.
     public mutating func lead(processes: Set<UInt64>?, table: borrowing SlotTable, now: ClockTime) {
         guard ticks % SlotDesk.ticksBetweenLooks == 0 else { return }
         var over: [(SlotID, UInt64)] = []
@@ -340,7 +392,7 @@ public struct SlotDesk: Sendable {
     /// The batches to propose now, with their numbers.
     public mutating func flush(now: ClockTime) -> [(number: UInt64, operations: [SlotOperation])] {
         var proposals: [(UInt64, [SlotOperation])] = []
-        for i in inFlight.indices where now - inFlight[i].proposedAt > SlotDesk.proposalPatience {
+        for i in inFlight.indices where now - inFlight[i].proposedAt > SlotDesk.proposalTimeout {
             inFlight[i].proposedAt = now
             // The number stays the same, so the first copy that is applied counts.
             proposals.append((inFlight[i].number, inFlight[i].operations))

@@ -10,7 +10,7 @@ public struct SlotID: Hashable, Comparable, Sendable, BitwiseCopyable, CustomStr
         self.low = low
     }
 
-    /// Draws a new one.
+    /// Generates a random id.
     public init(from generator: inout some RandomNumberGenerator) {
         self.init(high: generator.next(), low: generator.next())
     }

@@ -6,7 +6,7 @@ public struct SlotClaim: Hashable, Sendable {
     public var id: SlotID
     /// The rule by name. The version in force when the entry is applied sets the number of slots.
     public var rule: String
-    /// The key's slots. All versions of a rule share them, also one that was deleted and added again.
+    /// The key's slots. All versions of a rule share them, even after the rule is deleted and added again.
     public var pool: BucketID
     /// A hash of the client's name. The clients of a key share its slots.
     public var client: UInt64
@@ -17,28 +17,29 @@ public struct SlotClaim: Hashable, Sendable {
     public var origin: UInt64
 
     public init(
-        id: SlotID, rule: String, pool: BucketID, client: UInt64, weight: UInt8, lease: Int64, origin: UInt64
+        id: SlotID, rule: String, pool: BucketID, client: (hash: UInt64, weight: UInt8), lease: Int64, origin: UInt64
     ) {
         self.id = id
         self.rule = rule
         self.pool = pool
-        self.client = client
-        self.weight = weight
+        self.client = client.hash
+        weight = client.weight
         self.lease = lease
         self.origin = origin
     }
 }
 
-/// A change of the slots in the log. Each can be applied again without harm, because proposals may be repeated.
+/// A slot operation in the log. Each is safe to apply twice, because proposals may be repeated.
 public enum SlotOperation: Hashable, Sendable {
     case take(SlotClaim)
-    /// The lease begins again.
+    /// Restarts the lease.
     case renew(SlotID)
     /// Also withdraws a claim that waits.
     case giveBack(SlotID)
-    /// The lease that began with the entry `since` is over, as the leader has seen.
+    /// The leader has found that the lease started by entry `since` has expired.
     case expire(SlotID, since: UInt64)
-    /// The process with this incarnation is gone, as the leader has seen. Its claims no longer wait.
+    /// The leader has found that the process with this incarnation is gone. This drops its waiting claims and frees the
+    /// slots offered to it.
     case forget(origin: UInt64)
 
     /// The maximum number of operations in one log entry.
@@ -91,7 +92,7 @@ extension ByteReader {
     package mutating func readSlotClaim() throws(DecodingFailure) -> SlotClaim {
         let claim = SlotClaim(
             id: try readSlotID(), rule: try readString(limit: Rule.maximumNameLength), pool: try readBucketID(),
-            client: try read(), weight: try read(), lease: try read(), origin: try read())
+            client: (hash: try read(), weight: try read()), lease: try read(), origin: try read())
         guard (1...Concurrency.maximumWeight).contains(Int(claim.weight)), Concurrency.leases.contains(claim.lease)
         else { throw DecodingFailure("a slot of weight \(claim.weight) and \(claim.lease) ns") }
         return claim

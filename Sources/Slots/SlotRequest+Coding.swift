@@ -20,7 +20,7 @@ extension ByteWriter {
 
     public mutating func write(_ answer: SlotAnswer) {
         switch answer {
-        case .granted(let slot, let generation, let lease):
+        case .granted(let slot, let generation, let lease, _):
             write(UInt8(0))
             write(UInt32(slot))
             write(generation)

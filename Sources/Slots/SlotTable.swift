@@ -1,6 +1,6 @@
 public import LimiterCore
 
-/// What an entry of the log has done to a slot or to a claim that waits.
+/// The effect of a log entry on a slot or a waiting claim.
 public enum SlotEvent: Hashable, Sendable {
     /// The caller has a slot. Its lease begins with this entry.
     case granted(SlotID)
@@ -9,9 +9,9 @@ public enum SlotEvent: Hashable, Sendable {
     case queued(SlotID)
     /// The lease begins again with this entry.
     case renewed(SlotID)
-    /// The slot is free again, or the claim no longer waits.
+    /// The slot is free again, or the claim is no longer waiting.
     case ended(SlotID)
-    /// There is nothing to renew or to give back: the lease is over, or the slot was given back before.
+    /// There is nothing to renew or to give back: the lease has expired, or the slot was already given back.
     case unknown(SlotID)
 }
 
@@ -30,25 +30,31 @@ public enum SlotRefusal: UInt8, Hashable, Sendable {
 /// The callers that have a slot or wait for one. The log decides this: every node applies the same operations and so
 /// has the same table.
 ///
-/// A slot is taken until its caller gives it back, or until the leader has seen its lease end. Nothing else frees it.
-/// So a key never has more callers than slots, whatever dies (proof, "Slots").
+/// Once a caller may know of its slot, the slot stays taken until the caller gives it back or the leader sees the lease
+/// expire. So a key never has more callers than slots, no matter which processes die (proof, "Slots").
 public struct SlotTable: Sendable {
     /// A slot in use.
     public struct Grant: Hashable, Sendable {
-        /// From 0.
+        /// The slot's number, starting at 0.
         public var slot: Int
         /// Later callers of the same slot have a higher one. It is the log index of the grant, with room for callers to
         /// whom an embedded client passes the slot on.
         public var generation: UInt64
-        /// The log index with which the lease began.
+        /// The log index at which the lease began.
         public var since: UInt64
+        /// Whether the caller's node has yet to accept it by a renewal. The caller does not hear of it before that.
+        public var isOffer = false
     }
 
     struct Entry: Hashable, Sendable {
         var claim: SlotClaim
-        /// Claims count in the order in which they came.
+        /// The claim's position in arrival order.
         var arrival: UInt64
         var grant: Grant?
+
+        /// Whether it is certain that the caller has not been told of a slot yet.
+        var isPending: Bool { grant?.isOffer ?? true }
+        var share: Share { Share(pool: claim.pool, client: claim.client) }
     }
 
     /// A waiting claim, with the values that determine its turn.
@@ -58,27 +64,46 @@ public struct SlotTable: Sendable {
         let weight: Int
     }
 
-    /// The callers of a key with the same client's name.
+    /// A key's callers that share a client name.
     private struct Client: Sendable {
         let id: UInt64
         var weight: Int
         var held = 0
         /// In the order of their arrival.
         var waiting: [Waiting] = []
+        /// How far its grants are ahead of those of the others. Each adds ``SlotTable/round`` divided by its weight.
+        var lead = 0
+
+        /// Its lead after one more grant, and the arrival of the caller that would get it. Somebody must be waiting.
+        var turn: (lead: Int, arrival: UInt64) { (lead + SlotTable.round / waiting[0].weight, waiting[0].arrival) }
+    }
+
+    /// Names one client of one key.
+    struct Share: Hashable, Sendable {
+        let pool: BucketID
+        let client: UInt64
+    }
+
+    /// Who gets the slots that remain when all shares are rounded down. It depends on the format of the log.
+    public enum Remainder: Sendable {
+        case heaviest
+        case longestWaiting
+        /// Clients take turns, so that their grants follow their weights.
+        case weightedTurns
     }
 
     /// The slots of one key.
     private struct Pool: Sendable {
-        /// The clients with callers that wait.
+        /// The clients with waiting callers.
         private(set) var clients: [Client] = []
         /// The other clients. There may be one for each slot, so no operation may visit or copy them all.
         private var served: [UInt64: Client] = [:]
-        /// The sum of the weights of all clients.
+        /// The total weight of all clients.
         private(set) var weight = 0
         /// One bit for each slot in use.
         var taken: [UInt64] = []
         var held = 0
-        /// The number of callers that wait, of all clients.
+        /// The number of waiting callers, of all clients.
         private(set) var waiting = 0
 
         var lowestFree: Int {
@@ -102,6 +127,32 @@ public struct SlotTable: Sendable {
             return busiest.flatMap { $0.waiting.count > count + 1 ? $0.waiting.last?.id : nil }
         }
 
+        var allClients: [Client] { clients + served.values }
+
+        /// Chooses the caller for a free slot, and counts the grant (self-clocked fair queueing).
+        mutating func takeTurn(of slots: Int) -> SlotID? {
+            // The waiting clients divide what the others do not use.
+            let open = clients.reduce(slots - held) { $0 + $1.held }
+            let weights = clients.reduce(0) { $0 + $1.waiting[0].weight }
+            func lack(_ i: Int) -> Int { open * clients[i].waiting[0].weight - clients[i].held * weights }
+            let belowShare = clients.indices.filter { lack($0) > 0 }
+            guard let due = belowShare.min(by: { clients[$0].turn < clients[$1].turn }) else { return nil }
+            // Those that lack a whole slot come first, by held / weight.
+            let neediest = belowShare.filter { lack($0) >= weights }.min { i, j in
+                let (a, b) = (clients[i].waiting[0], clients[j].waiting[0])
+                let (mine, other) = ((clients[i].held + 1) * b.weight, (clients[j].held + 1) * a.weight)
+                return (mine, a.arrival) < (other, b.arrival)
+            }
+            let chosen = neediest ?? due
+            // Leads count from the turn that is due, so a new client starts level with it.
+            let level = max(0, clients[due].turn.lead)
+            clients[chosen].lead = clients[chosen].turn.lead
+            for i in clients.indices {
+                clients[i].lead = min(max(clients[i].lead - level, -SlotTable.leadBound), SlotTable.leadBound)
+            }
+            return clients[chosen].waiting[0].id
+        }
+
         func client(_ id: UInt64) -> Client? { served[id] ?? clients.first { $0.id == id } }
 
         mutating func change(_ id: UInt64, _ body: (inout Client) -> Void) {
@@ -123,17 +174,19 @@ public struct SlotTable: Sendable {
     /// The maximum number of callers that have a slot or wait for one.
     public static let maximumClaims = 131_072
     /// The maximum number of callers that wait for the slots of one key. Beyond that, the client with the most loses
-    /// its newest one. Each free slot looks at all these clients.
+    /// its newest one. Granting a free slot scans all these clients.
     public static let maximumWaiting = 4_096
+    /// The lead of a client that has had as many extra grants as its weight. Small weights divide it evenly.
+    static let round = 720_720
+    /// No client is further ahead or behind than this, so the distant past does not count.
+    static let leadBound = 8 * round
 
     private(set) var entries: [SlotID: Entry] = [:]
     private var pools: [BucketID: Pool] = [:]
     private(set) var nextArrival: UInt64 = 1
-    /// The processes with claims that wait, and how many each has.
+    /// The processes with waiting claims or with offers, and how many each has.
     private var waitingOrigins: [UInt64: Int] = [:]
-    /// Whether clients take turns with the slots that remain when all shares are rounded down. In earlier formats of
-    /// the log, the heavier clients get them.
-    public var rotatesRemainder = true
+    public var remainder = Remainder.weightedTurns
 
     public init() {}
 
@@ -146,12 +199,12 @@ public struct SlotTable: Sendable {
     /// What a caller has asked for; nil if it neither has a slot nor waits for one.
     public func claim(of id: SlotID) -> SlotClaim? { entries[id]?.claim }
 
-    /// All callers with a slot, in no particular order, with the log index with which each lease began.
+    /// Calls `body` for each caller that holds a slot, in no particular order.
     public func forEachGrant(_ body: (SlotClaim, Grant) -> Void) {
         for entry in entries.values { if let grant = entry.grant { body(entry.claim, grant) } }
     }
 
-    /// The processes with claims that wait, in ascending order.
+    /// The processes with waiting claims or with offers, in ascending order.
     public var origins: [UInt64] { waitingOrigins.keys.sorted() }
 
     /// How many slots of a key are taken, and how many callers wait.
@@ -168,6 +221,17 @@ public struct SlotTable: Sendable {
         return (held + 1) * (others + Int(claim.weight)) <= slots * Int(claim.weight)
     }
 
+    /// The leads that are not zero.
+    var leads: [Share: Int] {
+        var leads: [Share: Int] = [:]
+        for (id, pool) in pools {
+            for client in pool.allClients where client.lead != 0 {
+                leads[Share(pool: id, client: client.id)] = client.lead
+            }
+        }
+        return leads
+    }
+
     // MARK: Applying
 
     /// Applies an operation of the log entry `index`. `slots` returns how many slots each key of a rule has now; nil
@@ -182,8 +246,7 @@ public struct SlotTable: Sendable {
             guard let entry = entries[id] else { return [.unknown(id)] }
             guard let grant = entry.grant else { return [] }  // it still waits
             guard isAllowed(grant, entry.claim, slots) else { return [.unknown(id)] }
-            entries[id]!.grant!.since = index
-            return [.renewed(id)]
+            return renew(id, at: index)
         case .giveBack(let id):
             guard let entry = remove(id) else { return [.unknown(id)] }
             return [.ended(id)] + fill(entry.claim.pool, rule: entry.claim.rule, at: index, slots: slots)
@@ -193,10 +256,30 @@ public struct SlotTable: Sendable {
             return [.ended(id)] + fill(entry.claim.pool, rule: entry.claim.rule, at: index, slots: slots)
         case .forget(let origin):
             guard waitingOrigins[origin] != nil else { return [] }
-            let gone = entries.values.filter { $0.grant == nil && $0.claim.origin == origin }.map(\.claim.id).sorted()
-            for id in gone { _ = remove(id) }
-            return gone.map { .refused($0, .forgotten) }
+            let gone = entries.values.filter { $0.isPending && $0.claim.origin == origin }.map(\.claim.id).sorted()
+            var events: [SlotEvent] = gone.map { .refused($0, .forgotten) }
+            for entry in gone.compactMap({ remove($0) }) where entry.grant != nil {
+                events += fill(entry.claim.pool, rule: entry.claim.rule, at: index, slots: slots)
+            }
+            return events
         }
+    }
+
+    /// Turns the grants that were just made to other processes into offers. Those processes may have died while their
+    /// callers waited.
+    public mutating func makeOffers(of events: [SlotEvent], proposedBy proposer: UInt64) {
+        for case .granted(let id) in events {
+            guard let entry = entries[id], !entry.isPending, entry.claim.origin != proposer else { continue }
+            entries[id]!.grant!.isOffer = true
+            countWaiting(entry.claim.origin, 1)
+        }
+    }
+
+    private mutating func renew(_ id: SlotID, at index: UInt64) -> [SlotEvent] {
+        if entries[id]!.isPending { countWaiting(entries[id]!.claim.origin, -1) }
+        entries[id]!.grant!.isOffer = false
+        entries[id]!.grant!.since = index
+        return [.renewed(id)]
     }
 
     private mutating func take(_ claim: SlotClaim, at index: UInt64, slots: (String) -> Int?) -> [SlotEvent] {
@@ -224,8 +307,7 @@ public struct SlotTable: Sendable {
         let id = known.claim.id
         if let grant = known.grant {
             guard isAllowed(grant, known.claim, slots) else { return [.refused(id, .full)] }
-            entries[id]!.grant!.since = index
-            return [.renewed(id)]
+            return renew(id, at: index)
         }
         countWaiting(known.claim.origin, -1)
         entries[id]!.claim.origin = origin
@@ -239,15 +321,14 @@ public struct SlotTable: Sendable {
         slots(claim.rule).map { grant.slot < $0 } ?? true
     }
 
-    /// Gives free slots to callers that wait.
+    /// Gives free slots to waiting callers.
     private mutating func fill(_ id: BucketID, rule: String, at index: UInt64, slots: (String) -> Int?) -> [SlotEvent] {
         var events: [SlotEvent] = []
         let slots = slots(rule) ?? 0
-        while let pool = pools[id], pool.held < slots, let next = next(in: pool, of: slots) {
-            let grant = Grant(slot: pool.lowestFree, generation: index &* SlotTable.callersPerGrant, since: index)
+        while usage(of: id).held < slots, let next = takeTurn(in: id, of: slots) {
+            let grant = Grant(slot: pools[id]!.lowestFree, generation: index &* SlotTable.callersPerGrant, since: index)
             let claim = entries[next]!.claim
             entries[next]!.grant = grant
-            _ = consume pool  // or the changes would copy it
             pools[id]!.set(grant.slot, true)
             pools[id]!.change(claim.client) { client in
                 client.waiting.removeFirst()
@@ -259,7 +340,12 @@ public struct SlotTable: Sendable {
         return events
     }
 
-    /// The next caller of the client that is furthest below its share. The longest wait breaks ties.
+    private mutating func takeTurn(in id: BucketID, of slots: Int) -> SlotID? {
+        if remainder == .weightedTurns { return pools[id]?.takeTurn(of: slots) }
+        return pools[id].flatMap { next(in: $0, of: slots) }
+    }
+
+    /// The choice in earlier formats: the next caller of the client that is furthest below its share.
     private func next(in pool: Pool, of slots: Int) -> SlotID? {
         var best: (claim: Waiting, held: Int)?
         var weights = 0
@@ -274,7 +360,9 @@ public struct SlotTable: Sendable {
             }
             best = (first, held)
         }
-        guard rotatesRemainder, let best, best.held * weights > slots * best.claim.weight else { return best?.claim.id }
+        guard remainder == .longestWaiting, let best, best.held * weights > slots * best.claim.weight else {
+            return best?.claim.id
+        }
         // Only fractions of shares are left. By weight, a client whose share is below one slot would starve.
         return pool.clients.compactMap { client -> Waiting? in
             guard let first = client.waiting.first, client.held * weights < slots * first.weight else { return nil }
@@ -282,7 +370,7 @@ public struct SlotTable: Sendable {
         }.min { $0.arrival < $1.arrival }?.id
     }
 
-    /// Takes note of changed rules: there may be more slots now, or none.
+    /// Handles changed rules: there may be more slots now, or none.
     public mutating func rulesChanged(at index: UInt64, slots: (String) -> Int?) -> [SlotEvent] {
         var events: [SlotEvent] = []
         let waiting = entries.values.filter { $0.grant == nil }.sorted { $0.arrival < $1.arrival }.map(\.claim)
@@ -315,8 +403,8 @@ public struct SlotTable: Sendable {
                 client.waiting.append(waiting)
                 client.weight = waiting.weight
             }
-            countWaiting(claim.origin, 1)
         }
+        if entry.isPending { countWaiting(claim.origin, 1) }
     }
 
     private mutating func remove(_ id: SlotID) -> Entry? {
@@ -327,8 +415,8 @@ public struct SlotTable: Sendable {
             pools[claim.pool]!.change(claim.client) { $0.held -= 1 }
         } else {
             pools[claim.pool]!.change(claim.client) { client in client.waiting.removeAll { $0.id == id } }
-            countWaiting(claim.origin, -1)
         }
+        if entry.isPending { countWaiting(claim.origin, -1) }
         if usage(of: claim.pool) == (0, 0) { pools[claim.pool] = nil }
         return entry
     }
@@ -338,16 +426,21 @@ public struct SlotTable: Sendable {
         waitingOrigins[origin] = count == 0 ? nil : count
     }
 
-    /// A table as a snapshot has it.
-    init(entries: [Entry], nextArrival: UInt64) {
+    /// Restores a table from a snapshot.
+    init(entries: [Entry], nextArrival: UInt64, leads: [Share: Int]) {
         self.nextArrival = nextArrival
-        for entry in entries.sorted(by: { $0.arrival < $1.arrival }) { add(entry) }
+        var leads = leads
+        for entry in entries.sorted(by: { $0.arrival < $1.arrival }) {
+            add(entry)
+            guard let lead = leads.removeValue(forKey: entry.share) else { continue }
+            pools[entry.claim.pool]!.change(entry.claim.client) { $0.lead = lead }
+        }
     }
 }
 
 extension SlotTable: Equatable {
-    /// Everything else follows from the entries.
+    /// Everything else follows from these.
     public static func == (a: SlotTable, b: SlotTable) -> Bool {
-        a.entries == b.entries && a.nextArrival == b.nextArrival
+        a.entries == b.entries && a.nextArrival == b.nextArrival && a.leads == b.leads
     }
 }

@@ -1,6 +1,6 @@
 public import LimiterCore
 
-/// Notices when the difference between the wall clock and ``SystemClock`` jumps. One of them may have stood still, so
+/// Notices when the difference between the wall clock and ``SystemClock`` jumps. One of them may have stopped, so
 /// nothing that was computed with ours may be used any more (design, section 4).
 ///
 /// Call it at every tick.

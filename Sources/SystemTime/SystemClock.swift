@@ -28,18 +28,18 @@ public enum SystemClock {
     }
 
     #if canImport(Darwin)
-        /// The reading now.
+        /// The current reading.
         @Sendable
         public static func now() -> ClockTime { ClockTime(ns: read(CLOCK_MONOTONIC_RAW)) }
 
-        /// The reading now, for a caller that decides one request.
+        /// The current reading, for a caller that decides one request.
         @Sendable
         public static func quick() -> ClockTime { now() }
     #else
         /// `CLOCK_BOOTTIME - CLOCK_MONOTONIC` when it was last computed. It only grows.
         private static let suspended = Atomic<Int64>(0)
 
-        /// The reading now, after a check whether the machine has been suspended. Call it after a wake-up, once a
+        /// The current reading, after checking whether the machine was suspended. Call it after a wake-up, once per
         /// batch. Takes about 60 ns.
         @Sendable
         public static func now() -> ClockTime {
@@ -57,10 +57,10 @@ public enum SystemClock {
         /// `CLOCK_BOOTTIME - CLOCK_MONOTONIC_RAW` when it was last computed.
         private static let offset = Atomic<Int64>(.min)
 
-        /// The reading now, for a caller that decides one request. Takes about 40 ns.
+        /// The current reading, for a caller that decides one request. Takes about 40 ns.
         ///
-        /// Reads two clocks. Only if they have moved against each other by more than a time daemon slews them in about
-        /// a second does it check for a suspension as ``now()`` does.
+        /// Reads two clocks. It checks for a suspension, as ``now()`` does, only if they have drifted apart by more
+        /// than a time daemon can slew in about a second.
         @Sendable
         public static func quick() -> ClockTime {
             let raw = read(CLOCK_MONOTONIC_RAW)

@@ -1,7 +1,7 @@
 import Foundation
 import Synchronization
 
-/// How far a long command is, in the same style for all of them.
+/// Shows the progress of a long-running command, in the same style for all commands.
 ///
 /// It goes to standard error, so scripts that read the results never see it. A terminal shows one line, which changes.
 /// A file or a pipe gets a line when a step begins, and one every ten seconds:
@@ -19,12 +19,12 @@ package final class CommandProgress: Sendable {
         state = Mutex(ProgressText(command, total: total, isTerminal: isTerminal, now: CommandProgress.now))
     }
 
-    /// Says what the command does from now on.
+    /// Starts a new step.
     package func begin(_ step: String) {
         state.withLock { show($0.begin(step, now: CommandProgress.now)) }
     }
 
-    /// Some more of the things are done. `note` replaces what was said of them.
+    /// Records more completed items. `note` replaces the previous note.
     package func advance(by count: Int = 1, _ note: String? = nil) {
         state.withLock { state in
             if let text = state.advance(by: count, note, now: CommandProgress.now) { show(text) }
@@ -40,7 +40,7 @@ package final class CommandProgress: Sendable {
         }
     }
 
-    /// Says something on standard error that should stay there.
+    /// Prints a permanent message on standard error.
     package func warn(_ text: String) {
         state.withLock { _ in
             clear()

@@ -1,13 +1,13 @@
-/// What a long command says of its progress, and when. Its driver has the clock and the terminal.
+/// Decides what progress text a command shows, and when. Its driver owns the clock and the terminal.
 struct ProgressText {
-    /// Seconds between two lines in a file, and between two pictures in a terminal.
+    /// Seconds between two lines in a file, and between two redraws in a terminal.
     static let linePause = 10.0
     static let picturePause = 0.1
     /// How many seconds a step must have taken before the time left is estimated.
     static let experience = 3.0
 
     let command: String
-    /// The number of things to do; 0 if nobody knows it.
+    /// The total number of items; 0 if unknown.
     let total: Int
     let isTerminal: Bool
     private var done = 0
@@ -29,7 +29,7 @@ struct ProgressText {
         return text(now: now)
     }
 
-    /// Some things are done. Returns what to show; nil if it is too early for that.
+    /// Records completed items. Returns what to show; nil if it is too early for that.
     mutating func advance(by count: Int, _ note: String?, now: Double) -> String? {
         done += count
         if let note { self.note = note }
@@ -51,7 +51,7 @@ struct ProgressText {
     }
 
     static func duration(_ seconds: Double) -> String {
-        // Beyond a year, nobody waits.
+        // An estimate of more than a year is useless.
         let seconds = Int(min(max(1, seconds.rounded()), 31_536_000))
         if seconds < 120 { return "\(seconds) s" }
         return seconds < 7_200 ? "\(seconds / 60) min" : "\(seconds / 3_600) h"

@@ -1,4 +1,4 @@
-// Text from strangers, made safe for a terminal and cut to columns.
+// Untrusted text, made safe for a terminal and cut to columns.
 
 extension Unicode.Scalar {
     /// Whether a terminal could treat it as a command, show nothing for it, or change the order of the text.
@@ -25,7 +25,7 @@ extension Unicode.Scalar {
 }
 
 extension String {
-    /// The text with the numbers of all characters that cannot be seen, such as `\u{1b}` for an escape.
+    /// The text with invisible characters shown as code points, such as `\u{1b}` for an escape.
     package var visible: String {
         var text = ""
         for scalar in unicodeScalars {
@@ -41,7 +41,7 @@ extension String {
     /// The number of columns that visible text takes.
     package var columns: Int { unicodeScalars.reduce(0) { $0 + $1.columns } }
 
-    /// Exactly `width` columns of visible text: cut off with a mark, or filled with spaces.
+    /// Exactly `width` columns of visible text: truncated with a mark, or padded with spaces.
     package func fitted(to width: Int, right: Bool = false) -> String {
         var text = self
         if text.columns > width {

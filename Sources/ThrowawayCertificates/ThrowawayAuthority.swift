@@ -3,7 +3,7 @@ public import Foundation
 import SwiftASN1
 import X509
 
-/// An authority that exists as long as this value: it makes certificates to try TLS with, for this machine only.
+/// A temporary certificate authority for trying out TLS on this machine.
 public struct ThrowawayAuthority: Sendable {
     private let key = P256.Signing.PrivateKey()
     private let name: DistinguishedName
@@ -15,7 +15,7 @@ public struct ThrowawayAuthority: Sendable {
         public var key: String
     }
 
-    /// - Parameter now: the certificates are valid from an hour before on, for a month.
+    /// - Parameter now: the certificates are valid for a month, starting an hour earlier.
     public init(now: Date = Date()) throws {
         name = try DistinguishedName { CommonName("Millrace throwaway authority") }
         certificate = try Certificate(

@@ -3,8 +3,8 @@
 public struct DataIdentity: Equatable, Sendable {
     /// The node's number.
     public var node: UInt32
-    /// The cluster's name: any text that never changes while the cluster exists. An empty name fits every folder, for
-    /// callers whose log itself says to which cluster it belongs.
+    /// The cluster's name: any text that never changes while the cluster exists. An empty name matches every folder,
+    /// for callers whose log itself says to which cluster it belongs.
     public var cluster: String
 
     /// The identity of one node in one cluster.

@@ -18,7 +18,7 @@ public protocol Disk: AnyObject, Sendable {
     func remove(_ file: String) throws(DiskError)
     /// Says that the log no longer needs the file open.
     func release(_ file: String)
-    /// Gives the folder back, so that another process can use it.
+    /// Unlocks the folder, so that another process can use it.
     func close()
 }
 

@@ -4,7 +4,7 @@ import Basics
 package enum FileName {
     /// The file that says whose folder it is (``DataIdentity``).
     package static let identity = "identity"
-    /// The ending of a file that is still being written. After a crash, the next start removes such files.
+    /// The suffix of a file that is still being written. After a crash, the next start removes such files.
     package static let unfinishedSuffix = ".unfinished"
 
     private static let segmentPrefix = "segment-"

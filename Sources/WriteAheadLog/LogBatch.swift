@@ -2,8 +2,8 @@ public import Raft
 
 /// One write that a `RaftNode` asked for.
 ///
-/// It is stored in the order hard state, snapshot, entries. After a crash, recovery finds the beginning of that, and
-/// never a later part without an earlier one.
+/// It is stored in the order hard state, snapshot, entries. After a crash, recovery finds a prefix of that sequence,
+/// and never a later part without an earlier one.
 public struct LogBatch: Equatable, Sendable {
     /// Each batch has a higher number than the one before. The log reports the highest number that is durable.
     public var number: UInt64

@@ -8,14 +8,13 @@ public struct LogInspection: Sendable, CustomStringConvertible {
         public var name: String
         /// The file's size.
         public var bytes: Int
-        /// How many readable records of each kind a segment begins with. It ends with the last record, or at a damaged
-        /// one.
+        /// The number of readable records of each kind in a segment. Counting stops at the first damaged record.
         public var records: [RecordCount] = []
     }
 
     /// The number of records of one kind.
     public struct RecordCount: Equatable, Sendable, CustomStringConvertible {
-        /// What the records say, for people.
+        /// The human-readable name of the kind.
         public var kind: String
         /// Their number.
         public var count: Int
@@ -111,7 +110,7 @@ public struct LogInspection: Sendable, CustomStringConvertible {
             lines.append(
                 "\(entries), \(state.snapshot.map { "after the snapshot of entry \($0.index)" } ?? "no snapshot")")
             lines.append("term \(state.hardState.term), committed at least up to entry \(state.hardState.commit)")
-            lines.append(wasClosed ? "the last process ended in good order" : "the last process was killed or crashed")
+            lines.append(wasClosed ? "the last process shut down cleanly" : "the last process was killed or crashed")
         }
         lines += notices.map { "the next start repairs: \($0)" }
         lines.append(damage.map { "DAMAGED: \($0)" } ?? "good: the node can start with this log")
@@ -120,7 +119,7 @@ public struct LogInspection: Sendable, CustomStringConvertible {
 }
 
 extension RecordHeader {
-    /// What the record says, for people.
+    /// The human-readable name of the record's kind.
     fileprivate var kindInWords: String {
         switch LogRecord.Kind(rawValue: kind) {
         case .segmentStart: "segment start"

@@ -44,7 +44,7 @@ package enum LogRecord: Equatable, Sendable {
         }
     }
 
-    /// Appends the record to `writer`. It will stand at `offset` in the segment of `place`.
+    /// Appends the record to `writer`. It will be stored at `offset` in the segment of `place`.
     ///
     /// - Returns: the record's checksum, which the next record repeats as `previous`.
     package func encode(

@@ -32,7 +32,7 @@ package struct LogRecovery: Sendable {
         /// The end of the segment before the last one, if it was read.
         package var predecessorEnd: LogPosition?
         package var repairs: [Repair]
-        /// Sentences for the operator about the repairs.
+        /// Messages for the operator about the repairs.
         package var notices: [String]
         /// Whether the last process shut down cleanly.
         package var wasClosed: Bool

@@ -77,7 +77,7 @@ public struct LogStore: Sendable {
         try latching { store throws(DiskError) in try store.syncSegment() }
     }
 
-    /// Records a clean shutdown and gives the folder back. The store cannot be used afterwards.
+    /// Records a clean shutdown and unlocks the folder. The store cannot be used afterwards.
     public mutating func close() throws(WALError) {
         defer { disk.close() }
         try latching { store throws(DiskError) in
@@ -91,7 +91,7 @@ public struct LogStore: Sendable {
         }
     }
 
-    /// Gives the folder back after an error. Writes nothing.
+    /// Unlocks the folder after an error. Writes nothing.
     func abandon() { disk.close() }
 
     private mutating func append(_ record: LogRecord) throws(DiskError) {
@@ -148,7 +148,7 @@ public struct LogStore: Sendable {
 
     /// Saves a snapshot that the leader sent. Its file is durable before any record names it.
     private mutating func install(_ snapshot: Snapshot) throws(DiskError) {
-        precondition(snapshot.index > 0, "the snapshot of index 0 is nothing at all")
+        precondition(snapshot.index > 0, "a snapshot's index must be positive")
         try saving?.cancel(on: disk)
         saving = nil
         let mark = SnapshotMark(snapshot)

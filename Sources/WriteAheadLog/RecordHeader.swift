@@ -9,11 +9,11 @@ import Basics
 ///     10 u16 zero
 ///     12 u32 checksum (bytes 44..<48) of the record before
 ///
-/// The header's checksum alone proves that this record was written to this place. So a search behind a damaged part can
+/// The header's checksum alone proves that this record was written to this place. So a search past a damaged part can
 /// find it. The chain through `previous` proves that no record before it was lost or replaced.
 package struct RecordHeader: Equatable, Sendable {
     package static let size = 48
-    /// Records start at multiples of this many bytes. So a search behind a damaged part has few places to check.
+    /// Records start at multiples of this many bytes. So a search past a damaged part has few places to check.
     package static let alignment = 8
     package static let magic: UInt32 = 0x4C41_574D
 
@@ -59,7 +59,7 @@ package struct RecordHeader: Equatable, Sendable {
         guard CRC32C.checksum(covered, continuing: place.seed(offset: offset)) == checksum else { return nil }
     }
 
-    /// Whether the body behind this header at `offset` is complete and undamaged.
+    /// Whether the body after this header at `offset` is complete and undamaged.
     package func bodyIsWhole(in bytes: [UInt8], at offset: Int) -> Bool {
         let start = offset + Self.size
         let padded = Self.padded(bodyCount)

@@ -6,7 +6,8 @@ package import Raft
 package struct SegmentStart: Equatable, Sendable {
     /// The format's version. A segment with a later version is refused.
     package static let version: UInt32 = 2
-    /// The version before, in which no record names the disk. A log may begin with such segments, and go on in them.
+    /// The previous version, in which no record names the disk. A log may begin with such segments and keep appending
+    /// to them.
     private static let versionWithoutDisks: UInt32 = 1
 
     /// The end of the previous segment. In the first segment, it is the segment's own start.

@@ -5,7 +5,7 @@ package import Raft
 package enum SnapshotFile {
     private static let magic: UInt32 = 0x504E_534D  // "MSNP"
     private static let version: UInt32 = 2
-    /// The version before, which had only the voters' numbers.
+    /// The previous version, which had only the voters' numbers.
     private static let versionWithoutDisks: UInt32 = 1
 
     /// The bytes of the file in the data folder `folder`. Copies the snapshot's data once.
@@ -34,7 +34,7 @@ package enum SnapshotFile {
             throw DecodingFailure("the snapshot's checksum does not match")
         }
         var reader = ByteReader(slice: body)
-        guard try reader.read(UInt32.self) == magic else { throw DecodingFailure("this is not a snapshot's file") }
+        guard try reader.read(UInt32.self) == magic else { throw DecodingFailure("this is not a snapshot file") }
         let version: UInt32 = try reader.read()
         guard version == Self.version || version == Self.versionWithoutDisks else {
             throw DecodingFailure("snapshot version \(version), this program knows version \(Self.version)")

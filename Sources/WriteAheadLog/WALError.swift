@@ -21,7 +21,7 @@ public enum WALError: Error, Equatable, Sendable, CustomStringConvertible {
             "A log entry has \(bytes) bytes, but at most \(limit) fit into a segment "
                 + "(entryByteLimit). Raise segmentBytes on every node, or make the entry smaller."
         case .queueFull(let limit):
-            "The log's queue is full (\(limit)): the disk does not keep up."
+            "The log's queue is full (\(limit)): the disk cannot keep up."
         }
     }
 }

@@ -47,7 +47,7 @@ struct WorkerThread: Sendable {
     /// Whether the caller runs on this thread.
     var isCurrent: Bool { pthread_equal(handle, pthread_self()) != 0 }
 
-    /// Waits for the thread's end. Call this or ``detach()`` once.
+    /// Waits for the thread to exit. Call this or ``detach()`` once.
     func join() { pthread_join(handle, nil) }
 
     /// Lets the thread end on its own.

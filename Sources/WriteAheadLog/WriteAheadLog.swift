@@ -101,8 +101,8 @@ public final class WriteAheadLog: Sendable {
         }
     }
 
-    /// Writes the queued batches, records a clean shutdown, ends the thread, and gives the folder back.
-    /// Blocks until that is done. Further calls do nothing.
+    /// Writes the queued batches, records a clean shutdown, ends the thread, and unlocks the folder. Blocks until that
+    /// is done. Further calls do nothing.
     public func close() {
         let (thread, unstarted) = monitor.withLock { state in
             let taken = (state.thread, state.store)

@@ -7,5 +7,5 @@ import ArgumentParser
 struct MillraceLab: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "millrace", abstract: "Measurements and studies.",
-        subcommands: [Bench.self, StudyCommand.self, ClientLoad.self])
+        subcommands: [Bench.self, StudyCommand.self, ClientLoad.self, HoldSlots.self])
 }

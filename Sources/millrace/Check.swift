@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterState
 import CommandLineSupport
 import Foundation
 import LimiterCore
@@ -25,7 +26,7 @@ struct Check: AsyncParsableCommand {
             }
             let text = String(decoding: data, as: UTF8.self)
             let isConfiguration = Settings.names.contains { name in
-                text.split(separator: "\n").contains { $0.hasPrefix("\(name):") && name != "rules" }
+                text.split(whereSeparator: \.isNewline).contains { $0.hasPrefix("\(name):") && name != "rules" }
             }
             if isConfiguration {
                 let settings = try Settings(configFile: file, environment: [:])
@@ -33,6 +34,9 @@ struct Check: AsyncParsableCommand {
                 print("\(file): the configuration is valid")
             } else {
                 let rules = try readRules(file).rules
+                if let refusal = IneffectiveRules.refusal(of: rules.map { .put($0) }, to: []) {
+                    throw StartFailure(.configuration, "\(file): \(refusal)")
+                }
                 print("\(file): \(rules.count) valid rule\(rules.count == 1 ? "" : "s")")
                 for rule in rules {
                     print("  \(rule.summary)")

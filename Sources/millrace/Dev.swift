@@ -69,7 +69,7 @@ struct Dev: AsyncParsableCommand {
         let http = nodes.map { "\($0.http!.port)" }
         let grpc = nodes.map { "\($0.grpc!.port)" }
         let clients = nodes.map { "\($0.clients!.port)" }
-        // With TLS, everybody has to know who made the certificate.
+        // With TLS, clients need to know who issued the certificate.
         let authority = nodes[0].tls?.authority
         let redis = authority.map { "redis-cli --tls --cacert \($0)" } ?? "redis-cli"
         let curl = authority.map { "curl -s --cacert \($0) https://" } ?? "curl -s "

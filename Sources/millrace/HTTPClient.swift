@@ -54,7 +54,7 @@ struct HTTPClient {
     private func request(_ method: String, _ path: String) -> HTTPClientRequest {
         var request = HTTPClientRequest(url: "\(scheme)\(address)\(path)")
         request.method = .init(rawValue: method)
-        // Where no token says who this is, the history of the rules shows this name.
+        // Without a token, the rule history shows this name.
         request.headers.add(name: "Millrace-User", value: NSUserName())
         // No web page can send this field, so the node gives its events under any of its names.
         request.headers.add(name: "Sec-Millrace-Program", value: "millrace")
@@ -67,11 +67,12 @@ struct HTTPClient {
     ) async throws -> Result {
         var tls = TLSConfiguration.makeClientConfiguration()
         if let authority { tls.trustRoots = .file(authority) }
-        let client = AsyncHTTPClient.HTTPClient(
-            eventLoopGroupProvider: .singleton,
-            configuration: .init(
-                tlsConfiguration: tls,
-                timeout: .init(connect: HTTPClient.timeout, read: silentSeconds.map { .seconds($0) })))
+        var configuration = AsyncHTTPClient.HTTPClient.Configuration(
+            tlsConfiguration: tls,
+            timeout: .init(connect: HTTPClient.timeout, read: silentSeconds.map { .seconds($0) }))
+        // A live view should fail at once if the node is down. Other commands wait for a node that is starting.
+        configuration.connectionPool.retryConnectionEstablishment = silentSeconds == nil
+        let client = AsyncHTTPClient.HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)
         do {
             let result = try await body(client)
             try await client.shutdown()
@@ -89,8 +90,8 @@ struct HTTPClient {
 
     /// The maximum size of an event, in bytes.
     private static let maximumEvent = 4 << 20
-    /// How long to wait for the next event. A node sends one every second, unless it stands still.
-    private static let maximumSilentSeconds: Int64 = 5
+    /// How long to wait for the next event. A node sends one every second, unless it has stalled.
+    static let maximumSilentSeconds: Int64 = 5
 
     /// Reads `/v1/events`, and calls `body` with the name and the data of each event until it returns false, or until
     /// the answer ends.
@@ -114,7 +115,7 @@ struct HTTPClient {
         }
     }
 
-    /// Reads an answer that may have no end, and calls `body` with its parts until it returns false.
+    /// Reads a streaming response, and calls `body` with its parts until it returns false.
     func read(_ path: String, silentSeconds: Int64? = nil, _ body: (ByteBufferView) throws -> Bool) async throws {
         try await withClient(silentSeconds: silentSeconds) { client in
             let response = try await client.execute(request("GET", path), deadline: .distantFuture)

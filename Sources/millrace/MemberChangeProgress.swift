@@ -5,21 +5,21 @@ import MillraceServer
 import TerminalOutput
 import UnixSignals
 
-/// Asks for a change of members, and says how it goes until the cluster has completed it.
+/// Requests a membership change, and reports progress until the cluster has completed it.
 struct MemberChangeProgress {
     let target: RulesCommand.Target
     private let progress = CommandProgress("member")
 
     private static let pause = Duration.milliseconds(300)
-    /// The number of answers that may fail in a row, for example while another node takes the lead.
+    /// The number of answers that may fail in a row, for example during a change of leader.
     private static let maximumFailures = 20
     /// The number of answers without progress after which the command says what to do.
-    private static let patience = 10
+    private static let maximumStandstill = 10
 
     func run(_ method: String, _ path: String) async throws {
         let client = try HTTPClient(target.http)
         let first = try MemberList(decoding: try await client.get(method, path), from: target)
-        // From here on, the cluster goes on with the change whatever happens to this process.
+        // From here on, the cluster continues the change whatever happens to this process.
         let latest = LatestList(first)
         let signals = await UnixSignalsSequence(trapping: .sigint, .sigterm)
         let isComplete = try await withThrowingTaskGroup(of: Bool.self) { group in
@@ -39,7 +39,7 @@ struct MemberChangeProgress {
         guard isComplete else {
             throw StartFailure(
                 .failed,
-                (["interrupted: the cluster goes on with the change, and 'millrace member list' shows how far it is"]
+                (["interrupted: the cluster continues the change, and 'millrace member list' shows its progress"]
                     + list.advice).joined(separator: "\n  "))
         }
         say("done: the members are \(list.members.map { String($0.id) }.joined(separator: ", "))")
@@ -69,12 +69,12 @@ struct MemberChangeProgress {
                 guard failures < Self.maximumFailures else {
                     throw StartFailure(
                         .failed,
-                        "the node at \(target.http) no longer answers. The cluster goes on with the change: see how far it is "
+                        "the node at \(target.http) no longer answers. The change continues: check its progress "
                             + "with 'millrace member list --http' and the address of another node")
                 }
             }
-            if standstill == Self.patience {
-                progress.warn((["nothing has moved for some seconds"] + list.advice).joined(separator: "\n  "))
+            if standstill == Self.maximumStandstill {
+                progress.warn((["no progress for several seconds"] + list.advice).joined(separator: "\n  "))
             }
         }
     }
@@ -90,7 +90,7 @@ private actor LatestList {
 }
 
 extension MemberList {
-    /// Whether the change is further than in an earlier list.
+    /// Whether the change has progressed since an earlier list.
     fileprivate func hasMoved(since earlier: MemberList) -> Bool {
         guard members.map(\.id) == earlier.members.map(\.id) else { return true }
         return zip(members, earlier.members).contains { now, before in
@@ -98,12 +98,12 @@ extension MemberList {
         }
     }
 
-    /// How to go on with an unfinished change, and how to take it back.
+    /// How to complete an unfinished change, and how to undo it.
     fileprivate var advice: [String] {
         let missing = members.filter { $0.state == .expected || $0.state == .joining }
         let leaving = members.filter { $0.state == .leaving }
         let toStart = missing.filter { $0.state == .expected }.map { node in
-            "node \(node.id): if it does not run, start it with 'millrace serve --node \(node.id) --address \(node.address) "
+            "node \(node.id): if it is down, start it with 'millrace serve --node \(node.id) --address \(node.address) "
                 + "--join' and the address of a member"
         }
         let toWait = leaving.map { node in

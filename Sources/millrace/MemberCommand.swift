@@ -18,7 +18,7 @@ struct MemberCommand: AsyncParsableCommand {
               millrace member replace 2 6 10.0.0.6:7106    # node 6 in the place of node 2, whose machine is gone
               millrace member remove 4 5
 
-            Each command waits until the change is complete. If you interrupt it, the cluster goes on with the change, \
+            Each command waits until the change is complete. If you interrupt it, the cluster continues the change, \
             and the command says how to take it back.
             """,
         subcommands: [List.self, Add.self, Remove.self, Replace.self, Transfer.self])
@@ -157,7 +157,7 @@ extension MemberList {
 }
 
 extension MemberList.Member {
-    /// What the member does, for people.
+    /// The member's state as human-readable text.
     var stateText: String {
         switch state {
         case .voter: "votes"

@@ -1,7 +1,7 @@
 import Foundation
 import MillraceServer
 
-/// The terminal of this process, in a mode in which it passes on each key at once and shows full pictures.
+/// This process's terminal in raw, full-screen mode.
 final class RawTerminal: Sendable {
     private let before: termios
     /// The bytes from the keyboard.
@@ -23,23 +23,23 @@ final class RawTerminal: Sendable {
             while read(STDIN_FILENO, &byte, 1) == 1 { continuation.yield(byte) }
             continuation.finish()
         }
-        // Another screen, without a cursor.
+        // Switch to the alternate screen and hide the cursor.
         RawTerminal.write("\u{1B}[?1049h\u{1B}[?25l")
     }
 
-    /// Gives the terminal back as it was.
+    /// Restores the terminal's original state.
     func restore() {
         RawTerminal.write("\u{1B}[?25h\u{1B}[?1049l")
         var settings = before
         tcsetattr(STDIN_FILENO, TCSANOW, &settings)
     }
 
-    /// Replaces the picture. `lines` gets the number of columns and rows.
+    /// Redraws the screen. `lines` gets the number of columns and rows.
     func show(_ lines: (_ columns: Int, _ rows: Int) -> [String]) {
         var size = winsize()
         let isKnown = ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) == 0 && size.ws_col > 0 && size.ws_row > 0
         let picture = isKnown ? lines(Int(size.ws_col), Int(size.ws_row)) : lines(80, 24)
-        // Each line clears what was behind it, and the last one what was below. So nothing flickers.
+        // Each line clears the rest of its row, and the last one clears the rows below. This avoids flicker.
         RawTerminal.write("\u{1B}[H" + picture.joined(separator: "\u{1B}[K\r\n") + "\u{1B}[K\u{1B}[J")
     }
 

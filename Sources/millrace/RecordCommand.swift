@@ -7,7 +7,7 @@ import MillraceServer
 import Recordings
 import RuleFiles
 
-/// `millrace record`: writes down the cluster's traffic.
+/// `millrace record`: records the cluster's traffic.
 struct RecordCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "record",
@@ -24,7 +24,7 @@ struct RecordCommand: AsyncParsableCommand {
     @Option(help: "How long to record: 1 to 3600.")
     var seconds = 60
 
-    @Option(help: "The part of the keys to record, such as 0.1: of each key all requests, or none.")
+    @Option(help: "The fraction of keys to record, such as 0.1. Each chosen key is recorded in full.")
     var part = 1.0
 
     @OptionGroup var target: RulesCommand.Target
@@ -43,8 +43,10 @@ struct RecordCommand: AsyncParsableCommand {
             }
             let client = try HTTPClient(target.http)
             let rules = try RulesCommand.rules(try await client.get("GET", "/v1/rules"), from: target)
-            let (recording, length) = try await RecordingSession(client, seconds: seconds, part: part).run()
-            let started = Date().addingTimeInterval(-Double(length) / 1e9)
+            let status = try JSONDecoder().decode(ClusterStatus.self, from: try await client.get("GET", "/v1/cluster"))
+            let started = Date()
+            let result = try await RecordingSession(client, seconds: seconds, part: part).run()
+            let (recording, length) = (result.recording, min(result.length, result.lastHeard))
             let files = recording.files(
                 rules: rules, started: started.formatted(.iso8601), length: length)
             try PrivateFile.write(file, isPrivate: false, files.writeRecording)
@@ -52,12 +54,13 @@ struct RecordCommand: AsyncParsableCommand {
             say(
                 "\(files.requests) requests for \(files.keys) keys in \(length / 1_000_000_000) s are in \(file), and the names "
                     + "of the keys in \(namesFile)")
-            try await warn(of: recording, client)
+            warn(of: result, members: status.members.map(\.id))
         }
     }
 
     /// Says what is missing.
-    private func warn(of recording: Recording, _ client: HTTPClient) async throws {
+    private func warn(of result: RecordingSession.Result, members: [Int]) {
+        let recording = result.recording
         if recording.isFull {
             say("The recording ended early, because it is full: --part 0.1 records a tenth of the keys for longer")
         }
@@ -67,8 +70,16 @@ struct RecordCommand: AsyncParsableCommand {
         if recording.lost > 0 {
             say("\(recording.lost) requests were lost, because there were too many at a time: --part 0.1 records fewer")
         }
-        let status = try JSONDecoder().decode(ClusterStatus.self, from: try await client.get("GET", "/v1/cluster"))
-        let missing = status.members.map(\.id).filter { !recording.nodes.contains(UInt32(clamping: $0)) }
+        if result.isCutOff { say("The recording ended early, because the node at \(target.http) stopped sending") }
+        for node in recording.nodes.sorted() {
+            guard let gap = recording.gap(of: node, until: result.lastHeard) else { continue }
+            let times = [gap.lowerBound, gap.upperBound].map { "\(Double($0 / 100_000_000) / 10) s" }
+            let end = gap.upperBound == result.lastHeard ? "the end" : times[1]
+            say(
+                "Node \(node) was silent from \(times[0]) to \(end): requests that it decided during that time may be missing"
+            )
+        }
+        let missing = members.filter { !recording.nodes.contains(UInt32(clamping: $0)) }
         if !missing.isEmpty {
             say(
                 "Nothing came from node \(missing.map(String.init).joined(separator: " and ")): its requests are missing"

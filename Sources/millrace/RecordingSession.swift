@@ -1,10 +1,11 @@
 import Foundation
 import MillraceServer
+import Observations
 import Recordings
 import Synchronization
 import UnixSignals
 
-/// Reads what the nodes record, until the time is over, the recording is full, or somebody interrupts it.
+/// Reads what the nodes record, until time runs out, the recording is full, or somebody interrupts it.
 final class RecordingSession: Sendable {
     private let client: HTTPClient
     private let seconds: Int
@@ -20,33 +21,53 @@ final class RecordingSession: Sendable {
         self.part = part
     }
 
-    /// Returns the recording and its length in nanoseconds.
-    func run() async throws -> (Recording, Int64) {
+    /// The result of a session. Times are nanoseconds since its start.
+    struct Result {
+        var recording: Recording
+        var length: Int64
+        /// When the node was last heard.
+        var lastHeard: Int64 = 0
+        /// Whether the node stopped sending before the end.
+        var isCutOff: Bool { lastHeard < length }
+    }
+
+    /// Throws only if nothing was recorded, or if the node's answer cannot be read.
+    func run() async throws -> Result {
         let signals = Task {
             for await _ in await UnixSignalsSequence(trapping: .sigint, .sigterm) {
                 isInterrupted.store(true, ordering: .relaxed)
             }
         }
         defer { signals.cancel() }
-        var (recording, stream) = (Recording(), RecordingStream())
+        var result = Result(
+            recording: Recording(sampled: RecordingRequest.sampled(part: part)), length: Int64(seconds) * 1_000_000_000)
+        var stream = RecordingStream()
         var start: ContinuousClock.Instant?
-        var length = Int64(seconds) * 1_000_000_000
-        try await client.read("/v1/record?part=\(part)") { bytes in
-            let now = ContinuousClock.now
-            if start == nil {
-                start = now
-                FileHandle.standardError.write(Data("recording for \(seconds) s\n".utf8))
+        var isUnreadable = false
+        do {
+            try await client.read("/v1/record?part=\(part)", silentSeconds: HTTPClient.maximumSilentSeconds) { bytes in
+                let now = ContinuousClock.now
+                if start == nil {
+                    start = now
+                    FileHandle.standardError.write(Data("recording for \(seconds) s\n".utf8))
+                }
+                let (whole, attoseconds) = (now - (start ?? now)).components
+                let time = whole * 1_000_000_000 + attoseconds / 1_000_000_000
+                do {
+                    for (node, batch) in try stream.read(bytes) { result.recording.add(batch, of: node, at: time) }
+                } catch {
+                    isUnreadable = true
+                    throw StartFailure(.failed, "the node's answer cannot be read: is it a different version? \(error)")
+                }
+                result.lastHeard = time
+                let isFull = result.recording.isFull
+                if time < result.length, isInterrupted.load(ordering: .relaxed) || isFull { result.length = time }
+                return time < result.length + (isFull ? 0 : RecordingSession.afterwards)
             }
-            let (whole, attoseconds) = (now - (start ?? now)).components
-            let time = whole * 1_000_000_000 + attoseconds / 1_000_000_000
-            do {
-                for (node, batch) in try stream.read(bytes) { recording.add(batch, of: node, at: time) }
-            } catch {
-                throw StartFailure(.failed, "the node's answer cannot be read: is it of another version? \(error)")
-            }
-            if time < length, isInterrupted.load(ordering: .relaxed) || recording.isFull { length = time }
-            return time < length + (recording.isFull ? 0 : RecordingSession.afterwards)
+        } catch {
+            // The traffic up to a node's death is worth keeping.
+            if isUnreadable || result.recording.nodes.isEmpty { throw error }
         }
-        return (recording, length)
+        return result
     }
 }

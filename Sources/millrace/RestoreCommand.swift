@@ -46,7 +46,7 @@ struct RestoreCommand: AsyncParsableCommand {
             }
             guard (try? FileManager.default.contentsOfDirectory(atPath: data))?.isEmpty ?? true else {
                 throw StartFailure(
-                    .configuration, "there is something in '\(data)': name a new folder, so that nothing is lost")
+                    .configuration, "'\(data)' is not empty: name a new folder, so that nothing is lost")
             }
             var random = SystemRandomNumberGenerator()
             try write(backup.newCluster(random.next() | 1, of: member, disk: random.next() | 1))

@@ -2,8 +2,8 @@ import Descriptors
 import LimiterCore
 import RuleFiles
 
-/// The changes that applying a file would make, as text for people: `+` for new rules, `~` for changed ones, and `-`
-/// for those that a domain no longer has. All other rules stay the same.
+/// The changes that applying a file would make, as human-readable text: `+` for new rules, `~` for changed ones, and
+/// `-` for those that a domain no longer has. All other rules stay the same.
 struct RuleDifference: CustomStringConvertible {
     private(set) var lines: [String] = []
 

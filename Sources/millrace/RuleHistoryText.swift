@@ -3,7 +3,7 @@ import LimiterCore
 import MillraceServer
 import RuleFiles
 
-/// A node's answer to `GET /v1/history`, as text for people.
+/// A node's answer to `GET /v1/history`, as human-readable text.
 struct RuleHistoryText {
     private(set) var lines: [String] = []
 
@@ -44,7 +44,7 @@ private struct Answer: Decodable {
     var changes: [Change]
 }
 
-/// A rule as `GET /v1/rules` shows it. Rules files have the same form, so their reader reads it.
+/// A rule as `GET /v1/rules` shows it. Rules files have the same form, so this uses their parser.
 private struct RuleObject: Decodable {
     /// Nil if this program does not understand the rule.
     let rule: Rule?

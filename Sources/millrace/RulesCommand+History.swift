@@ -42,7 +42,7 @@ extension RulesCommand {
     /// `millrace rules rollback`.
     struct RollBack: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "rollback", abstract: "Take all rules back to what they were at a version.",
+            commandName: "rollback", abstract: "Roll all rules back to an earlier version.",
             discussion: """
                 'millrace rules history' shows the versions. The way back is a change like any other: it is in the history, too, \
                 and refills no bucket. So you can also take it back.

@@ -89,7 +89,7 @@ struct RulesCommand: AsyncParsableCommand {
                     print(RuleDifference(from: current, to: contents).description)
                     return
                 }
-                // As it is: only the node knows which rules of a domain the file replaces.
+                // Send the file unchanged: only the node knows which rules of a domain the file replaces.
                 let body = FileManager.default.contents(atPath: file) ?? Data()
                 let type = file.hasSuffix(".json") ? "application/json" : "application/yaml"
                 _ = try await HTTPClient(target.http).get("PUT", "/v1/rules", body: body, type: type)

@@ -90,14 +90,14 @@ struct Serve: AsyncParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "The authority that made the nodes' certificates, PEM: they then know each other by these.",
+            "The authority that issued the certificates with which nodes authenticate, PEM.",
             valueName: "file"))
     var tlsCa: String?
 
-    @Flag(help: "Allow other addresses than loopback, although nothing is encrypted.")
+    @Flag(help: "Allow non-loopback addresses without encryption.")
     var insecure = false
 
-    @Option(help: ArgumentHelp("All of the cluster's times, in percent of their defaults.", valueName: "percent"))
+    @Option(help: ArgumentHelp("Scales all timeouts and intervals, in percent.", valueName: "percent"))
     var timescale: Int64?
 
     @Flag(

@@ -12,7 +12,7 @@ struct TokenCommand: AsyncParsableCommand {
     /// `millrace token new`.
     struct New: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Make a token that allows some things only.",
+            abstract: "Create an access token with limited scopes.",
             discussion: """
                 The token itself is shown once, on standard error. The line for the nodes' token file (--tokens) goes to \
                 standard output, and has only a hash of it:
@@ -45,7 +45,7 @@ struct TokenCommand: AsyncParsableCommand {
                 do throws(InvalidTokenFile) { _ = try TokenList(line) } catch {
                     throw StartFailure(.failed, error.reason)
                 }
-                FileHandle.standardError.write(Data("The token, which is only shown now:\n\n  \(secret)\n\n".utf8))
+                FileHandle.standardError.write(Data("The token, shown only once:\n\n  \(secret)\n\n".utf8))
                 print(line)
             }
         }

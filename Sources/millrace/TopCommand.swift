@@ -74,7 +74,7 @@ struct TopCommand: AsyncParsableCommand {
             case "unknown": screen.following?.take(try JSONDecoder().decode(Following.Unknown.self, from: data))
             default: break
             }
-        } catch { throw StartFailure(.failed, "the node's answer cannot be read: is it of another version? \(error)") }
+        } catch { throw StartFailure(.failed, "the node's answer cannot be read: is it a different version? \(error)") }
     }
 
     // MARK: In a terminal

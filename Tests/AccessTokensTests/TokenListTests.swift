@@ -48,7 +48,7 @@ import Testing
         "An error names the line, and does not repeat what it says",
         arguments: [
             ("ok \(hash) read\nSECRET \(hash) read", "line 2: the name may have"),
-            ("a", "line 1: after the name comes 'sha256:'"), ("\n\na SECRET read", "line 3: after the name"),
+            ("a", "line 1: after the name, write 'sha256:'"), ("\n\na SECRET read", "line 3: after the name"),
             ("a sha256:00 read", "line 1: after the name"), ("a \(hash)0 read", "line 1: after the name"),
             ("a \(hash.dropLast(2))SE read", "line 1: after the name"),
             ("a \(hash)", "line 1: a token has 1 to 64 scopes"),

@@ -57,10 +57,10 @@ struct CommandCodingTests {
 
     @Test("The error for a newer format or kind says to upgrade; for an older format it says what to do instead")
     func unknown() {
-        #expect(failure([9, 1]) == "log entries of format 9 are not known to this version of Millrace: upgrade it")
+        #expect(failure([10, 1]) == "log entries of format 10 are not known to this version of Millrace: upgrade it")
         #expect(
             failure([3, 1])
-                == "log entries of format 3 were written by an earlier version of Millrace, and this one reads format 8: run "
+                == "log entries of format 3 were written by an earlier version of Millrace, and this one reads format 9: run "
                 + "that version; a single node of a running cluster may be given an empty data folder instead (docs/operations.md)"
         )
         #expect(failure([4, 9]) == "log entries of kind 9 are not known to this version of Millrace: upgrade it")
@@ -116,7 +116,7 @@ struct CommandCodingTests {
         func release(_ count: Int) -> Command {
             .release(
                 ReleaseChunk(
-                    range: RangeID(1), epoch: 1, chunk: 0, count: 1, stamp: AxisTime(ns: 1),
+                    range: RangeID(1), epoch: 1, chunk: (0, of: 1), stamp: AxisTime(ns: 1),
                     tats: Array(repeating: bound, count: count), floors: []))
         }
         let most = Command.maximumBounds
@@ -138,17 +138,17 @@ struct CommandCodingTests {
         func chunk(_ floors: [AxisTime]) -> [UInt8] {
             Command.release(
                 ReleaseChunk(
-                    range: RangeID(1), epoch: 1, chunk: 0, count: 1, stamp: AxisTime(ns: 1), tats: [], floors: floors)
+                    range: RangeID(1), epoch: 1, chunk: (0, of: 1), stamp: AxisTime(ns: 1), tats: [], floors: floors)
             ).encoded()
         }
         #expect(failure(Array(chunk(floors).dropLast())).hasPrefix("8 bytes expected"))
         let never = withUnsafeBytes(of: AxisTime.never.ns.littleEndian) { Array($0) }
-        #expect(failure(Array(chunk(floors).dropLast(8)) + never).hasSuffix("is not a floor"))
+        #expect(failure(Array(chunk(floors).dropLast(8)) + never).hasSuffix("is invalid"))
         // If all floors are unset, there must be none in the entry.
         #expect(chunk(Array(repeating: .never, count: BucketID.classes)) == chunk([]))
         var bucket = Command.release(
             ReleaseChunk(
-                range: RangeID(1), epoch: 1, chunk: 0, count: 1, stamp: AxisTime(ns: 1),
+                range: RangeID(1), epoch: 1, chunk: (0, of: 1), stamp: AxisTime(ns: 1),
                 tats: [Bound(id: BucketID(high: 1, low: 0), time: AxisTime(ns: 1))], floors: [])
         ).encoded()
         bucket[31] = 0

@@ -73,7 +73,7 @@ struct CommandWriter {
             let count = 1 + generator.below(3)
             chunks += (0..<count).map { k in
                 ReleaseChunk(
-                    range: range, epoch: epoch, chunk: UInt32(k), count: UInt32(count), stamp: stamp,
+                    range: range, epoch: epoch, chunk: (UInt32(k), of: UInt32(count)), stamp: stamp,
                     tats: bounds(after: stamp), floors: k == count - 1 ? floors(stamp) : [])
             }
             return .release(chunks.removeFirst())
@@ -163,7 +163,7 @@ extension SplitMix64 {
             return .take(
                 SlotClaim(
                     id: id, rule: pick(["api", "login", "search"]), pool: BucketID(high: 1 + UInt64(below(3)), low: 0),
-                    client: UInt64(below(3)), weight: UInt8(1 + below(3)), lease: within(Concurrency.leases),
+                    client: (hash: UInt64(below(3)), weight: UInt8(1 + below(3))), lease: within(Concurrency.leases),
                     origin: UInt64(below(3))))
         }
     }
@@ -223,7 +223,7 @@ extension SplitMix64 {
             let floors = chance(oneIn: 2) ? [] : (0..<BucketID.classes).map { _ in axis() }
             return .release(
                 ReleaseChunk(
-                    range: range(), epoch: number(), chunk: number(), count: number(), stamp: axis(), tats: bounds(),
+                    range: range(), epoch: number(), chunk: (number(), of: number()), stamp: axis(), tats: bounds(),
                     floors: floors))
         }
     }

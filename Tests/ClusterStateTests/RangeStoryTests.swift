@@ -51,7 +51,7 @@ struct RangeStoryTests {
             append(
                 .release(
                     ReleaseChunk(
-                        range: range, epoch: epoch, chunk: chunk, count: count, stamp: AxisTime(ns: stamp), tats: tats,
+                        range: range, epoch: epoch, chunk: (chunk, of: count), stamp: AxisTime(ns: stamp), tats: tats,
                         floors: floors)))
         }
 
@@ -206,7 +206,7 @@ struct RangeStoryTests {
         #expect(copy.releasedParts(of: Self.range) == [1])
         let last = Command.release(
             ReleaseChunk(
-                range: Self.range, epoch: 11, chunk: 0, count: 2, stamp: AxisTime(ns: 100), tats: [], floors: []))
+                range: Self.range, epoch: 11, chunk: (0, of: 2), stamp: AxisTime(ns: 100), tats: [], floors: []))
         #expect(copy.apply(last, at: 13) == [.released(Self.range)])
         #expect(copy.bound(of: Self.id, in: Self.range).ns == 1_000 && copy.boundFloors(of: Self.range) == floors)
     }

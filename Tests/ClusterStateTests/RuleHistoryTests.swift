@@ -31,6 +31,20 @@ struct RuleHistoryTests {
         return state
     }
 
+    @Test("Overrides count towards the size of the rules, also after they were changed or deleted")
+    func size() {
+        let hundredBytes = [Rule.Override(key: String(repeating: "k", count: 36), limit: Self.rule("a", 1).limit)]
+        let (a, b) = (Self.rule("a", 1, overrides: hundredBytes), Self.rule("b", 1, overrides: hundredBytes))
+        var state = ReplicatedState()
+        for (index, step) in zip(LogIndex(2)..., [RuleChange.put(a), .put(Self.rule("a", 2)), .delete("a")]) {
+            _ = change(&state, step, at: index)
+            let atLimit = state.refusal(ofSize: [.put(b)], maximum: 200)
+            let pastLimit = state.refusal(ofSize: [.put(b)], maximum: 199)
+            let nothingLarge = state.refusal(ofSize: [step, .put(Self.rule("c", 1))], maximum: 0)
+            #expect(atLimit == nil && pastLimit != nil && nothingLarge == nil)
+        }
+    }
+
     @Test("The history has each change with its author, newest first, and survives a snapshot")
     func changes() throws {
         let (a1, a2, b1) = (Self.rule("a", 1), Self.rule("a", 2), Self.rule("b", 1))

@@ -60,4 +60,19 @@ import Testing
         bytes[0] = Format.slots.rawValue
         #expect(throws: (any Error).self) { try Command(decoding: bytes) }
     }
+
+    @Test("Slots have no shadow mode and no trials, but stored rules of that kind block nothing")
+    func slots() throws {
+        func refusal(_ changes: RuleChange..., to rules: Rule...) -> String {
+            IneffectiveRules.refusal(of: changes, to: rules) ?? ""
+        }
+        let (rate, trial) = (try rule("api"), try rule("next", tries: "api"))
+        let slots = try Rule(name: "api", limit: .unlimited, concurrency: Concurrency(slots: 1))
+        let shadow = try Rule(name: "dry", limit: rate.limit, shadow: true, concurrency: Concurrency(slots: 1))
+        #expect(refusal(.put(shadow)).contains("omit 'shadow' or 'concurrency'"))
+        #expect(refusal(.put(trial), to: slots).contains("which has no rate"))
+        #expect(refusal(.put(slots), to: rate, trial).contains("which has no rate"))
+        #expect(refusal(.put(slots), .delete("next"), to: rate, trial) == "")
+        #expect(refusal(.put(try rule("other")), .put(shadow), to: shadow, slots, trial) == "")
+    }
 }

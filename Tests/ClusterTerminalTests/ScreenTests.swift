@@ -7,21 +7,27 @@ import Testing
 
 @Suite struct ScreenTests {
     private static func key(_ key: String, tokens: Int64, admitted: Double, refused: Double) -> HotKey {
-        HotKey(
-            key: key, rule: "api", tokens: tokens, limit: 100, holders: 2, admittedPerSecond: admitted,
-            refusedPerSecond: refused)
+        var key = HotKey(
+            key: key, rule: "api", tokens: tokens, limit: 100, holders: 2,
+            perSecond: (admitted: admitted, refused: refused))
+        (key.range, key.owner) = (42, 3)
+        return key
     }
 
     private static var screen: Screen {
         var screen = Screen()
-        screen.cluster = ClusterStatus(
-            node: 1, leader: 2, term: 7,
-            members: [
-                .init(id: 1, address: "10.0.0.1:7101", role: "follower", reachable: true),
-                .init(id: 2, address: "10.0.0.2:7101", role: "leader", reachable: true),
-                .init(id: 3, address: "10.0.0.3:7101", role: "follower", reachable: false),
-            ], ranges: (0..<64).map { .init(id: $0, owner: $0 % 4 == 3 ? nil : $0 % 4 + 1, epoch: 1) },
-            commitIndex: 5, clusterTimeMs: 1, incarnation: 1, version: "0", health: "ok")
+        var status = ClusterStatus(node: 1, incarnation: 1, version: "0", health: "ok")
+        status.leader = 2
+        status.term = 7
+        status.members = [
+            .init(id: 1, address: "10.0.0.1:7101", role: "follower", reachable: true),
+            .init(id: 2, address: "10.0.0.2:7101", role: "leader", reachable: true),
+            .init(id: 3, address: "10.0.0.3:7101", role: "follower", reachable: false),
+        ]
+        status.ranges = (0..<64).map { .init(id: $0, owner: $0 % 4 == 3 ? nil : $0 % 4 + 1, epoch: 1) }
+        status.commitIndex = 5
+        status.clusterTimeMs = 1
+        screen.cluster = status
         screen.traffic = TrafficReport(
             rules: [
                 .init(
@@ -43,8 +49,16 @@ import Testing
         #expect(lines[0] == "node 1: ok   leader 2, term 7")
         #expect(lines[1] == "100 requests/s, 25 % refused, 90 % in place, p50 <1 us, p99 1.3 ms")
         #expect(text.contains("10.0.0.3:7101  NOT REACHABLE, 16 ranges"))
+        #expect(lines.contains { $0.split(separator: " ").joined(separator: " ") == "api busy 90/100 50 0 2 42 3" })
         #expect(text.contains("ranges 123?123?"))
         #expect(text.contains("01:02:03  node 2 leads"))
+    }
+
+    @Test("A rule that only counts its refusals is marked")
+    func shadow() {
+        var screen = Self.screen
+        screen.traffic?.rules[0].shadowedPerSecond = 5
+        #expect(screen.lines(columns: 80, rows: 24).contains { $0.hasPrefix("shadow: api") })
     }
 
     @Test("A rule that is tried stands below the one in force, with those whom it would refuse")
@@ -102,6 +116,7 @@ import Testing
         #expect(press("sf\r").contains("following api refused"))
         screen.following?.take(Self.key("refused", tokens: 50, admitted: 1, refused: 25))
         #expect(press("f\r").contains("  50 of 100 tokens left, 1 admitted/s; 25 requests refused/s; holders: 2"))
+        #expect(press("").contains("following api refused (range 42, node 3)"))
         #expect(press("fq <b>éé\u{7F}\r").contains("following q <b>é"))
         #expect(screen.query == "?rule=%71&key=%3c%62%3e%c3%a9")
         screen.following?.take(Following.Unknown(reason: "no rule\u{1B}"))

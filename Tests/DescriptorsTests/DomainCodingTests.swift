@@ -29,7 +29,7 @@ import Testing
     @Test func parentsStandBeforeTheirChildren() {
         var domain = Self.domain
         domain.descriptors[1].parent = 1
-        #expect(throws: DecodingFailure("a descriptor stands before its parent")) {
+        #expect(throws: DecodingFailure("a descriptor precedes its parent")) {
             var reader = ByteReader(bytes(domain))
             _ = try reader.readDomain()
         }

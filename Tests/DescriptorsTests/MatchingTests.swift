@@ -57,6 +57,22 @@ import Testing
         #expect(Self.rule(["group=vip"], in: tree) == nil)
     }
 
+    @Test func aStarInAKeyMatchesKeyAndValue() {
+        let tree = Self.tree("user=a*: a\nuser*: any\nuser=b*: b\nuser=vip: vip\nuser: all\nx*y=1: x")
+        let rules = ["user=a", "user=b", "user=vip", "username=c", "use=r", "xay=1", "xay=2"].map {
+            Self.rule([$0], in: tree)
+        }
+        #expect(rules == ["a", "any", "vip", "any", nil, "x", nil])
+        #expect(Self.match(["user=c"], in: tree)?.key.bytes != Self.match(["username=c"], in: tree)?.key.bytes)
+    }
+
+    /// There are 16! orders.
+    @Test func patternsOfKeysAreNotTriedInEveryOrder() {
+        let tree = Self.tree((0..<15).map { String(repeating: "  ", count: $0) + "*: r" }.joined(separator: "\n"))
+        let entries = (0..<16).map { DescriptorTree.Entry(key: "k\($0)", value: "v") }
+        #expect(tree.match(unordered: entries) == nil && tree.match(unordered: Array(entries[1...])) != nil)
+    }
+
     @Test func theFirstPatternThatFitsCounts() {
         #expect(Self.rule(["path=/a/b"], in: Self.tree("path=/a*: first\npath=/a/b*: second")) == "first")
         #expect(Self.rule(["path=/a/b"], in: Self.tree("path=/a/b*: second\npath=/a*: first")) == "second")

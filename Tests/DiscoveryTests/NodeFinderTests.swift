@@ -25,7 +25,7 @@ struct NodeFinderTests {
             NIOLoopBound(NodeFinder(.file(path), loop: loop, logger: Logger(label: "test")), eventLoop: loop)
         }.get()
         #expect(try await addresses(finder).isEmpty)
-        try write("# the first two\n10.0.0.1:7101\n10.0.0.2:7101 # new\n")
+        try write("# the first two\n10.0.0.1:7101\r\n10.0.0.2:7101 # new\n")
         #expect(try await addresses(finder) == ["10.0.0.1:7101", "10.0.0.2:7101"])
         try write("10.0.0.3")
         #expect(try await addresses(finder) == ["10.0.0.1:7101", "10.0.0.2:7101"])

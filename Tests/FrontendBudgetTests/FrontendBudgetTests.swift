@@ -10,15 +10,6 @@ import Testing
         var action: @Sendable () -> Void { { self.value.add(1, ordering: .relaxed) } }
     }
 
-    @Test func connectionsUpToTheLimit() {
-        let budget = FrontendBudget(maximumConnections: 2)
-        #expect(budget.enter() && budget.enter())
-        #expect(!budget.enter())
-        #expect(budget.connectionCount == 2)
-        budget.leave()
-        #expect(budget.enter())
-    }
-
     @Test func smallRequestsNeedNoShare() {
         let budget = FrontendBudget(maximumBytes: 0)
         let evictions = Evictions()

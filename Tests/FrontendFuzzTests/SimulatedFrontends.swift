@@ -82,8 +82,8 @@ final class SimulatedFrontends {
         case .decided(let decision, let answer): _ = answer.response(decision, to: Self.head)
         case .undecided(let question, let request, let answer):
             if let number = cluster.request(node, request) { waiting.append((number, .body(question, answer))) }
-        case .permits(let wishes):
-            let permits = wishes.map {
+        case .permits(let requests):
+            let permits = requests.map {
                 ($0.answer.rule, String(decoding: $0.permit.key, as: UTF8.self), $0.permit.cost)
             }
             cluster.gather(node: node, permits, .spend)

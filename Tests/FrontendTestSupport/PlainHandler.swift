@@ -82,7 +82,7 @@ package final class PlainHandler: PendingRequestHandler {
             allowed: isAllowed, cost: request.cost, tat: AxisTime(ns: isAllowed ? tat + time : tat),
             at: AxisTime(ns: now))
         if isAllowed { decision.dueIn = wait }
-        if !isAllowed, request.bucket.shadow {
+        if !isAllowed, request.bucket.isShadow {
             decision.outcome = .allowed
             decision.isShadowed = true
         }

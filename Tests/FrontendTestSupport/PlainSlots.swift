@@ -35,7 +35,7 @@ public final class PlainSlots: Sendable {
                 state.waiting[id] = reply
                 operation = .take(
                     SlotClaim(
-                        id: id, rule: rule, pool: BucketID(high: 1, low: 0), client: 0, weight: 1,
+                        id: id, rule: rule, pool: BucketID(high: 1, low: 0), client: (hash: 0, weight: 1),
                         lease: Concurrency.defaultLease, origin: 1))
             case .renew(let id): operation = .renew(id)
             case .giveBack(let id): operation = .giveBack(id)

@@ -61,6 +61,24 @@ import Testing
         }
     }
 
+    /// The node has seen the bucket empty, and its owner has got tokens back since.
+    @Test func aRequestThatTookNoTokensIsNeverAdmitted() async throws {
+        try await TestServer.run { (server, client) async throws in
+            _ = try await client.ask(1, RateLimitRequest(["user=1"]))
+            let bucket = try #require(server.handler.submitted.last).bucket
+            let now = server.clock.now.ns
+            let scaled = DriftBound.standard.longest(now)
+            _ = server.path.withTable(for: bucket.id) {
+                $0.install(
+                    bucket.id, span: nil, tat: AxisTime(ns: now + bucket.room), base: now - scaled, tag: 0,
+                    scaled: scaled)
+            }
+            let response = try await client.ask(3, RateLimitRequest(["user=1", "path=/a"], hits: 2))
+            #expect(server.handler.submitted.dropFirst().map(\.cost) == [0, 0])
+            #expect(response.overallCode == .overLimit && response.statuses.map(\.code) == [.overLimit, .ok])
+        }
+    }
+
     @Test func longValuesHaveBucketsOfTheirOwn() async throws {
         try await TestServer.run { (server, client) async throws in
             let longest = String(repeating: "x", count: Rule.maximumKeyBytes)
@@ -159,6 +177,16 @@ import Testing
                 let response = try await client.ask(9 + 2 * i, RateLimitRequest(["path=/a"]))
                 #expect(response.overallCode == (i < 10 ? .ok : .overLimit))
             }
+        }
+    }
+
+    /// A request that looks takes what was put back to the owner: see `SettlementTests.lookingAfterAReturn`.
+    @Test func aRefusalWaitsUntilItsTokensAreBack() async throws {
+        try await TestServer.run { (server, client) async throws in
+            _ = try await client.ask(1, RateLimitRequest(["user=1"], hits: 3))
+            #expect(try await client.ask(3, RateLimitRequest(["path=/a", "user=1"])).overallCode == .overLimit)
+            let asked = server.handler.submitted
+            #expect(asked.map(\.cost) == [3, 1, 1, 0] && asked.last?.bucket.id == asked[1].bucket.id)
         }
     }
 

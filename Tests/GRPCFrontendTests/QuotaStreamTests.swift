@@ -1,4 +1,5 @@
 import AccessTokens
+import FrontendBudget
 import FrontendTestSupport
 import GRPCMessages
 import LimiterCore
@@ -44,6 +45,25 @@ import Testing
 
     private static func tokens(_ action: Action) -> UInt32 {
         action.quotaAssignmentAction.rateLimitStrategy.tokenBucket.maxTokens
+    }
+
+    @Test(.timeLimit(.minutes(10))) func subscriptionsCountAgainstTheMemoryBudget() async throws {
+        let budget = FrontendBudget(maximumBytes: 40_000)
+        try await TestServer.run(.init(port: 0, budget: budget)) { (_, client) async throws in
+            // Each takes a little more than 3,000 bytes, and together they may take 30,000.
+            let names = (0..<10).map { ["user": String(repeating: "\($0)", count: 1_000)] }
+            for stream in [1, 3] {
+                Self.open(stream, of: client)
+                var actions: [Action] = []
+                for (i, name) in names.enumerated() {
+                    actions = try await Self.actions(try Self.report([name]), count: i + 1, on: stream, of: client)
+                }
+                #expect(actions.count { $0.bucketAction == .abandonAction(.init()) } == 1)
+                while budget.heldBytes < 20_000 { try await Task.sleep(for: .milliseconds(5)) }
+                client.send(stream, .rstStream(.cancel))
+                while budget.heldBytes > 0 { try await Task.sleep(for: .milliseconds(5)) }
+            }
+        }
     }
 
     @Test func anAssignmentIsBoughtBeforeItIsSent() async throws {

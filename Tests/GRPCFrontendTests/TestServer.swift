@@ -49,6 +49,9 @@ struct TestServer: Sendable {
         handler = PlainHandler(clock: clock)
         if isFormed { try TestServer.apply(TestServer.domain, to: path) }
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
+        var options = options
+        // On a busy machine, a test may pause for longer than the default.
+        if options.grownIdleTime == GRPCServer.Options().grownIdleTime { options.grownIdleTime = options.idleTime }
         let server = GRPCServer(options, path: path, handler: handler, logger: logger)
         let group = ServiceGroup(configuration: .init(services: [.init(service: server)], logger: logger))
         running = Task { try await group.run() }

@@ -52,7 +52,7 @@ import TestSupport
             #expect(
                 answer.body
                     == #"{"keys":[{"key":"user:\"1\"","rule":"api","tokens":3,"limit":5,"holders":7,"#
-                    + #""admittedPerSecond":1.5,"refusedPerSecond":0}]}"#)
+                    + #""admittedPerSecond":1.5,"refusedPerSecond":0,"range":0,"owner":null}]}"#)
             #expect(try await bench.call("GET", "/v1/keys").body.contains(#""rule":"any""#))
             #expect(try await bench.call("GET", "/v1/keys").body.contains(#""holders":20"#))
             for (query, status) in [
@@ -219,7 +219,9 @@ import TestSupport
     }
 
     @Test func olderHeaderFieldsCanBeOmitted() async throws {
-        try await Bench.run(.init(port: 0, hasLegacyHeaders: false)) { bench in
+        var options = HTTPServer.Configuration(port: 0)
+        options.hasLegacyHeaders = false
+        try await Bench.run(options) { bench in
             let answer = try await bench.acquire(AcquireTests.call)
             #expect(answer.headers["x-ratelimit-limit"] == nil)
             #expect(answer.headers["ratelimit"] != nil)

@@ -1,12 +1,13 @@
 import FrontendBudget
 import LimiterCore
 import NIOCore
+import NIOPosix
 import TestSupport
 import Testing
 
 @testable import HTTPFrontend
 
-@Suite(.inRealTime) struct BudgetTests {
+@Suite(.inRealTime, .timeLimit(.minutes(10))) struct BudgetTests {
     static func beginning(_ kilobytes: Int) -> [UInt8] {
         Array("PUT /v1/rules HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4000000\r\n\r\n".utf8)
             + Array(repeating: 0x20, count: kilobytes << 10)
@@ -39,6 +40,56 @@ import Testing
             #expect(answer.body.contains("short of memory"))
             let small = try await bench.call("GET", "/v1/rules/api")
             #expect(small.status == 200)
+        }
+    }
+
+    enum Hoard: CaseIterable { case requests, answer, head }
+
+    /// The client sends something, and never reads.
+    @Test(arguments: Hoard.allCases) func whatAClientLeavesAtTheNodeCounts(hoard: Hoard) async throws {
+        let budget = FrontendBudget()
+        try await Bench.run(.init(port: 0, budget: budget)) { bench in
+            let limit = try Limit(tokens: 1, per: 1_000_000_000, burst: 1)
+            let overrides = (0..<50).map { Rule.Override(key: String(repeating: "\($0) ", count: 1_000), limit: limit) }
+            _ = try await bench.control.apply([Rule(name: "many", limit: limit, overrides: overrides)], by: "test")
+            let text =
+                switch hoard {
+                case .requests: String(repeating: "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", count: 4_000)
+                case .answer: "GET /v1/rules HTTP/1.1\r\nHost: localhost\r\n\r\n"
+                case .head: "GET / HTTP/1.1\r\nX: " + String(repeating: "x", count: 15_000)
+                }
+            let channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+                .channelOption(.autoRead, value: false).channelOption(.socketOption(.so_rcvbuf), value: 2_048)
+                .connect(host: "127.0.0.1", port: bench.port).get()
+            channel.writeAndFlush(ByteBuffer(string: text), promise: nil)
+            for _ in 0..<5 {
+                while budget.heldBytes < 15_000 { try await Task.sleep(nanoseconds: 1_000_000) }
+                #expect(try await bench.call("GET", "/healthz").status == 200)
+                // At most 64 KiB of input, 34 requests of 2.5 KiB, and 16 KiB plus two answers, or one of 140 KB.
+                #expect(budget.heldBytes < 400_000, "only a few requests are decoded at a time")
+            }
+            try await channel.close()
+            while budget.heldBytes > 0 { try await Task.sleep(nanoseconds: 1_000_000) }
+        }
+    }
+
+    @Test func longRunsOfMarksAreNotCompared() async throws {
+        #expect(RequestTarget("/a" + String(repeating: "%cc%81", count: 30)) != nil)
+        #expect(RequestTarget("/a" + String(repeating: "%cc%81", count: 31)) == nil)
+        try await Bench.run { bench in
+            let type = "Content-Type: a" + String(repeating: "\u{301}", count: 31)
+            let answer = try await bench.call("POST", "/v1/rules", headers: [type])
+            #expect(answer.status == 415 && answer.body.contains("'?'"))
+        }
+    }
+
+    @Test func whiteSpaceUpToItsLimitAndPastIt() async throws {
+        try await Bench.run { bench in
+            for (more, status) in [(-100, 200), (AcquireHandler.portionBytes, 400)] {
+                let space = String(repeating: " ", count: AcquireHandler.maximumUndecodedBytes + more)
+                let answer = try await bench.call("GET", "/healthz", headers: ["X:\(space)x"])
+                #expect(answer.status == status)
+            }
         }
     }
 

@@ -46,7 +46,7 @@ import Testing
         }
     }
 
-    @Test("A bucket can owe what comes back in an hour")
+    @Test("A bucket can owe at most one hour of refill")
     func limits() async throws {
         try await Bench.run { bench in
             #expect(try await charge(bench, #","cost":7205"#).status == 422)

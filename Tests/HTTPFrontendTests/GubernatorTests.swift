@@ -31,6 +31,17 @@ import Testing
         #"{"name":"api","uniqueKey":"\#(key)","hits":"\#(hits)","limit":"10","duration":"10000"\#(more)}"#
     }
 
+    @Test func waitingRequestsUpToTheLimit() async throws {
+        try await Bench.run { bench in
+            _ = bench.pending.reserve(GubernatorRoutes.maximumWaiting - 1, of: GubernatorRoutes.maximumWaiting)
+            let requests = (0..<AcquireBody.maximumPermits + 2).map { request("k\($0)", hits: 1) }
+            for _ in 0..<2 {
+                let errors = try await ask(bench, requests.joined(separator: ",")).map(\.error).filter { !$0.isEmpty }
+                #expect(errors == ["too many requests are waiting at this node"])
+            }
+        }
+    }
+
     @Test("Each request of a call is decided by itself, in the order of the call")
     func usualCall() async throws {
         try await Bench.run { bench in
@@ -78,7 +89,8 @@ import Testing
                     "behavior DURATION_IS_GREGORIAN is set; but `duration` is not a valid gregorian interval", "",
                 ])
             bench.handler.fail(.isolated)
-            #expect(try await ask(bench, request("z", hits: 1))[0].error.contains("cannot reach the owner"))
+            let undecided = try await ask(bench, request("z", hits: 1))[0]
+            #expect(undecided.error.contains("cannot reach the owner") && undecided.status == "OVER_LIMIT")
         }
     }
 

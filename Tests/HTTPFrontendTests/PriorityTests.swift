@@ -53,7 +53,7 @@ import Testing
             #expect(try await bench.acquire("{\(permits)}").status == 422)
             #expect(try await bench.acquire(#"{"priority":"critical",\#(permits)}"#).status == 200)
             let inside = try await bench.acquire(#"{"permits":[{"rule":"kept","key":"a","priority":"critical"}]}"#)
-            #expect(inside.status == 400 && inside.body.contains("the priority stands beside 'permits'"))
+            #expect(inside.status == 400 && inside.body.contains("put 'priority' next to 'permits'"))
             let reserve = #"{"rule":"kept","key":"c","cost":8,"priority":"critical"}"#
             #expect(try await bench.call("POST", "/v1/reserve", reserve).status == 200)
         }

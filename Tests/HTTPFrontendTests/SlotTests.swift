@@ -111,4 +111,14 @@ import Testing
             #expect(try await take(bench).status == 503)
         }
     }
+
+    @Test("A slot that the node has kept comes with its own id")
+    func keptSlot() async throws {
+        try await run { bench in
+            let kept = SlotID(high: 1, low: 2)
+            bench.control.slots.fail(.granted(slot: 0, generation: 1, lease: 1, id: kept))
+            let answer = try await take(bench)
+            #expect(try id(answer) == kept.description)
+        }
+    }
 }

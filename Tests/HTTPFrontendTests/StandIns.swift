@@ -43,11 +43,13 @@ final class PlainControl: NodeControl {
     var isReady: Readiness { state.withLock { $0.readiness } }
 
     func clusterStatus() async -> ClusterStatus {
-        ClusterStatus(
-            node: 1, leader: nil, term: 5,
-            members: [.init(id: 1, address: "127.0.0.1:7101", role: "follower", reachable: true)],
-            ranges: [.init(id: 0, owner: 1, epoch: 3), .init(id: 1, owner: nil, epoch: 4)], commitIndex: 17,
-            clusterTimeMs: 42, incarnation: 2, version: "0.1.0", health: "no leader \"yet\"")
+        var status = ClusterStatus(node: 1, incarnation: 2, version: "0.1.0", health: "no leader \"yet\"")
+        status.term = 5
+        status.members = [.init(id: 1, address: "127.0.0.1:7101", role: "follower", reachable: true)]
+        status.ranges = [.init(id: 0, owner: 1, epoch: 3), .init(id: 1, owner: nil, epoch: 4)]
+        status.commitIndex = 17
+        status.clusterTimeMs = 42
+        return status
     }
 
     func members() async -> MemberList {
@@ -135,8 +137,8 @@ final class PlainControl: NodeControl {
     func hotKeys(rule: String?, top: Int) async -> [HotKey] {
         [
             HotKey(
-                key: "user:\"1\"", rule: rule ?? "any", tokens: 3, limit: 5, holders: top, admittedPerSecond: 1.5,
-                refusedPerSecond: .infinity)
+                key: "user:\"1\"", rule: rule ?? "any", tokens: 3, limit: 5, holders: top,
+                perSecond: (admitted: 1.5, refused: .infinity))
         ]
     }
 
@@ -157,15 +159,15 @@ final class PlainControl: NodeControl {
             key.map {
                 [
                     HotKey(
-                        key: $0.key, rule: $0.rule, tokens: 4, limit: 5, holders: 1, admittedPerSecond: 1,
-                        refusedPerSecond: 0)
+                        key: $0.key, rule: $0.rule, tokens: 4, limit: 5, holders: 1,
+                        perSecond: (admitted: 1, refused: 0))
                 ]
             } ?? []
         return [observation]
     }
 
-    func record(sampled: UInt32) async -> [RecordingDesk.Part] {
-        [RecordingDesk.Part(node: NodeID(2), batch: Array("\(sampled)".utf8))]
+    func record(_ request: RecordingRequest) async -> [RecordingDesk.Part] {
+        [RecordingDesk.Part(node: NodeID(2), batch: Array("\(request.sampled)".utf8))]
     }
 
     func metricsText() async -> String { "# HELP millrace_up Whether the node runs.\nmillrace_up 1\n" }

@@ -23,9 +23,7 @@ struct HolderTests {
         test.answer(
             report, axis: axis.ns,
             report.items[0].waiting.map {
-                Verdict(
-                    firstTicket: $0.firstTicket, count: 1, outcome: .decided, admitted: 1, axis: axis, tat: tat,
-                    refusalTat: tat)
+                Verdict(firstTicket: $0.firstTicket, count: 1, outcome: .decided, admitted: 1, axis: axis, tat: tat)
             })
         let decisions = test.decided()
         #expect(decisions.map(\.dueIn) == [0, 4 * Self.second])
@@ -141,7 +139,7 @@ struct HolderTests {
     func epochsOfAnEarlierNode() throws {
         let test = TestHolder()
         let bucket = test.bucket(try Limit(tokens: 10, per: Self.second, burst: 10))
-        var client = Holder(.client(), seed: 1, patience: Self.second, isolationAfter: 2 * Self.second)
+        var client = Holder(.client(), seed: 1, requestTimeout: Self.second, isolationAfter: 2 * Self.second)
         func exchange(epoch: UInt64) throws -> Holder.Bracket? {
             client.submit(
                 PendingRequest(bucket: bucket, key: [1], cost: 1, number: 1), sink: 0, now: test.now)
@@ -209,11 +207,12 @@ extension SplitMix64 {
         for group in report.items.flatMap(\.waiting) {
             let count = chance(oneIn: 2) ? group.count : 65_536
             let tat = time()
-            verdicts.append(
-                Verdict(
-                    firstTicket: group.firstTicket, count: count, outcome: chance(oneIn: 4) ? .isolated : .decided,
-                    admitted: chance(oneIn: 2) ? count : 0, axis: AxisTime(ns: max(0, time().ns) >> 1), tat: tat,
-                    refusalTat: chance(oneIn: 2) ? tat : time(), epoch: chance(oneIn: 2) ? 0 : TestHolder.epoch))
+            var verdict = Verdict(
+                firstTicket: group.firstTicket, count: count, outcome: chance(oneIn: 4) ? .isolated : .decided,
+                admitted: chance(oneIn: 2) ? count : 0, axis: AxisTime(ns: max(0, time().ns) >> 1), tat: tat)
+            verdict.refusalTat = chance(oneIn: 2) ? tat : time()
+            verdict.epoch = chance(oneIn: 2) ? 0 : TestHolder.epoch
+            verdicts.append(verdict)
         }
         return Answer(
             conversation: report.conversation, number: report.number,

@@ -16,7 +16,7 @@ final class TestHolder {
     let store = PlainStore()
     let directory = RuleDirectory(
         rules: [], hash: KeyedHash(secret: (1, 2)), drift: DriftBound(partsPerBillion: 500_000))
-    var holder = Holder(.node(ofCluster: 3), seed: 1, patience: 1_000_000_000, isolationAfter: 1_500_000_000)
+    var holder = Holder(.node(ofCluster: 3), seed: 1, requestTimeout: 1_000_000_000, isolationAfter: 1_500_000_000)
     var now = ClockTime(ns: 1_000_000_000)
     private var number: UInt64 = 0
 

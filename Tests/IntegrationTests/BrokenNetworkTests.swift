@@ -13,9 +13,13 @@ extension IntegrationTests {
             + (0..<3).map { Stream(name: "slow-\($0)", tokens: 60, period: 60_000_000_000, burst: 30, perSecond: 4) }
             + (0..<3).map { Stream(name: "tiny-\($0)", tokens: 1, period: 1_000_000_000, burst: 1, perSecond: 4) }
 
+        private static let isLong = NetworkScenario.isLong
+        /// How long most faults last, in seconds.
+        private static let usual = isLong ? 7.0 : 2
+
         static let cuts = [
-            NetworkScenario("calm", seconds: 0.5, pause: 0.5, recovery: 0) { _ in [] },
-            NetworkScenario("the leader is cut off", seconds: 5.5) { scene in
+            NetworkScenario("calm", seconds: isLong ? 7 : 0.5, pause: 0.5, recovery: 0) { _ in [] },
+            NetworkScenario("the leader is cut off", seconds: isLong ? 7 : 5.5) { scene in
                 try scene.network.cut(scene.followers.map { (scene.leader, $0) })
                 return [scene.leader]
             },
@@ -24,29 +28,31 @@ extension IntegrationTests {
                 try scene.network.cut(scene.followers.map { (scene.leader, $0) })
                 return [scene.leader]
             },
-            NetworkScenario("a follower is cut off", seconds: 2) { scene in
+            NetworkScenario("a follower is cut off", seconds: usual) { scene in
                 let (first, second) = (scene.followers[0], scene.followers[1])
                 try scene.network.cut([(first, scene.leader), (first, second)])
                 return [first]
             },
-            NetworkScenario("the leader hears the others, and they do not hear it", seconds: 2) { scene in
+            NetworkScenario("the leader hears the others, and they do not hear it", seconds: usual) { scene in
                 try scene.network.mute(scene.leader)
                 return [scene.leader]
             },
-            NetworkScenario("the leader and a follower are cut, and connections are reset", seconds: 2, recovery: 0.8) {
+            NetworkScenario(
+                "the leader and a follower are cut, and connections are reset", seconds: usual, recovery: 0.8
+            ) {
                 try $0.network.reset($0.leader, $0.followers[0])
                 return []
             },
-            NetworkScenario("two followers are cut", seconds: 2, recovery: 0.8) { scene in
+            NetworkScenario("two followers are cut", seconds: usual, recovery: 0.8) { scene in
                 try scene.network.cut([(scene.followers[0], scene.followers[1])])
                 return []
             },
-            NetworkScenario("the leader and a follower are cut", seconds: 2, recovery: 0.8) { scene in
+            NetworkScenario("the leader and a follower are cut", seconds: usual, recovery: 0.8) { scene in
                 try scene.network.cut([(scene.leader, scene.followers[0])])
                 return []
             },
             NetworkScenario("the leader is cut off every 0.8 s", seconds: 0) { scene in
-                for _ in 0..<3 {
+                for _ in 0..<(isLong ? 12 : 3) {
                     try scene.network.cut(scene.followers.map { (scene.leader, $0) })
                     pause(seconds: 0.4)
                     try scene.network.heal()
@@ -57,15 +63,15 @@ extension IntegrationTests {
         ]
 
         static let losses = [
-            NetworkScenario("5 % of all packets are lost", seconds: 2, recovery: 0.5) { scene in
+            NetworkScenario("5 % of all packets are lost", seconds: usual, recovery: 0.5) { scene in
                 try scene.network.lose(percent: 5)
                 return []
             },
-            NetworkScenario("20 % of all packets are lost", seconds: 3) { scene in
+            NetworkScenario("20 % of all packets are lost", seconds: isLong ? 30 : 3) { scene in
                 try scene.network.lose(percent: 20)
                 return []
             },
-            NetworkScenario("packets need 20 ms", seconds: 2, recovery: 0.5) { scene in
+            NetworkScenario("packets need 20 ms", seconds: usual, recovery: 0.5) { scene in
                 try scene.network.delay(milliseconds: 20)
                 return []
             },
@@ -81,7 +87,7 @@ extension IntegrationTests {
                     return [id]
                 }
             } + [
-                NetworkScenario("the leader is cut off, and a follower is killed", seconds: 2) { scene in
+                NetworkScenario("the leader is cut off, and a follower is killed", seconds: usual) { scene in
                     try scene.network.cut(scene.followers.map { (scene.leader, $0) })
                     scene.cluster.kill(scene.node(scene.followers[0]))
                     return [1, 2, 3]
@@ -92,12 +98,14 @@ extension IntegrationTests {
                 },
             ]
 
+        /// All storms of a process are the same, so that a study can compare them.
+        private static let seed = UInt64.random(in: 0...9_999)
+
         /// Cuts, crashes and pauses for some seconds. In the end, all nodes run.
         private static func storm(_ scene: NetworkScenario.Scene) throws {
-            let seed = UInt64.random(in: 0...9_999)
             print("  random faults of seed \(seed)")
             var random = SplitMix64(seed: seed)
-            for _ in 0..<8 {
+            for _ in 0..<(isLong ? 30 : 8) {
                 let (first, second) = (1 + random.below(3), 1 + random.below(3))
                 let node = scene.node(first)
                 switch random.below(5) {
@@ -114,14 +122,12 @@ extension IntegrationTests {
                 }
                 pause(seconds: 0.4)
             }
-            try scene.network.heal()
-            try scene.cluster.waitUntilWhole()
         }
 
         @Test("Three nodes keep the promise, and soon serve everybody who reaches a majority")
         func threeNodes() throws { try run(Self.cuts + Self.losses + Self.failures, nodes: 3) }
 
-        static let hub = NetworkScenario("only one of five nodes reaches the others", seconds: 2) { scene in
+        static let hub = NetworkScenario("only one of five nodes reaches the others", seconds: usual) { scene in
             let outer = scene.followers
             for (i, node) in outer.enumerated() {
                 try scene.network.cut(outer[(i + 1)...].map { (node, $0) })
@@ -134,20 +140,22 @@ extension IntegrationTests {
 
         private func run(_ scenarios: [NetworkScenario], nodes: Int) throws {
             let network = try TestNetwork(nodes: nodes)
+            network.delaysItself = Self.isLong
             try ClusterHarness.run(nodes: nodes, in: network) { cluster in
                 for scenario in scenarios {
                     var results: [NetworkScenario.Result] = []
                     // Other tests use the same processors, so a run may miss its bars by bad luck. A fault of ours
-                    // misses them each time.
+                    // misses them each time. A long run needs a quiet machine, and has no second try.
                     repeat {
                         do {
-                            results.append(try scenario.run(Self.streams, on: cluster, in: network))
+                            let overtime = Self.isLong ? 5 : results.isEmpty ? 0.1 : 2
+                            results.append(try scenario.run(Self.streams, on: cluster, in: network, overtime: overtime))
                         } catch is TestNetwork.NotPossible {
                             print("  \(scenario.name): this kernel cannot do that")
                             break
                         }
                         print("  \(scenario.name): \(results.last!)")
-                    } while !scenario.isWithinBars(results.last!) && results.count < 3
+                    } while !scenario.isWithinBars(results.last!) && results.count < 3 && !Self.isLong
                     guard let last = results.last else { continue }
                     #expect(scenario.isWithinBars(last), "\(scenario.name): \(results)")
                     #expect(results.allSatisfy { $0.violations.isEmpty }, "\(scenario.name): \(results)")

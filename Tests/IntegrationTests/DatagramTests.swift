@@ -40,6 +40,7 @@ extension IntegrationTests {
                         let times = record.outcomes.map { Double($0.answered - $0.sent) / 1e6 }.sorted()
                         #expect(!times.isEmpty && record.violations.isEmpty, "\(name): \(record.violations)")
                         let errors = record.outcomes.count { $0.kind == .error || $0.kind == .lost }
+                        if ["calm", "only UDP is cut"].contains(name) { #expect(errors * 4 < times.count, "\(name)") }
                         func part(_ x: Double) -> String {
                             times.isEmpty ? "-" : String(format: "%.1f", times[Int(Double(times.count - 1) * x)])
                         }

@@ -45,6 +45,10 @@ extension IntegrationTests {
                 cluster.kill(cluster.nodes[2])
                 try envoy.waitFor(200, user: "bob")
                 try envoy.waitFor(429, user: "ann")
+                let avoidsIt = try eventually(within: 20) {
+                    try (0..<9).allSatisfy { _ in try envoy.get(user: "ann").status != 500 }
+                }
+                #expect(avoidsIt, "Envoy still asks the dead node")
                 // Without a majority, a key whose owner is lost cannot be decided. Envoy denies that, and so nobody
                 // passes a limit unseen.
                 cluster.kill(cluster.nodes[1])
@@ -151,6 +155,27 @@ extension IntegrationTests {
             }
         }
 
+        @Test(
+            "Envoy takes its quota stream to another node when its own hangs",
+            .enabled(if: NetworkScenario.isLong && Envoy.program != nil, "needs MILLRACE_LONG and Envoy"))
+        func hangingNode() throws {
+            try ClusterHarness.run(nodes: 3) { cluster in
+                try Self.apply(try Self.rules(30, per: "second", in: cluster.folder), at: cluster.nodes[0])
+                let envoy = try Envoy(.quota, asking: cluster.nodes.map(\.grpcPort), in: cluster.folder)
+                defer { envoy.destroy() }
+                try envoy.waitFor(200, user: "before")
+                var serving: ClusterHarness.Node?
+                _ = eventually(within: 10) {
+                    serving = try? cluster.nodes.first { try $0.get("/metrics").body.contains("quota_streams 1\n") }
+                    return serving != nil
+                }
+                let node = try #require(serving)
+                cluster.freeze(node)
+                defer { cluster.thaw(node) }
+                try envoy.waitFor(200, user: "after")
+            }
+        }
+
         /// The script knows no definitions: it gets them from the node.
         private static let script = """
             import sys, grpc
@@ -176,6 +201,15 @@ extension IntegrationTests {
                 ask(Request(), timeout=20)
             except grpc.RpcError as error:
                 print(error.code().name)
+
+            def call(name, **fields):
+                method = pool.FindServiceByName("millrace.v1.Reservations").methods_by_name[name]
+                request = message_factory.GetMessageClass(method.input_type)(**fields).SerializeToString()
+                answer = channel.unary_unary("/millrace.v1.Reservations/" + name)(request, timeout=20)
+                return message_factory.GetMessageClass(method.output_type).FromString(answer)
+            user = {"domain": "web", "descriptors": [{"entries": [{"key": "user", "value": "2"}]}]}
+            held = call("Reserve", amount=2, **user)
+            print(call("Commit", reservation_id=held.reservation_id, actual_amount=1).returned)
             """
 
         @Test(
@@ -187,7 +221,7 @@ extension IntegrationTests {
                 try Self.apply(try Self.rules(2, per: "year", in: cluster.folder), at: cluster.nodes[0])
                 let result = try Binary.run(
                     program: python, ["-c", Self.script, "127.0.0.1:\(cluster.nodes[0].grpcPort)"], within: 60)
-                #expect(result.output == "1\n1 1\n1 0\n2 0\nINVALID_ARGUMENT\n", "\(result)")
+                #expect(result.output == "1\n1 1\n1 0\n2 0\nINVALID_ARGUMENT\n1\n", "\(result)")
             }
         }
     }

@@ -47,6 +47,7 @@ extension IntegrationTests {
             let network = try TestNetwork(nodes: nodes)
             return try ClusterHarness.run(nodes: nodes, in: network, with: arguments) { cluster in
                 network.lastingLoss = loss
+                network.delaysItself = true
                 try network.heal()
                 var cells: [String] = []
                 for scenario in scenarios {

@@ -13,6 +13,7 @@ extension IntegrationTests {
                 try brokenProtocol(node)
                 try randomBytes(cluster)
                 try badHTTP(node)
+                try lastRequests(node)
                 try badRules(node)
                 // This connection was open all the time. The errors of other clients must not affect it.
                 for node in cluster.nodes {
@@ -21,6 +22,15 @@ extension IntegrationTests {
                     #expect(try node.get("/readyz").status == 200)
                 }
                 #expect(cluster.fallen.isEmpty)
+            }
+        }
+
+        /// Clients that send these read until the connection closes.
+        private func lastRequests(_ node: ClusterHarness.Node) throws {
+            for ending in ["HTTP/1.0", "HTTP/1.0\r\nConnection: keep-alive", "HTTP/1.1\r\nConnection: Close"] {
+                let socket = try Socket(port: node.httpPort)
+                try socket.write(Array("GET /healthz \(ending)\r\nHost: localhost\r\n\r\n".utf8))
+                #expect(String(decoding: try socket.readToEnd(), as: UTF8.self).contains(" 200 "), "\(ending)")
             }
         }
 

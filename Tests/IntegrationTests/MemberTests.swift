@@ -22,11 +22,11 @@ extension IntegrationTests {
                     Binary.path(),
                     ["member", "add", "4", absent.address, "--http", "127.0.0.1:\(cluster.nodes[1].httpPort)"],
                     output: output, errors: output)
-                #expect(eventually(within: 60) { Binary.text(of: output).contains("nothing has moved") })
+                #expect(eventually(within: 60) { Binary.text(of: output).contains("no progress for") })
                 child.send(SIGINT)
                 #expect(child.wait(upTo: 20) == .exited(1))
                 let text = Binary.text(of: output)
-                #expect(text.contains("interrupted: the cluster goes on with the change"), "\(text)")
+                #expect(text.contains("interrupted: the cluster continues the change"), "\(text)")
                 #expect(text.components(separatedBy: "'millrace member remove 4' takes it back").count == 3, "\(text)")
                 try member("remove", "4", of: cluster)
                 #expect(try members(of: cluster) == [1, 2, 3])
@@ -191,6 +191,7 @@ extension IntegrationTests {
                 }
                 try load.finish()
                 for node in cluster.nodes {
+                    #expect(!node.logText.contains("broke the protocol"))
                     let refused = try node.client().ask("MR.ACQUIRE", "kept", "key", "1")
                     #expect(refused.integers?.first == 1, "\(refused)")
                 }
@@ -199,7 +200,7 @@ extension IntegrationTests {
                         .firstMatch(of: #/cluster=[0-9a-f]+/#)?.output
                 }
                 #expect(names[0] != nil && Set(names).count == 1, "each node says which cluster it has found")
-                // With all nodes new, members can change.
+                // With all nodes new, the log switches its format.
                 let isUpgraded = eventually(within: 30) {
                     ((try? cluster.nodes[0].get("/v1/members"))?.json["members"] as? [[String: Any]])?.count == 3
                         && cluster.nodes.allSatisfy { program == nil || $0.logText.contains("new format of the log") }

@@ -93,9 +93,10 @@ extension IntegrationTests {
             }
         }
 
-        @Test("It shows what the API says, and changes when a node dies")
+        @Test("It shows what the API says, changes when a node dies, and remembers its clock and disk problems")
         func picture() throws {
-            try ClusterHarness.run(nodes: 3) { cluster in
+            let machine = try FaultyMachine()
+            try ClusterHarness.run(nodes: 3, prepare: { if $0.id == 3 { $0.program = machine.program } }) { cluster in
                 let node = cluster.nodes[0]
                 let rules = """
                     {"rules":[{"name":"api","rate":{"tokens":5,"per":"1m"}},
@@ -105,6 +106,8 @@ extension IntegrationTests {
                     try HTTPCall.send("PUT /v1/rules", port: node.httpPort, body: rules).status == 200
                 }
                 #expect(isApplied)
+                try machine.delayNextSync()
+                try machine.setClockBack()
                 try Browser.open("http://127.0.0.1:\(node.httpPort)/") { browser in
                     // Another node gets the traffic.
                     let client = try cluster.nodes[1].client()
@@ -125,6 +128,12 @@ extension IntegrationTests {
                     }
                     #expect(isTried)
 
+                    let troubles = ["a clock of node 3 jumped by -", "the disk of node 3 takes more than"]
+                    for text in troubles + ["leads (term", "2 rules are in force"] {
+                        try browser.wait(for: text, in: "#timeline")
+                    }
+                    try browser.wait(for: "3", in: "#ranges")
+
                     cluster.kill(cluster.nodes[2])
                     let killed = Date()
                     let isChanged = try eventually(within: 60, every: 0.02) {
@@ -142,6 +151,12 @@ extension IntegrationTests {
                             "took over")
                     }
                     #expect(isNoted)
+                    // What happened to the node is still there when its last observation is gone.
+                    let isGone = try eventually(within: 20, every: 0.1) {
+                        try browser.run("return traffic.nodes.join()") as? String == "1,2"
+                    }
+                    #expect(isGone)
+                    for text in troubles { try browser.wait(for: text, in: "#timeline") }
 
                     let resources = try browser.run("return performance.getEntriesByType('resource').map(r => r.name)")
                     let elsewhere = (resources as? [String] ?? []).filter {
@@ -175,6 +190,8 @@ extension IntegrationTests {
                         try browser.wait(for: "1 per 1h, burst 5", in: "#rules")
                         try browser.type("api\t1\t1h\t2\n", into: "#trial-rule")
                     }
+                    try browser.wait(for: "needs a token", in: "#login")
+                    #expect(try browser.console() == [])
                     try tryLimit(as: reader.secret)
                     try browser.wait(for: "scope", in: "#trial-result.wrong")
                     #expect(try node.get("/v1/rules/api-trial").status == 404)

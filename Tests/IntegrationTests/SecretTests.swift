@@ -11,7 +11,7 @@ extension IntegrationTests {
             return try folder.write(name, made.output)
         }
 
-        @Test("A node with another secret, or without one, stays out until it has the right one; the logs say why")
+        @Test("A node with a different secret, or without one, stays out until it has the right one; the logs say why")
         func strangers() throws {
             let folder = try TemporaryFolder()
             let secret = try Self.newSecret(folder, "secret")
@@ -19,7 +19,10 @@ extension IntegrationTests {
             try ClusterHarness.run(nodes: 3, with: ["--secret-file", secret]) { cluster in
                 let (first, third) = (cluster.nodes[0], cluster.nodes[2])
                 for (arguments, theirs, ours) in [
-                    (["--secret-file", other], "it has another secret", "a node with another secret was refused"),
+                    (
+                        ["--secret-file", other], "it has a different secret",
+                        "a node with a different secret was refused"
+                    ),
                     ([], "the cluster's secret", "a node without the cluster's secret was refused"),
                 ] {
                     cluster.kill(third)

@@ -97,17 +97,21 @@ extension IntegrationTests {
                 try halfHTTP.write(Array("POST /v1/acquire HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n{".utf8))
                 let halfRESP = try Socket(port: leader.respPort)
                 try halfRESP.write(Array("*5\r\n$11\r\nCL.THR".utf8))
+                let halfGRPC = try Socket(port: leader.grpcPort)
+                try halfGRPC.write(Array("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0".utf8))
+                let deaf = try Socket(port: leader.httpPort)
+                try deaf.write(Array(String(repeating: "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", count: 500).utf8))
                 pause(seconds: 0.2)
 
                 // A server that waits for the rest of the request would take 75 s.
                 let asked = MachineClock.now()
-                #expect(cluster.terminate(leader, within: 30) == .exited(0), "\(leader.logTail)")
+                #expect(cluster.terminate(leader, within: 5) == .exited(0), "\(leader.logTail)")
                 print("  the leader ended \(milliseconds(MachineClock.now() - asked)) after it was asked to")
                 let lines = Binary.text(of: leader.log).split(separator: "\n")
                 let afterwards = lines.drop { !$0.contains("stopping: handing the ranges over") }
                 #expect(afterwards.contains { $0.contains("assigning ranges") }, "\(leader.logTail)")
                 try cluster.waitUntilWhole()
-                withExtendedLifetime((halfHTTP, halfRESP)) {}
+                withExtendedLifetime((halfHTTP, halfRESP, halfGRPC, deaf)) {}
             }
         }
 

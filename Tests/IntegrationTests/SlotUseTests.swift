@@ -54,7 +54,7 @@ extension IntegrationTests {
 
         @Test(
             "At least 0.95 of the slots are in use, and weights of 1, 1 and 2 get 25, 25 and 50 %",
-            arguments: [(4, 0.5), (1_000, 3.0)])
+            arguments: [(4, 0.05), (4, 0.5), (1_000, 3.0)])
         func use(slots: Int, work: Double) throws {
             try ClusterHarness.run(nodes: 3) { cluster in
                 let file = try cluster.folder.write(

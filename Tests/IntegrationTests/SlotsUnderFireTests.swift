@@ -31,7 +31,15 @@ extension IntegrationTests {
                 let leader = try cluster.leader()
                 let killedAt = MachineClock.now()
                 cluster.kill(leader)
-                pause(seconds: 3)
+                // Nobody keeps a slot of this key, so it needs the new leader.
+                let survivor = try #require(cluster.nodes.first { $0.id != leader.id }).client()
+                let isGranted = eventually(within: 10) {
+                    if case .array? = try? survivor.ask("MR.ENTER", "few", "fresh") { true } else { false }
+                }
+                #expect(isGranted)
+                if NetworkScenario.isLong { #expect(MachineClock.now() - killedAt <= 1_200_000_000) }
+                print("  a free slot \(milliseconds(MachineClock.now() - killedAt)) after the leader was killed")
+                pause(seconds: 2.5)
                 try cluster.start(leader)
                 pause(seconds: 2)
                 let frozen = try cluster.leader()
@@ -50,11 +58,54 @@ extension IntegrationTests {
                     #expect(most <= count, "\(most) callers had one of \(count) slots at the same time")
                     #expect(most >= count * 9 / 10, "there was too little demand to see anything")
                     #expect(Self.doubles(record.possessions) == 0, "two callers had the same slot")
-                    let next = record.grants.filter { $0 > killedAt }.min() ?? .max
-                    print(
-                        "  \(count) slots: \(record.grants.count) grants, at most \(most) callers at the same time, "
-                            + "the next grant \(milliseconds(next - killedAt)) after the leader was killed")
+                    print("  \(count) slots: \(record.grants.count) grants, at most \(most) callers at the same time")
                 }
+                #expect(cluster.fallen.isEmpty)
+            }
+        }
+
+        @Test(
+            "The slots of processes that are killed, frozen or cut off pass to others, and are never held twice",
+            .enabled(if: NetworkScenario.isLong), arguments: [4, 1_000])
+        func holders(slots: Int) throws {
+            let network = try TestNetwork(nodes: 3)
+            try ClusterHarness.run(nodes: 3, in: network) { cluster in
+                let file = try cluster.folder.write(
+                    "rules.yaml", "rules:\n  - name: render\n    concurrency: \(slots)\n    lease: 6s\n")
+                let node = cluster.nodes[0]
+                let applied = try Binary.run("rules", "apply", "-f", file, "--http", "\(node.host):\(node.httpPort)")
+                try #require(applied.code == 0, "\(applied)")
+                var holders: [SlotHolder] = []
+                // Starts a process that wants all slots. It gets them after the fault, when their leases have expired.
+                func takeOver(at nodes: [ClusterHarness.Node], after fault: () throws -> Void) throws {
+                    let next = try SlotHolder(
+                        rule: "render", callers: slots, at: nodes,
+                        output: cluster.folder.file("holder-\(holders.count)"))
+                    if let last = holders.last {
+                        pause(seconds: 2)
+                        #expect(last.cancelled == 0)
+                    }
+                    try fault()
+                    let hasAll = eventually(within: 30, every: 0.2) { next.begun == slots }
+                    try #require(hasAll, "holder \(holders.count) has \(next.begun) slots")
+                    holders.append(next)
+                }
+                try takeOver(at: cluster.nodes) {}
+                let leader = try cluster.leader()
+                try takeOver(at: cluster.nodes) {
+                    holders[0].kill()
+                    cluster.kill(leader)
+                }
+                try cluster.start(leader)
+                try takeOver(at: [node]) { holders[1].freeze() }
+                holders[1].thaw()
+                try takeOver(at: Array(cluster.nodes[1...])) { try network.cut([(1, 2), (1, 3)]) }
+                try network.heal()
+
+                let possessions = holders.flatMap(\.possessions)
+                #expect(holders.map(\.cancelled) == [0, slots, slots, 0])
+                #expect(Self.most(possessions) == slots)
+                #expect(Self.doubles(possessions) == 0, "two callers had the same slot")
                 #expect(cluster.fallen.isEmpty)
             }
         }

@@ -29,24 +29,18 @@ extension IntegrationTests {
             }
         }
 
-        @Test("It goes on printing while nothing happens")
-        func quiet() throws {
-            try ClusterHarness.run(nodes: 1) { cluster in
-                let result = try Binary.run("top", "--http", "127.0.0.1:\(cluster.nodes[0].httpPort)", "--lines", "4")
-                #expect(result.code == 0 && result.output.split(separator: "\n").count == 4, "\(result)")
-            }
-        }
-
         @Test("It follows a key, says if there is no such rule, and notices a node that stands still")
         func following() throws {
             try ClusterHarness.run(nodes: 1) { cluster in
                 let node = cluster.nodes[0]
                 let rule = #"{"rate":{"tokens":1,"per":"1h"},"burst":5}"#
                 #expect(try HTTPCall.send("PUT /v1/rules/api", port: node.httpPort, body: rule).status == 200)
-                _ = try node.client().ask("MR.ACQUIRE", "api", "<b>&a b", "2")
                 let address = "127.0.0.1:\(node.httpPort)"
-                let unknown = try Binary.run("top", "--http", address, "--follow", "nope k", "--lines", "2")
+                let unknown = try Binary.run("top", "--http", address, "--follow", "nope k", "--lines", "3")
+                // It goes on printing while nothing happens.
+                #expect(unknown.code == 0 && unknown.output.split(separator: "\n").count == 3, "\(unknown)")
                 #expect(unknown.output.contains("following nope k: there is no rule 'nope'"), "\(unknown)")
+                _ = try node.client().ask("MR.ACQUIRE", "api", "<b>&a b", "2")
                 let log = cluster.folder.file("top")
                 let top = try ChildProcess(
                     try Binary.path(), ["top", "--http", address, "--follow", "api <b>&a b"], output: log, errors: log)

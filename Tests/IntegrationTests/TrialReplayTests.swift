@@ -42,23 +42,24 @@ extension IntegrationTests {
         /// limits, a pause of up to two seconds stays within the bound.
         @Test("A replay refuses what the rule tried live did, within 1 % of each key's refusals or one request")
         func sameRefusals() throws {
-            let refusals = try measure(Self.load([(2, 1, 20), (1, 2, 100), (1, 3, 30)]))
+            let refusals = try measure(Self.load([(2, 1, 20), (1, 2, 100), (1, 3, 30)]), seconds: 4)
             for key in refusals { #expect(key.difference <= max(1, key.tried / 100), "\(key)") }
             #expect(refusals[0].tried > refusals[0].asked / 2 && refusals[2].tried == 0, "\(refusals)")
         }
 
-        /// It needs a quiet machine: a pause of 25 ms is worth a request.
+        /// With these limits, a pause of 25 ms at the start is worth a request. So it records for two minutes.
+        /// It needs a quiet machine: nodes that stand still for a second leave requests undecided.
         @Test(
-            "With fast limits, both agree within 1 % of each key's requests",
+            "With fast limits, both agree within 1 % of each key's refusals or one request, too",
             .enabled(if: ProcessInfo.processInfo.environment["MILLRACE_LONG"] != nil))
         func fastLimits() throws {
-            let refusals = try measure(Self.load([(20, 1, 20), (40, 1, 40), (10, 1, 10)]))
-            for key in refusals { #expect(key.difference <= max(1, key.asked / 100), "\(key)") }
+            let refusals = try measure(Self.load([(20, 1, 20), (40, 1, 40), (10, 1, 10)]), seconds: 120)
+            for key in refusals { #expect(key.difference <= max(1, key.tried / 100), "\(key)") }
             #expect(refusals[0].tried > refusals[0].asked / 2 && refusals[2].tried <= 1, "\(refusals)")
         }
 
         /// Sends the load to a cluster that tries the new limits and is recorded, and then replays the recording.
-        private func measure(_ load: [Stream]) throws -> [Refusals] {
+        private func measure(_ load: [Stream], seconds: Double) throws -> [Refusals] {
             // A slow node must not count as dead: a takeover costs tokens, and is not in the recording either.
             try ClusterHarness.run(nodes: 3, with: ["--timescale", "500"]) { cluster in
                 let rules = """
@@ -70,7 +71,7 @@ extension IntegrationTests {
                     return try cluster.nodes.allSatisfy { try $0.get("/v1/rules/next").status == 200 }
                 }
                 #expect(isKnown)
-                let (file, outcomes) = try record(load, at: cluster)
+                let (file, outcomes) = try record(load, at: cluster, seconds: seconds)
                 let replayed = try replay(file, of: load, in: cluster.folder)
                 let admissions = try cluster.admissions()
                 return load.enumerated().map { i, stream in
@@ -87,19 +88,22 @@ extension IntegrationTests {
         }
 
         /// Sends the load for some seconds. Returns its recording, and what became of the requests.
-        private func record(_ load: [Stream], at cluster: ClusterHarness) throws -> (file: String, outcomes: [Outcome])
-        {
+        private func record(_ load: [Stream], at cluster: ClusterHarness, seconds: Double) throws -> (
+            file: String, outcomes: [Outcome]
+        ) {
             let (file, log) = (cluster.folder.file("traffic"), cluster.folder.file("record"))
             let recorder = try ChildProcess(
                 try Binary.path(),
-                ["record", file, "--http", "127.0.0.1:\(cluster.nodes[0].httpPort)", "--seconds", "7"],
+                ["record", file, "--http", "127.0.0.1:\(cluster.nodes[0].httpPort)", "--seconds", "600"],
                 output: log, errors: log)
-            #expect(eventually(within: 30) { Binary.text(of: log).contains("recording for 7 s") })
+            #expect(eventually(within: 30) { Binary.text(of: log).contains("recording for 600 s") })
             // A node asks the others with its next tick.
             Thread.sleep(forTimeInterval: 0.5)
             let generator = LoadGenerator(load, at: cluster.nodes)
-            Thread.sleep(forTimeInterval: 5)
+            Thread.sleep(forTimeInterval: seconds)
             let outcomes = generator.stop().outcomes
+            Thread.sleep(forTimeInterval: 1)
+            recorder.send(SIGINT)
             #expect(recorder.wait(upTo: 60) == .exited(0), "\(Binary.text(of: log))")
             return (file, outcomes)
         }

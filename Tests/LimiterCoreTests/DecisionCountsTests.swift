@@ -35,9 +35,37 @@ struct DecisionCountsTests {
         // Decided by the old rules, a moment too late.
         counts.add(RuleDecisions(limited: 1), for: try bucket("c", in: old))
         #expect(counts.byRule(of: new).map(\.rule) == [RuleDirectory.adHocName, "c", RuleDirectory.earlierVersionName])
-        #expect(counts.byRule(of: new).map(\.decisions.requests) == [3, 2, 100])
+        #expect(counts.byRule(of: new).map(\.decisions.requests) == [3, 3, 99])
         counts.add(RuleDecisions(limited: 1), for: try bucket("c", in: new))
-        #expect(counts.byRule(of: new)[1].decisions == RuleDecisions(limited: 3))
+        #expect(counts.byRule(of: new)[1].decisions == RuleDecisions(limited: 4))
+    }
+
+    @Test("A request in flight stays with its rule when another rule of the same version takes its place")
+    func inFlight() throws {
+        let old = try directory([("b", 1), ("c", 1), ("d", 1)])
+        let new = try directory([("c", 1), ("d", 1)])
+        var counts = DecisionCounts()
+        counts.follow(DecisionCounts.Renumbering(from: nil, to: new))
+        let (deleted, moved) = (try bucket("b", in: old), try bucket("c", in: old))
+        counts.add(RuleDecisions(allowed: 1), for: deleted)
+        counts.add(RuleDecisions(allowed: 2), for: moved)
+        let counted = counts.byRule(of: new)
+        #expect(counted.map(\.rule) == ["c", RuleDirectory.earlierVersionName])
+        #expect(counted.map(\.decisions.allowed) == [2, 1])
+        #expect(new.ruleName(of: moved) == "c" && new.ruleName(of: deleted) == nil)
+    }
+
+    @Test("A client's request under an earlier version counts for its rule")
+    func earlierVersion() throws {
+        let old = try bucket("b", in: directory([("b", 1)]))
+        let new = try directory([("b", 2)])
+        let reported = RequestedBucket(id: old.id, range: old.range, terms: old.terms)
+        let known = try #require(new.bucket(reported, ofRule: Array("b".utf8), version: 1, key: Array("k".utf8)))
+        var counts = DecisionCounts()
+        counts.follow(DecisionCounts.Renumbering(from: nil, to: new))
+        counts.add(RuleDecisions(allowed: 1), for: known)
+        let rules = counts.byRule(of: new).map(\.rule)
+        #expect(rules == ["b"] && new.ruleName(of: known) == nil)
     }
 
     @Test("The table's decisions are counted by rule and outcome, those of the owner are not")

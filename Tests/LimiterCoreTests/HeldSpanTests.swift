@@ -152,4 +152,19 @@ struct HeldSpanTests {
         let finding = table.decide(Self.id, time: 10, tokens: 1, tolerance: 20, scaled: 0)
         #expect(finding == .allowed(tat: AxisTime(ns: 10), axis: AxisTime(ns: 0)))
     }
+
+    @Test("A span that was taken out never counts as spent, since somebody may hold it")
+    func spentSpans() {
+        var table = AllowanceTable(capacity: 8)
+        var known: [HeldSpan] = []
+        let id = BucketID(high: 1, low: 7)
+        _ = table.install(id, span: (AxisTime(ns: 100), AxisTime(ns: 200)), tat: .never, base: 0, tag: 1, scaled: 0)
+        var spent = table.spentSpans(of: id, since: &known)
+        for takes in [false, true, false] {
+            _ = table.decide(id, time: 10, tokens: 1, tolerance: 1_000, scaled: 0)
+            if takes { _ = table.take(id, from: 10, to: 10, unit: 10, scaled: 0) }
+            spent += table.spentSpans(of: id, since: &known)
+        }
+        #expect(spent.map(\.start.ns) == [100, 130] && spent.map(\.time) == [10, 10])
+    }
 }

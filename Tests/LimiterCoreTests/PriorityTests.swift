@@ -28,7 +28,7 @@ struct PriorityTests {
     func parts(burst: Int64, percent: Int, open: Int64) throws {
         let bucket = bucket(try rule(burst, percent))
         #expect(bucket.burst == open)
-        #expect(bucket.room + bucket.terms.reserve == bucket.terms.tolerance)
+        #expect(bucket.room + bucket.terms.criticalReserve == bucket.terms.tolerance)
         #expect(bucket.with(.critical).burst == burst && bucket.with(.critical).room == bucket.terms.tolerance)
         #expect(bucket.with(.critical).with(.normal).burst == open)
         #expect(bucket.isPartlyClosed == (percent > 0) && bucket.mayWait == (percent == 0))
@@ -42,7 +42,7 @@ struct PriorityTests {
         #expect(unit == 5)
         #expect(bucket.with(.critical).burst == 1_000_003)
         #expect(bucket.time(of: 800_000 / unit * unit) != nil)
-        #expect(bucket.terms.reserve == bucket.terms.emissionInterval * 40_000)
+        #expect(bucket.terms.criticalReserve == bucket.terms.emissionInterval * 40_000)
     }
 
     @Test("an override keeps the same share of its own burst")

@@ -69,8 +69,8 @@ struct RuleDirectoryTests {
         let rule = try Rule(
             name: "slow", limit: limit(5), onLimit: .delay(2 * second), onIsolation: .share, exact: true, shadow: true)
         let bucket = try #require(makeDirectory([VersionedRule(rule: rule, version: 3)]).bucket("slow", "k"))
-        #expect(bucket.maximumWait == 2 * second && bucket.onIsolation == .share && bucket.shadow)
-        #expect(bucket.ruleIndex == 0 && bucket.terms == BucketTerms(rule.limit, exact: true))
+        #expect(bucket.maximumWait == 2 * second && bucket.onIsolation == .share && bucket.isShadow)
+        #expect(bucket.ruleIndex == 0 && bucket.terms == BucketTerms(rule.limit, isExact: true))
     }
 
     @Test("an override applies only to its own key, compared byte by byte")
@@ -174,7 +174,7 @@ struct RuleDirectoryTests {
         let bucket = directory.bucket(limits[4], "k")
         #expect(bucket.ruleIndex == -1 && directory.ruleName(of: bucket) == RuleDirectory.adHocName)
         #expect(directory.predecessors(of: bucket, key: [1]).isEmpty)
-        #expect(bucket.maximumWait == 0 && bucket.onIsolation == .deny && !bucket.terms.exact && !bucket.shadow)
+        #expect(bucket.maximumWait == 0 && bucket.onIsolation == .deny && !bucket.terms.isExact && !bucket.isShadow)
         // The same rate and burst, expressed differently, are the same bucket.
         #expect(directory.bucket(try Limit(tokens: 6000, per: 60 * second, burst: 1000), "k").id == bucket.id)
     }

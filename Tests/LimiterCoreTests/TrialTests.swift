@@ -52,10 +52,11 @@ import Testing
         _ cost: Int64, _ outcome: Decision.Outcome = .allowed, purpose: Purpose = .take, wait: Int64? = nil,
         of rule: String = "api"
     ) throws {
-        path.tell(
-            WatchedRequest(
-                try bucket(rule).with(.critical), key: key, cost: cost, purpose: purpose, maximumWait: wait,
-                decision: Decision(outcome: outcome, limit: 10), arrived: now))
+        var watched = WatchedRequest(
+            try bucket(rule).with(.critical), key: key, cost: cost, purpose: purpose,
+            decision: Decision(outcome: outcome, limit: 10), arrived: now)
+        if let wait { watched.maximumWait = wait }
+        path.tell(watched)
     }
 
     private func takeAsked() -> [PendingRequest] { asked.all.withLock { $0.takeAll() } }
@@ -63,7 +64,7 @@ import Testing
     @Test("Requests for the rule in force take tokens of the one that is tried, whatever was decided about them")
     func charged() throws {
         #expect(try bucket("api").isWatched && !bucket("next").isWatched && !bucket("other").isWatched)
-        #expect(try bucket("next").shadow)
+        #expect(try bucket("next").isShadow)
         try lend(4, of: "next")
         try tell(1)
         try tell(2, .limited)

@@ -45,7 +45,7 @@ struct AllocationTests {
     @Test func aRefusalAllocatesNothing() throws {
         let client = try client()
         let (name, key) = ("a-rule-with-a-long-name", "k")
-        guard case .found(let bucket, let drift) = client.lookup.bucket(rule: name, key: key) else { return }
+        guard let (bucket, drift) = client.lookup.bucket(rule: name, key: key) else { return }
         let scaled = drift.longest(client.path.clock().ns)
         // The bucket stays empty for an hour.
         let hour: Int64 = 3_600 * second

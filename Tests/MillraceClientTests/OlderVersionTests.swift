@@ -7,6 +7,7 @@ import NIOPosix
 import PeerTransport
 import Synchronization
 import TestSupport
+import Observations
 import Testing
 
 @testable import MillraceClient
@@ -23,7 +24,7 @@ import Testing
                 let next = try Rule(name: "next", limit: api.limit, tries: "api")
                 try await cluster.put([api, next])
                 let isTold = try await eventually {
-                    _ = await cluster.nodes[0].record(sampled: .max)
+                    _ = await cluster.nodes[0].record(.init(id: 1, sampled: .max))
                     guard let directory = client.path.directory else { return false }
                     return directory.isRecorded && directory.rules.contains { $0.rule.tries == "api" }
                 }
@@ -167,8 +168,8 @@ private final class OldNode: ChannelInboundHandler {
             .clientWelcome, body: ClientWelcome(node: node.node, incarnation: node.incarnation, version: 1).encoded())
         let rules = (try? rule("api", 10, burst: 10)).map { [VersionedRule(rule: $0, version: 1)] } ?? []
         let message = ClientRules(
-            node: node, cluster: 1, secretHigh: 2, secretLow: 3, rho: 500_000, version: 4, part: 0, parts: 1,
-            rules: rules)
+            node: node, cluster: ClientRules.Cluster(id: 1, secretHigh: 2, secretLow: 3, rho: 500_000), version: 4,
+            part: 0, parts: 1, rules: rules)
         answer.append(.message, body: ClientCodec.encode(.rules(message)))
         return answer
     }

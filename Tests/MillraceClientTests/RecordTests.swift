@@ -21,7 +21,7 @@ extension MillraceClientTests {
                 let node = cluster.nodes[0]
                 var batches: [RecordedBatch] = []
                 func collect() async throws {
-                    for part in await node.record(sampled: .max) {
+                    for part in await node.record(.init(id: 1, sampled: .max)) {
                         let batch = try RecordedBatch(decoding: part.batch)
                         if batch.isClient { batches.append(batch) }
                     }

@@ -191,16 +191,21 @@ import Testing
         }
     }
 
-    @Test("A wanted slot goes back, however many were wanted after they had gone", arguments: [true, false])
-    func wantedSlot(isWanted: Bool) {
-        let shelf = SlotShelf()
-        for i in 0...UInt64(SlotShelf.maximumCount) { _ = shelf.want(SlotID(high: 0, low: i)) }
-        let now = ContinuousClock.now
-        let lease = SlotShelf.Lease(
-            id: SlotID(high: 1, low: 0), slot: .init(number: 0, generation: 1),
-            place: .init(rule: "render", key: "gpu", client: ""), end: now + .seconds(30), duration: .seconds(30))
-        shelf.expect(lease.id)
-        if isWanted { _ = shelf.want(lease.id) }
-        #expect(shelf.keep(lease, now: now) == !isWanted)
+    @Test("After a rule was lowered, a process passes no slot on while others fill the new limit")
+    func lowered() async throws {
+        try await TestCluster.with(nodes: 1, [rule(2)]) { cluster in
+            try await withClient(of: cluster) { client in
+                let first = try await client.takeSlot("render", key: "gpu")
+                let other = try await client.takeSlot("render", key: "gpu")
+                try await cluster.put([rule(1), Rule(name: "new", limit: Limit(tokens: 1, per: second, burst: 1))])
+                #expect(try await eventually { (try? await client.peek("new", key: "k")) != nil })
+                first.end()
+                let error = await #expect(throws: MillraceClientError.self) {
+                    try await client.withSlot("render", key: "gpu", within: .zero) { _ in }
+                }
+                #expect(error?.code == .noFreeSlot)
+                other.end()
+            }
+        }
     }
 }

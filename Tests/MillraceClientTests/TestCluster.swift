@@ -111,7 +111,7 @@ func withClient<Result>(
     var configuration = MillraceClient.Configuration(nodes: .list(cluster.addresses))
     configuration.startTimeout = .seconds(20)
     // The machine may be busy.
-    configuration.patience = .seconds(8)
+    configuration.requestTimeout = .seconds(8)
     configuration.capacity = 4_096
     change(&configuration)
     let client = try MillraceClient(configuration, logger: quiet)

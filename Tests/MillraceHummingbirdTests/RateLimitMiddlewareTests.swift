@@ -12,10 +12,12 @@ import Testing
 struct RateLimitMiddlewareTests {
     private struct StandIn: RateLimiting, SlotTaking {
         var onEnd: @Sendable () -> Void = {}
+        var expectedClient = ""
 
         func takeSlot(
             _ rule: String, key: String, client: String, within time: Duration
         ) async throws -> MillraceClient.HeldSlot {
+            #expect(client == expectedClient)
             if time == .zero { throw MillraceClientError(.noFreeSlot, "all slots are taken") }
             return MillraceClient.HeldSlot(MillraceClient.Slot(number: 0, generation: 1), onEnd: onEnd)
         }
@@ -97,9 +99,10 @@ struct RateLimitMiddlewareTests {
     }
 
     @Test func aRequestWaitsForASlot() async throws {
-        for (patience, status) in [(Duration.seconds(1), HTTPResponse.Status.ok), (.zero, .tooManyRequests)] {
+        for (maximumWait, status) in [(Duration.seconds(1), HTTPResponse.Status.ok), (.zero, .tooManyRequests)] {
             let middleware = RateLimitMiddleware<BasicRequestContext>(
-                StandIn(), rule: "api", key: .shared("rich"), waitingForSlot: patience)
+                StandIn(expectedClient: "/quotes"), rule: "api",
+                key: .shared("rich").withClient { request, _ in request.head.path }, waitingForSlot: maximumWait)
             let context = BasicRequestContext(
                 source: ApplicationRequestContextSource(channel: EmbeddedChannel(), logger: Logger(label: "test")))
             let head = HTTPRequest(method: .get, scheme: "http", authority: "test", path: "/quotes")

@@ -11,7 +11,7 @@ struct OutgoingLimiterTests {
             _ rule: String, key: String, client: String, within time: Duration
         ) async throws -> MillraceClient.HeldSlot {
             if time == .zero { throw MillraceClientError(.noFreeSlot, "all slots are taken") }
-            asked.withLock { $0.append("slot of \(key)") }
+            asked.withLock { $0.append("slot of \(key) for \(client)") }
             return MillraceClient.HeldSlot(MillraceClient.Slot(number: 0, generation: 1))
         }
 
@@ -44,10 +44,10 @@ struct OutgoingLimiterTests {
 
     @Test func aCallTakesASlot() async throws {
         let limiter = StandIn(.allowed(by: "partner", limit: 10, remaining: 9))
-        let outgoing = OutgoingLimiter(limiter, rule: "partner", key: .host, takingSlots: true)
+        let outgoing = OutgoingLimiter(limiter, rule: "partner", key: .host.withClient { $0.path }, takingSlots: true)
         _ = try await outgoing.send(request) { _ in (HTTPResponse(status: .ok), "hello") }
-        #expect(limiter.asked.withLock { $0 } == ["slot of partner.example", "partner partner.example 1"])
-        let impatient = OutgoingLimiter(limiter, rule: "partner", key: .host, patience: .zero, takingSlots: true)
+        #expect(limiter.asked.withLock { $0 } == ["slot of partner.example for /", "partner partner.example 1"])
+        let impatient = OutgoingLimiter(limiter, rule: "partner", key: .host, maximumWait: .zero, takingSlots: true)
         let error = await #expect(throws: OutgoingLimiter.Refused.self) {
             _ = try await impatient.send(request) { _ in (HTTPResponse(status: .ok), "hello") }
         }
@@ -68,7 +68,7 @@ struct OutgoingLimiterTests {
 
     @Test func theServicesOwnRetryAfterIsRespected() async throws {
         let limiter = StandIn(.allowed(by: "partner", limit: 10, remaining: 9))
-        let outgoing = OutgoingLimiter(limiter, rule: "partner", key: .host, patience: .seconds(1))
+        let outgoing = OutgoingLimiter(limiter, rule: "partner", key: .host, maximumWait: .seconds(1))
         func call(_ status: HTTPResponse.Status, _ after: String?) async throws {
             _ = try await outgoing.send(request) { _ in
                 var response = HTTPResponse(status: status)

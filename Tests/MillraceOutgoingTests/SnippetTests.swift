@@ -9,7 +9,7 @@ private struct HTTP {
 }
 
 private func calls(_ client: MillraceClient, _ http: HTTP, _ request: HTTPRequest) async throws {
-    let partner = OutgoingLimiter(client, rule: "partner-api", key: .host, patience: .seconds(5))
+    let partner = OutgoingLimiter(client, rule: "partner-api", key: .host, maximumWait: .seconds(5))
     let (response, body) = try await partner.send(request) { request in
         try await http.execute(request)  // any HTTP client that uses HTTPTypes
     }

@@ -25,8 +25,8 @@ struct ClientSilenceTests {
         func hearRules() throws {
             let node = Tenant(node: NodeID(1), incarnation: 5)
             let rules = ClientRules(
-                node: node, cluster: 1, secretHigh: 2, secretLow: 3, rho: 500_000, version: 9, part: 0, parts: 1,
-                rules: [])
+                node: node, cluster: ClientRules.Cluster(id: 1, secretHigh: 2, secretLow: 3, rho: 500_000), version: 9,
+                part: 0, parts: 1, rules: [])
             try runtime.receive(.rules(rules), now: now)
         }
 
@@ -35,7 +35,7 @@ struct ClientSilenceTests {
             runtime.submit([PendingRequest(bucket: bucket, key: [1], cost: 1, number: 1)], sink: 0, now: now)
         }
 
-        func submit(_ request: SlotRequest) { runtime.submit(request, number: 1, patience: 60 * second, now: now) }
+        func submit(_ request: SlotRequest) { runtime.submit(request, number: 1, timeout: 60 * second, now: now) }
         func hear(_ answer: SlotAnswer) throws { try runtime.receive(.slotAnswer(number: 1, answer), now: now) }
         func finish() -> ClientOutputs { runtime.finish(now: now) }
 

@@ -26,6 +26,19 @@ import Testing
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
 
+    @Test("A client reserves tokens on both sides of an open reservation, and gives back what it did not use")
+    func receipts() throws {
+        let rule = try Rule(name: "llm", limit: limit(1_000, per: 86_400 * second, burst: 1_000))
+        let cluster = cluster(seed: 21, clients: 1, [rule])
+        for (cost, actual, time): (Int64, Int64, Int64) in [(450, 10, 300), (100, 100, 900), (890, 90, 50)] {
+            cluster.gather(
+                client: 0, [(rule: "llm", key: "k", cost: cost)], .reserve(actual: actual, after: time * millisecond))
+            cluster.run(for: 250 * millisecond)
+        }
+        #expect(cluster.decide(0, rule: "llm", key: "k", cost: 0)?.remaining == 800 && cluster.marks[.receipt] == 1)
+        judge(cluster)
+    }
+
     struct Kind: CustomTestStringConvertible, Sendable {
         var name: String
         var tokens: Int64

@@ -73,23 +73,29 @@ import Testing
             let items = (0..<3).map { _ in
                 let limit = pick(limits)
                 var terms = BucketTerms(
-                    emissionInterval: limit.emissionInterval, tolerance: limit.tolerance, unit: limit.unit, exact: false
+                    emissionInterval: limit.emissionInterval, tolerance: limit.tolerance, unit: limit.unit,
+                    isExact: false
                 )
                 if cluster.draws.chance(permille: 300, .tests) { terms.unit = max(1, pick(ExtremeValueTests.numbers)) }
                 let waiting = [0, limit.emissionInterval, limit.tolerance].map { time in
                     ticket += 10
-                    return WaitingGroup(
-                        firstTicket: ticket, count: 9, time: time, maximumWait: pick([0, Rule.maximumDelay]),
-                        gathers: cluster.draws.chance(permille: 300, .tests), priority: pick(Priority.allCases))
+                    var group = WaitingGroup(
+                        firstTicket: ticket, count: 9, time: time, maximumWait: pick([0, Rule.maximumDelay]))
+                    group.gathers = cluster.draws.chance(permille: 300, .tests)
+                    group.priority = pick(Priority.allCases)
+                    return group
                 }
                 // Where the identity does not fit the limit, the node refuses to decide.
                 let (range, id) =
                     cluster.draws.chance(permille: 200, .tests) || (try? terms.validate()) == nil
                     ? (bucket.range, bucket.id) : directory.bucket(terms: terms, key: Array(key.utf8))
-                return ReportItem(
-                    range: range, id: id, terms: terms, used: max(0, pick(ExtremeValueTests.numbers)),
-                    refused: pick([0, 1, .max]), want: max(0, pick(ExtremeValueTests.numbers)), weight: pick([1, 100]),
-                    waiting: waiting, name: ItemName(rule: [], version: 0, key: Array(key.utf8)))
+                var item = ReportItem(range: range, id: id, terms: terms, used: max(0, pick(ExtremeValueTests.numbers)))
+                item.refused = pick([0, 1, .max])
+                item.want = max(0, pick(ExtremeValueTests.numbers))
+                item.weight = pick([1, 100])
+                item.waiting = waiting
+                item.name = ItemName(rule: [], version: 0, key: Array(key.utf8))
+                return item
             }
             let report = Report(conversation: 1_000 + reports % 8, number: reports, verdictsSeen: 0, items: items)
             cluster.act(node) { runtime, now in

@@ -308,7 +308,7 @@ import Testing
         }
         cluster.run(for: 12 * second)
         let ledger = cluster.ledger(rule: "slow", key: key)
-        // Even if the log is slower than the owner's patience, everything is granted, a little later.
+        // Even if the log is slower than the owner's timeout, everything is granted, a little later.
         #expect(ledger.utilisation() >= 0.9, "\(ledger.comparison())")
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }

@@ -48,9 +48,10 @@ import Testing
     /// The disk hangs, so nothing is written or applied.
     @Test func aNodeWhoseLogStandsStillIsNotReady() throws {
         var configuration = NodeConfiguration(
-            node: NodeID(1), address: Address(host: "a", port: 1), founders: [NodeID(1)], incarnation: 1, seed: 1,
+            node: NodeID(1), address: Address(host: "a", port: 1), incarnation: 1, seed: 1,
             genesis: Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters()))
-        configuration.raft.preVote = false
+        configuration.founders = [NodeID(1)]
+        configuration.raft.usesPreVote = false
         var node = try NodeRuntime(
             configuration, restored: PersistedState(), store: TableStore(capacity: 16), now: ClockTime(ns: 0))
         var writes: [UInt64] = []
@@ -63,11 +64,11 @@ import Testing
         run(ticks: 60, &node)
         #expect(!writes.isEmpty, "it stands for election and writes its vote")
         run(ticks: 110, &node)
-        let stalled = node.unreadiness(now: ClockTime(ns: 2 * second))
+        let stalled = node.notReadyReason(now: ClockTime(ns: 2 * second))
         #expect(stalled?.contains("disk") == true)
         node.written(writes.last!, now: ClockTime(ns: 2 * second))
         run(ticks: 1, &node)
-        let written = node.unreadiness(now: ClockTime(ns: 2 * second))
+        let written = node.notReadyReason(now: ClockTime(ns: 2 * second))
         #expect(written?.contains("disk") == false)
     }
 }

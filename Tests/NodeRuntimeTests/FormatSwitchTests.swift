@@ -34,13 +34,25 @@ struct FormatSwitchTests {
         #expect(try format(of: members, [2: .newest, 3: .newest, 4: .trials]) == .fixedMembers)
     }
 
+    @Test func aNodeThatIsAddedDuringTheSwitchReplacesNobody() throws {
+        let new = ClusterMember(node: NodeID(4), address: Address(host: "host-4", port: 1))
+        var listed: [NodeID] = []
+        _ = try format(of: Membership(voters: voters), [2: .newest, 3: .newest]) { node in
+            listed = node.state.members.all.map(\.node)
+            if !listed.contains(new.node) { _ = node.change(members: [.add(new)]) }
+        }
+        #expect(listed == (1...4).map { NodeID($0) })
+    }
+
     /// The format after node 1 has led an old log for a while. Only `followers` answer, each with its newest format.
-    private func format(of members: Membership, _ followers: [UInt32: Format]) throws -> Format {
+    private func format(
+        of members: Membership, _ followers: [UInt32: Format],
+        atEachTick: (inout NodeRuntime<TableStore>) -> Void = { _ in }
+    ) throws -> Format {
         let genesis = Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters())
         var configuration = NodeConfiguration(
-            node: NodeID(1), address: Address(host: "host-1", port: 1), founders: [], incarnation: 1, seed: 1,
-            genesis: genesis)
-        configuration.raft.preVote = false
+            node: NodeID(1), address: Address(host: "host-1", port: 1), incarnation: 1, seed: 1, genesis: genesis)
+        configuration.raft.usesPreVote = false
         let log = [
             Entry(index: 1, term: 1, kind: .members, payload: members.encoded),
             Entry(index: 2, term: 1, payload: Command.genesis(genesis).encoded()),
@@ -51,6 +63,7 @@ struct FormatSwitchTests {
         for tick in 1...300 as ClosedRange<Int64> {
             let now = ClockTime(ns: tick * 10 * millisecond)
             node.tick(now: now)
+            atEachTick(&node)
             let outputs = node.finish(now: now)
             for write in outputs.writes { node.written(write.number, now: now) }
             for sent in outputs.messages {

@@ -60,8 +60,8 @@ struct FormationTests {
         var again = formation(of: all, all[0], disk: 11)
         for other in [1, 2] { again.hear(nodes[other].notice(for: all[0]), from: all[other], at: 3) }
         #expect(again.members(at: 3) == nil)
-        #expect(nodes[0].members(at: 2 + Formation.patience - 1) != nil)
-        #expect(nodes[0].members(at: 2 + Formation.patience) == nil)
+        #expect(nodes[0].members(at: 2 + Formation.timeout - 1) != nil)
+        #expect(nodes[0].members(at: 2 + Formation.timeout) == nil)
     }
 
     @Test("Different lists form nothing, and the reason names both")
@@ -84,10 +84,10 @@ struct FormationTests {
     @Test("While the cluster may exist already, a node begins no log and sends no notice", arguments: [1, 3])
     func objection(size: Int) throws {
         let now = ClockTime(ns: 0)
-        let configuration = NodeConfiguration(
-            node: all[0], address: Address(host: "a", port: 1), founders: Array(all.prefix(size)), incarnation: 1,
-            seed: 1,
+        var configuration = NodeConfiguration(
+            node: all[0], address: Address(host: "a", port: 1), incarnation: 1, seed: 1,
             genesis: Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters()))
+        configuration.founders = Array(all.prefix(size))
         var node = try NodeRuntime(configuration, restored: PersistedState(), store: TableStore(capacity: 16), now: now)
         for reason in ["node 4 has a cluster", nil] {
             node.objectToFormation(reason)
@@ -96,7 +96,7 @@ struct FormationTests {
                 node.tick(now: now)
                 sent += node.finish(now: now).messages.count
             }
-            let (isForming, said) = (node.isForming, node.unreadiness(now: now))
+            let (isForming, said) = (node.isForming, node.notReadyReason(now: now))
             #expect((isForming && sent == 0) == (reason != nil))
             if let reason { #expect(said == reason) }
         }

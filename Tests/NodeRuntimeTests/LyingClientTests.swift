@@ -26,9 +26,11 @@ import Testing
         for number in 1...20 as ClosedRange<UInt64> {
             let waiting = WaitingGroup(
                 firstTicket: number * 1_000, count: requests, time: terms.emissionInterval, maximumWait: 0)
-            let item = ReportItem(
-                range: bucket.range, id: bucket.id, terms: terms, used: 1 << 40, refused: 1_000, want: terms.tolerance,
-                waiting: [waiting], name: name)
+            var item = ReportItem(
+                range: bucket.range, id: bucket.id, terms: terms, used: 1 << 40, want: terms.tolerance,
+                waiting: [waiting])
+            item.refused = 1_000
+            item.name = name
             let report = Report(conversation: 1, number: number, verdictsSeen: 0, items: [item])
             cluster.act(0) { runtime, now in try? runtime.receive(.report(report), from: client, now: now) }
             cluster.run(for: 60 * millisecond)

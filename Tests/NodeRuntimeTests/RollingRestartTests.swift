@@ -1,3 +1,5 @@
+import Basics
+import ClusterState
 import LimiterCore
 import NodeRuntime
 import Simulator
@@ -28,5 +30,29 @@ struct RollingRestartTests {
             #expect(pause <= 100 * millisecond, "\(key)")
         }
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
+    }
+
+    @Test(
+        "No slow key pauses for more than 100 ms while one of five nodes takes the lead and leaves",
+        arguments: 1...2 as ClosedRange<UInt64>)
+    func leaderLeaves(seed: UInt64) throws {
+        let cluster = cluster(seed: seed, nodes: 5, [try Rule(name: "r", limit: limit(2, burst: 120))])
+        let leaver = (cluster.leader! + 1) % 5
+        let keys = ["a", "b", "c"].map { cluster.key($0, rule: "r", ownedBy: leaver) }
+        for key in keys {
+            _ = cluster.decide(0, rule: "r", key: key, cost: 110)
+            cluster.load((leaver + 1) % 5, rule: "r", key: key, perSecond: 200, until: cluster.time + 5 * second)
+        }
+        cluster.run(for: second + cluster.draws.within(0...500 * millisecond, .tests))
+        let (start, id) = (cluster.time, NodeID(UInt32(leaver + 1)))
+        cluster.act(leaver) { runtime, _ in _ = runtime.transferLeadership(to: id) }
+        #expect(cluster.run(atMost: second) { $0.leader == leaver })
+        cluster.act(leaver) { runtime, _ in _ = runtime.change(members: [.remove(id)]) }
+        cluster.run(for: 2 * second)
+        #expect(cluster.view(leaver).served == 0)
+        for key in keys {
+            let gap = cluster.ledger(rule: "r", key: key).longestGap(from: start - second / 2, to: cluster.time)
+            #expect(gap - second / 2 <= 100 * millisecond, "\(key)")
+        }
     }
 }

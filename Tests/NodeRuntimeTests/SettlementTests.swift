@@ -199,4 +199,63 @@ import Testing
         #expect(try !take(1))
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
+
+    @Test("An open reservation does not keep the next one from the tokens on both sides", arguments: 0..<3)
+    func aroundAnOpenReservation(node: Int) throws {
+        let cluster = try cluster(seed: 17, 1_000, per: 86_400 * second)
+        func reserve(_ cost: Int64, actual: Int64, for time: Int64) -> Int64? {
+            cluster.gather(node: node, [(rule: "llm", key: "k", cost: cost)], .reserve(actual: actual, after: time))
+            cluster.run(for: 200 * millisecond)
+            return cluster.decide(node, rule: "llm", key: "k", cost: 0)?.remaining
+        }
+        #expect(reserve(450, actual: 10, for: 300 * millisecond) == 550)
+        #expect(reserve(100, actual: 100, for: 60 * second) == 890)
+        #expect(reserve(891, actual: 891, for: 0) == 890)
+        #expect(reserve(890, actual: 90, for: 300 * millisecond) == 0)
+        cluster.run(for: second)
+        // What it has left lies on both sides again.
+        #expect(reserve(800, actual: 790, for: 0) == 10)
+        #expect(left(cluster, of: "llm", key: "k") == 10 && cluster.marks[.receipt] == 2)
+        #expect(cluster.problems().isEmpty, "\(cluster.problems())")
+    }
+
+    @Test("Whoever looks at a bucket knows that the owner has what was put back before", arguments: 0..<3)
+    func lookingAfterAReturn(node: Int) throws {
+        let cluster = try cluster(seed: 18)
+        cluster.gather(node: node, [(rule: "llm", key: "k", cost: 100)], .reserve(actual: 0, after: 903 * millisecond))
+        // The owner's last answer is about another range.
+        for key in 0..<8 { _ = cluster.decide(node, rule: "llm", key: "\(key)", cost: 0) }
+        for _ in 0..<2_000 where cluster.marks[.returned] == 0 { cluster.run(for: millisecond / 2) }
+        #expect(cluster.decide(node, rule: "llm", key: "k", cost: 0)?.remaining == 100)
+        #expect(cluster.decide((node + 1) % 3, rule: "llm", key: "k", cost: 100)?.isAllowed == true)
+    }
+
+    @Test("A large limit gets back what nodes have spent from allowances", arguments: [[0], [1], [0, 1, 2]])
+    func givingBackWhatWasLent(nodes: [Int]) throws {
+        let cluster = try cluster(seed: 19)
+        let large = try limit(20_000, per: 1_000_000 * second, burst: 20_000)
+        let known = try (0..<3).map { try #require(cluster.known($0, limit: large, key: "k")) }
+        cluster.keepsDecisions = true
+        var inPlace = 0
+        func take(_ cost: Int64, at node: Int) throws -> Bool {
+            let number = try #require(cluster.request(node, known[node], cost: cost))
+            if cluster.decisions[number] != nil { inPlace += 1 }
+            _ = cluster.run(atMost: second) { $0.decisions[number] != nil }
+            return cluster.decisions[number]?.isAllowed == true
+        }
+        for i in 0..<300 {
+            cluster.run(for: millisecond)
+            #expect(try take(10, at: nodes[i % nodes.count]))
+        }
+        #expect(inPlace > 100, "the test needs allowances")
+        cluster.charge(node: 0, known[0], cost: -3_000)
+        cluster.run(for: 100 * millisecond)
+        // Other nodes may still have allowances.
+        var left: Int64 = 0
+        for cost: Int64 in nodes == [0] ? [20_000, 1] : [1_000, 30, 1] {
+            for node in 0..<3 { while try take(cost, at: node) { left += cost } }
+        }
+        #expect(left == 20_000)
+        #expect(cluster.problems().isEmpty, "\(cluster.problems())")
+    }
 }

@@ -36,6 +36,8 @@ import Testing
         }
         #expect(cluster.slotsInUse.count == 4 && cluster.slotCallers.refused == 1)
         #expect(cluster.slotsInUse.map { $0.slot! }.sorted() == [0, 1, 2, 3])
+        let counted = cluster.nodes[1].process!.runtime.decisionsByRule
+        #expect(counted.map(\.decisions) == [RuleDecisions(allowed: 1, limited: 1)])
         cluster.run(for: 2 * second)
         #expect(cluster.slotsInUse.isEmpty)
         cluster.takeSlot(2, rule: "slots", key: "gpu", Work(duration: second))
@@ -133,5 +135,75 @@ import Testing
         cluster.takeSlot(other, rule: "slots", key: "gpu", wait: 8 * second, Work(duration: second))
         cluster.run(for: 2_100 * millisecond)
         #expect(cluster.slotsInUse.map(\.machine) == [other])
+    }
+
+    @Test("Slots that come free just after a node's death reach living callers within 1.2 s", arguments: [0, 1])
+    func offers(afterLeader: Int) throws {
+        let cluster = try cluster(seed: 22, slots: 4, lease: 30 * second)
+        cluster.run(for: 50 * millisecond)
+        let dying = (cluster.leader! + afterLeader) % 3
+        let other = (dying + 1) % 3
+        for (node, work) in [(other, 160 * millisecond), (dying, second), (other, 8 * second)] {
+            for _ in 0..<4 { cluster.takeSlot(node, rule: "slots", key: "gpu", wait: 8 * second, Work(duration: work)) }
+            cluster.run(for: 50 * millisecond)
+        }
+        cluster.crash(dying)
+        cluster.run(for: 1_200 * millisecond)
+        #expect(cluster.slotsInUse.map(\.machine) == [other, other, other, other])
+        #expect(cluster.slotCallers.granted == 8 && problems(cluster).isEmpty, "\(problems(cluster))")
+    }
+
+    @Test("A slot that a node has kept is granted in no time, and is renewed and given back after the node's death")
+    func keptSlot() throws {
+        let cluster = try cluster(seed: 23, slots: 2)
+        cluster.run(for: 50 * millisecond)
+        for _ in 0..<2 {
+            cluster.takeSlot(0, rule: "slots", key: "gpu", Work(duration: 10 * millisecond))
+            cluster.run(for: 50 * millisecond)
+        }
+        cluster.takeSlot(0, rule: "slots", key: "gpu", Work(duration: 4 * second))
+        #expect(cluster.slotsInUse.count == 1)
+        cluster.crash(0)
+        cluster.run(for: 3_900 * millisecond)
+        #expect(cluster.slotsInUse.count == 1)
+        cluster.run(for: 150 * millisecond)
+        for node in 1...2 { cluster.takeSlot(node, rule: "slots", key: "gpu", Work(duration: second)) }
+        cluster.run(for: 50 * millisecond)
+        #expect(cluster.slotsInUse.count == 2 && problems(cluster).isEmpty, "\(problems(cluster))")
+    }
+
+    @Test("Once a lower limit is confirmed, a node that has not heard of it hands out no spare")
+    func lowered() throws {
+        let cluster = try cluster(seed: 25, slots: 4)
+        let (leader, follower) = (cluster.leader!, (cluster.leader! + 1) % 3)
+        cluster.takeSlot(leader, rule: "slots", key: "gpu", Work(duration: second))
+        cluster.run(for: 50 * millisecond)
+        for _ in 0..<2 {
+            cluster.takeSlot(follower, rule: "slots", key: "gpu", Work(duration: 10 * millisecond))
+            cluster.run(for: 30 * millisecond)
+        }
+        cluster.nodes[follower].isCutFromLog = true
+        let lower = try Rule(name: "slots", limit: .unlimited, concurrency: Concurrency(slots: 1, lease: 2 * second))
+        var number: UInt64 = 0
+        cluster.act(leader) { runtime, _ in number = runtime.change(rules: [.put(lower)]) }
+        #expect(cluster.run(atMost: second) { $0.completions[number] != nil })
+        cluster.takeSlot(follower, rule: "slots", key: "gpu", Work(duration: second))
+        #expect(cluster.slotsInUse.count == 1)
+    }
+
+    @Test("An embedded client passes its slot on, and gives it up for a caller that does not want to wait")
+    func embedded() throws {
+        let cluster = try cluster(seed: 24, slots: 1)
+        let client = cluster.addClient()
+        cluster.run(for: 200 * millisecond)
+        let place = SlotShelf.Place(rule: "slots", key: "gpu", client: "")
+        for _ in 0..<3 {
+            cluster.takeSlot(embedded: client, place, wait: 0, Work(duration: 10 * millisecond))
+            cluster.run(for: 30 * millisecond)
+        }
+        cluster.takeSlot(1, rule: "slots", key: "gpu", Work(duration: second))
+        cluster.run(for: 50 * millisecond)
+        #expect(cluster.marks[.slotKeptByClient] == 2 && cluster.slotsInUse.map(\.machine) == [1])
+        #expect(problems(cluster).isEmpty, "\(problems(cluster))")
     }
 }

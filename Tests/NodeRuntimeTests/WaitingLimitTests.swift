@@ -39,10 +39,9 @@ import Testing
             let group = WaitingGroup(
                 firstTicket: 1, count: UInt32(Lender.maximumWaitingPerClient), time: bucket.terms.emissionInterval,
                 maximumWait: 0)
-            let item = ReportItem(
-                range: bucket.range, id: bucket.id, terms: bucket.terms, used: 0, refused: 0, want: 0,
-                waiting: [group],
-                name: ItemName(rule: Array("r".utf8), version: bucket.ruleVersion, key: Array(away.utf8)))
+            var item = ReportItem(
+                range: bucket.range, id: bucket.id, terms: bucket.terms, used: 0, want: 0, waiting: [group])
+            item.name = ItemName(rule: Array("r".utf8), version: bucket.ruleVersion, key: Array(away.utf8))
             let report = Report(conversation: 1 + i, number: 1, verdictsSeen: 0, items: [item])
             let isTaken = cluster.act(0) { runtime, now in
                 runtime.clientConnected(client)

@@ -152,7 +152,7 @@ final class SignedRelaySessionTests {
         switch forger {
         case .stranger:
             let stranger = RelayedProcess((2, 3), incarnation: 9, try identity(ThrowawayAuthority().make()))
-            (bytes, reason) = (try await stranger.sign("x"), "was not made by the authority of --tls-ca")
+            (bytes, reason) = (try await stranger.sign("x"), "was not issued by the authority of --tls-ca")
         case .expired:
             let late = RelayedProcess((2, 3), incarnation: 9, try identity(authority.make(lasting: -60)))
             (bytes, reason) = (try await late.sign("x"), "expired on")
@@ -183,7 +183,8 @@ final class SignedRelaySessionTests {
         let two = RelayedProcess((2, 3), incarnation: 20, renewable)
         let three = RelayedProcess((3, 2), incarnation: 30, try identity())
         #expect(try await three.open(two.sign("in time")) == "in time")
-        three.set(lead: 601)
+        // The test's clock stands almost still from the first test on, so it may be minutes behind the certificate.
+        three.set(lead: 86_400)
         #expect(try await three.open(two.sign("too late")).contains("its certificate expired on"))
         let new = try authority.make()
         try Data(new.certificate.utf8).write(to: URL(fileURLWithPath: renewable.files.certificate))

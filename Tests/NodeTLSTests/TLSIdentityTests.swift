@@ -72,6 +72,7 @@ final class TLSIdentityTests {
         let star = CertificateName.host("*.example.org")
         #expect(star.covers("a.example.org") && star.covers("A.Example.org"))
         #expect(!star.covers("example.org") && !star.covers("a.b.example.org") && !star.covers("org"))
+        #expect(!CertificateName.host("*.0.0.1").covers("127.0.0.1") && !CertificateName.host("*.one").covers("one"))
         #expect(CertificateName.host("one").covers("ONE") && !CertificateName.host("one").covers("two"))
         let address = CertificateName.address([10, 0, 0, 1])
         #expect(address.covers("10.0.0.1") && !address.covers("10.0.0.2") && !address.covers("host"))

@@ -11,19 +11,20 @@ private func at(_ milliseconds: Int64) -> ClockTime { ClockTime(ns: milliseconds
     func story() {
         var desk = RecordingDesk()
         #expect(desk.tick(now: at(0)) == RecordingDesk.Work())
-        #expect(desk.collect(sampled: 5, now: at(0)).isEmpty)
+        #expect(desk.collect(.init(id: 1, sampled: 5), now: at(0)).isEmpty)
         var work = desk.tick(now: at(0))
-        #expect(work.order == .begin(sampled: 5) && work.question == .wanted(sampled: 5) && work.takesBatch)
+        #expect(
+            work.order == .begin(sampled: 5) && work.question == .wanted(.init(id: 1, sampled: 5)) && work.takesBatch)
         work = desk.tick(now: at(50))
         #expect(work == RecordingDesk.Work())
         #expect(desk.tick(now: at(100)).takesBatch)
         desk.add([1], of: NodeID(1))
-        desk.want(sampled: 9, at: NodeID(2), now: at(150))
+        desk.want(.init(id: 1, sampled: 9), at: NodeID(2), now: at(150))
         #expect(desk.listeners == [NodeID(2)])
         #expect(desk.tick(now: at(150)).order == .begin(sampled: 9))
-        desk.want(sampled: 9, at: NodeID(2), now: at(200))
+        desk.want(.init(id: 1, sampled: 9), at: NodeID(2), now: at(200))
         #expect(desk.tick(now: at(200)).order == nil)
-        #expect(desk.collect(sampled: 5, now: at(1_000)) == [.init(node: NodeID(1), batch: [1])])
+        #expect(desk.collect(.init(id: 1, sampled: 5), now: at(1_000)) == [.init(node: NodeID(1), batch: [1])])
         #expect(desk.tick(now: at(1_000)).question != nil)
         // The other one has gone, and then this one.
         #expect(desk.tick(now: at(4_000)).order == nil)
@@ -32,23 +33,39 @@ private func at(_ milliseconds: Int64) -> ClockTime { ClockTime(ns: milliseconds
         #expect(desk.tick(now: at(4_600)) == RecordingDesk.Work())
     }
 
+    @Test("A recording that follows another one at once begins anew")
+    func backToBack() {
+        var (own, other) = (RecordingDesk(), RecordingDesk())
+        for id in 1...2 as ClosedRange<UInt64> {
+            let request = RecordingRequest(id: id, sampled: 5)
+            #expect(own.collect(request, now: at(0)).isEmpty)
+            let work = own.tick(now: at(0))
+            #expect(work.order == .begin(sampled: 5) && work.question == .wanted(request))
+            own.add([1], of: NodeID(1))
+            other.want(request, at: NodeID(1), now: at(0))
+            #expect(other.tick(now: at(0)).order == .begin(sampled: 5))
+        }
+    }
+
     @Test("Batches that nobody fetches are lost beyond the limit, and nobody keeps what nobody wants")
     func maximumBytes() {
         var desk = RecordingDesk()
         desk.add([1], of: NodeID(1))
-        #expect(desk.collect(sampled: 1, now: at(0)).isEmpty)
+        #expect(desk.collect(.init(id: 1, sampled: 1), now: at(0)).isEmpty)
         let half = [UInt8](repeating: 0, count: RecordingDesk.maximumBytes / 2)
         for batch in [half, half, [1]] { desk.add(batch, of: NodeID(1)) }
-        #expect(desk.collect(sampled: 1, now: at(0)).count == 2)
+        #expect(desk.collect(.init(id: 1, sampled: 1), now: at(0)).count == 2)
         desk.add([1], of: NodeID(1))
-        #expect(desk.collect(sampled: 1, now: at(0)).count == 1)
-        for node in 0...UInt32(Watch.maximumNodes) { desk.want(sampled: 1, at: NodeID(node + 1), now: at(0)) }
+        #expect(desk.collect(.init(id: 1, sampled: 1), now: at(0)).count == 1)
+        for node in 0...UInt32(Watch.maximumNodes) {
+            desk.want(.init(id: 1, sampled: 1), at: NodeID(node + 1), now: at(0))
+        }
         #expect(desk.listeners.count == Watch.maximumNodes)
     }
 
     @Test("Messages survive their encoding, and others are refused")
     func messages() throws {
-        for message in [RecordingMessage.wanted(sampled: 7), .batch([1, 2]), .batch([])] {
+        for message in [RecordingMessage.wanted(.init(id: 1, sampled: 7)), .batch([1, 2]), .batch([])] {
             #expect(try RecordingMessage(decoding: message.bytes[...]) == message)
             #expect(RecordingMessage.isOne(message.bytes[...]) && !WatchMessage.isOne(message.bytes[...]))
         }

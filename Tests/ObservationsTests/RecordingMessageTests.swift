@@ -5,7 +5,9 @@ import Testing
 
 @Suite struct RecordingMessageTests {
     @Test func changedMessagesNeverTrap() {
-        let corpus = [RecordingMessage.wanted(sampled: 7).bytes, RecordingMessage.batch([1, 2, 3]).bytes]
+        let corpus = [
+            RecordingMessage.wanted(.init(id: 1, sampled: 7)).bytes, RecordingMessage.batch([1, 2, 3]).bytes,
+        ]
         var (random, taken) = (SplitMix64(seed: 1), 0)
         for _ in FuzzRun("recording messages", usually: 2_000) {
             var bytes = random.pick(corpus)

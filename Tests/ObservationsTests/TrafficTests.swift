@@ -26,20 +26,29 @@ private let second: Int64 = 1_000_000_000
         #expect(meter.read(reading(9, limited: 1, asked: 25), now: ClockTime(ns: 9 * second)).rules.isEmpty)
     }
 
-    @Test("What embedded clients admit counts as allowed in place")
+    @Test("Totals include every rule that a cluster can have")
+    func allRules() {
+        var meter = TrafficMeter()
+        var reading = self.reading(0, limited: 0, asked: 0)
+        _ = meter.read(reading, now: ClockTime(ns: second))
+        reading.inPlace = (0...RuleDirectory.maximumRules).map { ("rule-\($0)", RuleDecisions(allowed: 1)) }
+        #expect(meter.read(reading, now: ClockTime(ns: 2 * second)).rules.count == reading.inPlace.count)
+    }
+
+    @Test("The tokens of embedded clients do not count as requests")
     func clients() {
         var meter = TrafficMeter()
         var reading = self.reading(0, limited: 0, asked: 0)
         _ = meter.read(reading, now: ClockTime(ns: second))
-        reading.inPlace = [("api", RuleDecisions(limited: 10, clientTokens: 990))]
+        reading.inPlace = [("api", RuleDecisions(allowed: 99, limited: 10, clientTokens: 990))]
         let rule = meter.read(reading, now: ClockTime(ns: 2 * second)).rules.first
-        #expect(rule?.allowed == 990 && rule?.decidedInPlace == 1_000)
+        #expect(rule?.allowed == 99 && rule?.decidedInPlace == 109 && rule?.clientTokens == 990)
     }
 
     private func key(_ key: String, tokens: Int64, holders: Int, rate: Double) -> HotKey {
         HotKey(
-            key: key, rule: "api", tokens: tokens, limit: 100, holders: holders, admittedPerSecond: rate,
-            refusedPerSecond: 0)
+            key: key, rule: "api", tokens: tokens, limit: 100, holders: holders, perSecond: (admitted: rate, refused: 0)
+        )
     }
 
     @Test("The cluster's picture adds traffic, believes owners about tokens, and tells an event once")
@@ -64,7 +73,8 @@ private let second: Int64 = 1_000_000_000
         #expect(traffic.keys.map(\.key) == ["a", "b"])
         #expect(traffic.keys.map(\.tokens) == [40, 50] && traffic.keys.map(\.admittedPerSecond) == [9, 7])
         #expect(traffic.timeline.map(\.wallTimeMs) == [4_990, 90_000])
-        #expect(traffic.medianDelay == 0)
+        #expect(ClusterTraffic([one, two]).medianDelay == 0)
+        #expect(traffic.medianDelay == traffic.p99Delay, "nobody waits for what a trial decides")
         #expect(try #require(traffic.p99Delay) > 2_000_000)
         #expect(ClusterTraffic([]).medianDelay == nil)
     }

@@ -15,15 +15,16 @@ import Testing
         observation.delays.add(.max)
         observation.keys = [
             HotKey(
-                key: "<b>\u{1B}[2J", rule: "api", tokens: -3, limit: 5, holders: 2, admittedPerSecond: 1,
-                refusedPerSecond: 0.25)
+                key: "<b>\u{1B}[2J", rule: "api", tokens: -3, limit: 5, holders: 2,
+                perSecond: (admitted: 1, refused: 0.25))
         ]
+        observation.keys[0].range = 63
         observation.trialKeys = observation.keys
         observation.followed = observation.keys
         observation.timeline = [TimelineEntry(wallTimeMs: 1_700_000_000_000, kind: .clock, text: "jumped")]
         return [
             .watch([]), .watch([try #require(FollowedKey(rule: "api", key: "k"))]), .observation(observation),
-            .observation(NodeObservation(node: NodeID(1))),
+            .observation(NodeObservation(node: NodeID(1))), .trouble(observation.timeline[0]),
         ]
     }
 

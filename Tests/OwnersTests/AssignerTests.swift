@@ -31,25 +31,25 @@ struct AssignerTests {
         }
 
         /// One tick. The leader's assignments are committed at once, and nodes serve their new ranges immediately.
-        mutating func tick() -> Assigner.Wishes {
-            let wishes = assigner.tick(term: term, commit: index, voters: (1...3).map { NodeID($0) }, state: state)
-            if !wishes.assignments.isEmpty {
+        mutating func tick() -> Assigner.Plan {
+            let plan = assigner.tick(term: term, commit: index, voters: (1...3).map { NodeID($0) }, state: state)
+            if !plan.assignments.isEmpty {
                 index += 1
-                _ = state.apply(.assign(wishes.assignments), at: index)
-                for assignment in wishes.assignments { reports[assignment.node]!.served |= assignment.range.bit }
+                _ = state.apply(.assign(plan.assignments), at: index)
+                for assignment in plan.assignments { reports[assignment.node]!.served |= assignment.range.bit }
             }
             for node in reports.keys.sorted() where !silent.contains(node) {
                 reports[node]!.applied = index
                 assigner.heard(reports[node]!, from: node)
             }
-            return wishes
+            return plan
         }
 
         /// The entry with which a node gives a range back.
         mutating func release(_ range: RangeID) {
             index += 1
             let chunk = ReleaseChunk(
-                range: range, epoch: state.epoch(of: range), chunk: 0, count: 1, stamp: AxisTime(ns: 0), tats: [],
+                range: range, epoch: state.epoch(of: range), chunk: (0, of: 1), stamp: AxisTime(ns: 0), tats: [],
                 floors: [])
             let effects = state.apply(.release(chunk), at: index)
             #expect(effects == [.released(range)])
@@ -71,8 +71,8 @@ struct AssignerTests {
         leader.reports[node]!.isDraining = true
         _ = leader.tick()  // hears it
         for range in RangeMask(mine) {
-            let wishes = leader.tick()
-            #expect(wishes.handOvers.filter { $0.to == node }.map(\.range) == Array(RangeMask(leader.served(by: node))))
+            let plan = leader.tick()
+            #expect(plan.handOvers.filter { $0.to == node }.map(\.range) == Array(RangeMask(leader.served(by: node))))
             leader.release(range)
             leader.assigner.heard(before, from: node)
             let assignments = leader.tick().assignments
@@ -86,7 +86,7 @@ struct AssignerTests {
         for other: UInt32 in [1, 3] { #expect(leader.served(by: NodeID(other)).nonzeroBitCount == 32) }
         // A new process of the same node gets its part.
         leader.reports[node] = NodeReport(incarnation: 8, applied: leader.index, served: 0, isDraining: false)
-        for _ in 0..<30 { for wish in leader.tick().handOvers { leader.release(wish.range) } }
+        for _ in 0..<30 { for handOver in leader.tick().handOvers { leader.release(handOver.range) } }
         #expect(leader.served(by: node).nonzeroBitCount >= 4)
     }
 
@@ -96,9 +96,9 @@ struct AssignerTests {
         var leader = Leader()
         for node: UInt32 in 1...3 { leader.reports[NodeID(node)]!.isDraining = true }
         _ = leader.tick()
-        let wishes = leader.tick()
-        #expect(Set(wishes.handOvers.map(\.range)) == Set(RangeID.all))
-        for wish in wishes.handOvers { leader.release(wish.range) }
+        let plan = leader.tick()
+        #expect(Set(plan.handOvers.map(\.range)) == Set(RangeID.all))
+        for handOver in plan.handOvers { leader.release(handOver.range) }
         #expect(leader.tick().assignments.isEmpty)
     }
 

@@ -43,13 +43,14 @@ struct CarryOverTests {
         ) {
             let group = WaitingGroup(firstTicket: 1, count: count, time: limit.emissionInterval, maximumWait: 0)
             reports += 1
-            let item = ReportItem(
+            var item = ReportItem(
                 range: range, id: id(version),
                 terms: BucketTerms(
-                    emissionInterval: limit.emissionInterval, tolerance: limit.tolerance, unit: limit.unit, exact: true),
-                predecessors: earlier.map {
-                    .init(id: id($0.version), emissionInterval: $0.limit.emissionInterval, unit: $0.limit.unit)
-                }, waiting: [group])
+                    emissionInterval: limit.emissionInterval, tolerance: limit.tolerance, unit: limit.unit,
+                    isExact: true), waiting: [group])
+            item.predecessors = earlier.map {
+                .init(id: id($0.version), emissionInterval: $0.limit.emissionInterval, unit: $0.limit.unit)
+            }
             _ = owner.receive(
                 Report(conversation: 5, number: reports, verdictsSeen: .max / 2, items: [item]), from: NodeID(2),
                 state: state,

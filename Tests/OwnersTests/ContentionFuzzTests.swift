@@ -11,7 +11,7 @@ struct ContentionFuzzTests {
 
     /// A bucket of one token, which comes back after 36 years.
     private static func slow(_ tolerance: Int64 = Limit.maximumTolerance) -> BucketTerms {
-        BucketTerms(emissionInterval: tolerance, tolerance: tolerance, unit: 1, exact: false)
+        BucketTerms(emissionInterval: tolerance, tolerance: tolerance, unit: 1, isExact: false)
     }
 
     @Test("At all limits at once, half of the bucket is closed to a holder that is ahead of all others")
@@ -57,9 +57,11 @@ struct ContentionFuzzTests {
                 let tolerance = random.pick(tolerances)
                 var terms = BucketTerms(
                     emissionInterval: max(1, tolerance / random.pick([1, 2, 1_000])), tolerance: tolerance, unit: 1,
-                    exact: false)
+                    isExact: false)
                 if random.chance(percent: 30) {
-                    terms.reserve = random.pick([0, (tolerance / terms.emissionInterval - 1) * terms.emissionInterval])
+                    terms.criticalReserve = random.pick([
+                        0, (tolerance / terms.emissionInterval - 1) * terms.emissionInterval,
+                    ])
                 }
                 axis = random.chance(oneIn: 200) ? AxisTime(ns: random.number()) : axis + Int64(random.below(5_000_000))
                 let holder = UInt64(random.below(ContentionTable.maximumHolders + 2))

@@ -7,9 +7,10 @@ import Testing
 struct ContentionTableTests {
     private static let id = BucketID(high: 1, low: 30)
     /// A hundred tokens, one a millisecond.
-    private static let bucket = BucketTerms(emissionInterval: 1_000_000, tolerance: 100_000_000, unit: 1, exact: false)
+    private static let bucket = BucketTerms(
+        emissionInterval: 1_000_000, tolerance: 100_000_000, unit: 1, isExact: false)
     /// A bucket of sixty tokens, which are too few to keep some of them closed for long.
-    private static let narrow = BucketTerms(emissionInterval: 1_000_000, tolerance: 60_000_000, unit: 1, exact: false)
+    private static let narrow = BucketTerms(emissionInterval: 1_000_000, tolerance: 60_000_000, unit: 1, isExact: false)
     private static let millisecond: Int64 = 1_000_000
 
     /// The share of a holder of weight 1: the number of holders, and the part that is closed to it.
@@ -81,12 +82,13 @@ struct ContentionTableTests {
             return terms(&table, place, holder: 1, of: bucket, at: at(1)).closed
         }
         #expect(
-            reserve(BucketTerms(emissionInterval: 30_000_000, tolerance: 300_000_000, unit: 1, exact: false))
+            reserve(BucketTerms(emissionInterval: 30_000_000, tolerance: 300_000_000, unit: 1, isExact: false))
                 == 30_000_000)
         #expect(
-            reserve(BucketTerms(emissionInterval: 1_000_000, tolerance: 4_000_000, unit: 1, exact: false)) == 2_000_000)
+            reserve(BucketTerms(emissionInterval: 1_000_000, tolerance: 4_000_000, unit: 1, isExact: false))
+                == 2_000_000)
         #expect(
-            reserve(BucketTerms(emissionInterval: 1_000_000, tolerance: 1_000_000, unit: 1, exact: false)) == 500_000)
+            reserve(BucketTerms(emissionInterval: 1_000_000, tolerance: 1_000_000, unit: 1, isExact: false)) == 500_000)
     }
 
     @Test("A new holder starts level with the lowest, and cannot claim what it missed")

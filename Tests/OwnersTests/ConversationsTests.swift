@@ -8,7 +8,7 @@ import Testing
 /// What an owner sends again, and how often.
 struct ConversationsTests {
     private static let millisecond: Int64 = 1_000_000
-    private let terms = BucketTerms(emissionInterval: 1_000, tolerance: 100_000, unit: 1, exact: false)
+    private let terms = BucketTerms(emissionInterval: 1_000, tolerance: 100_000, unit: 1, isExact: false)
 
     private func report(_ number: UInt64, items: Int = 3, seen: UInt64 = 0) -> Report {
         let items = (0..<items).map { i in

@@ -39,7 +39,7 @@ struct CoverBatchTests {
         /// are granted on slack.
         func ask(_ range: Int, _ key: UInt64, exact: Bool, count: UInt32 = 1) {
             let terms = BucketTerms(
-                emissionInterval: limit.emissionInterval, tolerance: limit.tolerance, unit: limit.unit, exact: exact)
+                emissionInterval: limit.emissionInterval, tolerance: limit.tolerance, unit: limit.unit, isExact: exact)
             let id = BucketID(high: key, low: 30)
             let group = WaitingGroup(firstTicket: 1, count: count, time: limit.emissionInterval, maximumWait: 0)
             reports += 1

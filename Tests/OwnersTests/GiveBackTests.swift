@@ -58,7 +58,8 @@ import Testing
 
     /// Takes tokens that stay with their holder.
     private func reserve(_ tokens: Int64, at owner: TestOwner) {
-        let group = WaitingGroup(firstTicket: 1, count: 1, time: tokens * owner.token, maximumWait: 0, gathers: true)
+        var group = WaitingGroup(firstTicket: 1, count: 1, time: tokens * owner.token, maximumWait: 0)
+        group.gathers = true
         #expect(owner.report(holder: 8, [group]).verdicts.first?.admitted == 1)
     }
 
@@ -85,5 +86,17 @@ import Testing
         // The first passes at once. The second waits for three new tokens, although two old ones are left.
         #expect(verdicts.map(\.admitted) == [1, 1] && verdicts.map(\.firstTicket) == [1, 2])
         #expect(verdicts.map { ($0.tat - $0.axis) / owner.token } == [8, 13])
+    }
+
+    @Test("1,024 callers that give back wait for a holder's report, and not for long")
+    func waitingForReports() throws {
+        let owner = try TestOwner(tokens: 1, burst: 100)
+        owner.reportsSpent = true
+        let allowance = try #require(owner.report(holder: 1, want: 6 * owner.token).allowance)
+        for _ in 0...Owner.maximumGiving { giveBack(1, to: owner) }
+        #expect(owner.serveGiving() == Owner.maximumGiving)
+        owner.now = owner.now + Owner.givingTimeout
+        #expect(owner.serveGiving() == 0)
+        #expect(owner.ask(holder: 2, count: 200) == 100 - allowance.length / owner.token)
     }
 }

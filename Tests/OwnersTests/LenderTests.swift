@@ -17,7 +17,7 @@ struct LenderTests {
     /// A node that holds an allowance of 40 tokens, of 1 ms each, for one bucket whose owner is another node.
     private final class Node {
         let store = Store()
-        var holder = Holder(.node(ofCluster: 3), seed: 1, patience: 1_000_000_000, isolationAfter: 2_000_000_000)
+        var holder = Holder(.node(ofCluster: 3), seed: 1, requestTimeout: 1_000_000_000, isolationAfter: 2_000_000_000)
         var lender = Lender()
         let directory: RuleDirectory
         let bucket: RequestedBucket
@@ -54,7 +54,7 @@ struct LenderTests {
                         verdicts: [
                             Verdict(
                                 firstTicket: 1, count: 1, outcome: .decided, admitted: 1, axis: AxisTime(ns: start),
-                                tat: AxisTime(ns: start + Node.token), refusalTat: AxisTime(ns: start + Node.token))
+                                tat: AxisTime(ns: start + Node.token))
                         ])), store: store, now: ClockTime(ns: 3))
             _ = holder.takeDecided()
         }
@@ -62,10 +62,10 @@ struct LenderTests {
         func item(
             used: Int64 = 0, want: Int64 = 0, _ waiting: [WaitingGroup] = [], version: UInt64 = Node.version
         ) -> ReportItem {
-            ReportItem(
-                range: bucket.range, id: bucket.id, terms: bucket.terms, used: used, want: want,
-                waiting: waiting,
-                name: ItemName(rule: Array("r".utf8), version: version, key: Array("k".utf8)))
+            var item = ReportItem(
+                range: bucket.range, id: bucket.id, terms: bucket.terms, used: used, want: want, waiting: waiting)
+            item.name = ItemName(rule: Array("r".utf8), version: version, key: Array("k".utf8))
+            return item
         }
 
         func report(_ number: UInt64, _ items: [ReportItem], conversation: UInt64 = 9) -> Answer? {
@@ -80,7 +80,9 @@ struct LenderTests {
     }
 
     private func group(_ first: UInt64, _ count: UInt32, tokens: Int64 = 1, gathers: Bool = false) -> WaitingGroup {
-        WaitingGroup(firstTicket: first, count: count, time: tokens * Node.token, maximumWait: 0, gathers: gathers)
+        var group = WaitingGroup(firstTicket: first, count: count, time: tokens * Node.token, maximumWait: 0)
+        group.gathers = gathers
+        return group
     }
 
     @Test func aLentSpanLeavesTheNodesTable() throws {
@@ -141,11 +143,13 @@ struct LenderTests {
     @Test func aClientCanPutBackWhatItGathered() throws {
         let node = try Node()
         let store = Store()
-        var client = Holder(.client(), seed: 3, patience: 1_000_000_000, isolationAfter: 2_000_000_000)
+        var client = Holder(.client(), seed: 3, requestTimeout: 1_000_000_000, isolationAfter: 2_000_000_000)
         client.directory = node.directory
         client.connected(to: Tenant(node: NodeID(1), incarnation: 1), entropy: 1, now: ClockTime(ns: 0))
+        var request = PendingRequest(bucket: node.bucket, key: Array("k".utf8), cost: 4, number: 8)
+        request.gathers = true
         client.submit(
-            PendingRequest(bucket: node.bucket, key: Array("k".utf8), cost: 4, gathers: true, number: 8), sink: 0,
+            request, sink: 0,
             now: ClockTime(ns: 1))
         let report = client.reportsDue(store: store, now: ClockTime(ns: 1))[0].report
         let answer = node.lender.receive(
@@ -246,7 +250,7 @@ struct LenderTests {
         for (outcome, retry) in [(Decision.Outcome.allowed, Int64(-1)), (.limited, 3 * Node.token)] {
             let node = try Node()
             node.store.table.discardAll()
-            var client = Holder(.client(), seed: 3, patience: 1_000_000_000, isolationAfter: 2_000_000_000)
+            var client = Holder(.client(), seed: 3, requestTimeout: 1_000_000_000, isolationAfter: 2_000_000_000)
             client.directory = node.directory
             client.connected(to: Tenant(node: NodeID(1), incarnation: 1), entropy: 1, now: ClockTime(ns: 0))
             client.submit(

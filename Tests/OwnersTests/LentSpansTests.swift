@@ -7,8 +7,8 @@ import Testing
 @Suite struct LentSpansTests {
     private static let id = BucketID(high: 1, low: 7)
 
-    private func span(_ start: Int64, _ end: Int64) -> Allowance {
-        Allowance(start: AxisTime(ns: start), end: AxisTime(ns: end))
+    private func span(_ start: Int64, _ end: Int64) -> AxisSpan {
+        AxisSpan(start: AxisTime(ns: start), end: AxisTime(ns: end))
     }
 
     @Test("A client can give back what it has, in parts, and once")

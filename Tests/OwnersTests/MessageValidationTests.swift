@@ -6,7 +6,7 @@ import Testing
 
 /// Messages that no correct node sends are refused before anything is computed with them.
 struct MessageValidationTests {
-    private static let terms = BucketTerms(emissionInterval: 1_000, tolerance: 100_000, unit: 1, exact: false)
+    private static let terms = BucketTerms(emissionInterval: 1_000, tolerance: 100_000, unit: 1, isExact: false)
     private static let id = BucketID(high: 1, low: 17)
     private static let group = WaitingGroup(firstTicket: 1, count: 1, time: 1_000, maximumWait: 0)
 
@@ -35,7 +35,8 @@ struct MessageValidationTests {
             report([item { $0.waiting = Array(repeating: Self.group, count: Report.maximumGroups) }, item()]).refusal
                 != nil)
         let right: [(inout ReportItem) -> Void] = [
-            { $0.weight = Report.maximumWeight }, { $0.waiting[0].closed = 100_000 }, { $0.terms.reserve = 99_000 },
+            { $0.weight = Report.maximumWeight }, { $0.waiting[0].closed = 100_000 },
+            { $0.terms.criticalReserve = 99_000 },
         ]
         for (i, change) in right.enumerated() { #expect(report([item(change)]).refusal == nil, "right \(i)") }
         let wrong: [(inout ReportItem) -> Void] = [
@@ -46,7 +47,8 @@ struct MessageValidationTests {
             { $0.waiting[0].time = -1 }, { $0.waiting[0].maximumWait = Rule.maximumDelay + 1 },
             { $0.waiting[0].firstTicket = .max }, { $0.waiting[0].closed = -1 }, { $0.waiting[0].closed = 100_001 },
             { $0.weight = 0 }, { $0.weight = Report.maximumWeight + 1 },
-            { $0.terms.reserve = -1_000 }, { $0.terms.reserve = 100_000 }, { $0.terms.reserve = 500 },
+            { $0.terms.criticalReserve = -1_000 }, { $0.terms.criticalReserve = 100_000 },
+            { $0.terms.criticalReserve = 500 },
             { $0.predecessors = [RuleDirectory.Predecessor(id: Self.id, emissionInterval: 0, unit: 1)] },
             {
                 $0.predecessors = Array(
@@ -60,8 +62,7 @@ struct MessageValidationTests {
     @Test("Answers and verdicts: impossible times and numbers are refused")
     func answers() {
         let verdict = Verdict(
-            firstTicket: 1, count: 1, outcome: .decided, admitted: 1, axis: AxisTime(ns: 5), tat: AxisTime(ns: 6),
-            refusalTat: AxisTime(ns: 6))
+            firstTicket: 1, count: 1, outcome: .decided, admitted: 1, axis: AxisTime(ns: 5), tat: AxisTime(ns: 6))
         func refusal(_ change: (inout Answer) -> Void) -> String? {
             var answer = Answer(
                 conversation: 1, number: 1, readings: [AxisReading(range: RangeID(1), epoch: 1, axis: AxisTime(ns: 5))],

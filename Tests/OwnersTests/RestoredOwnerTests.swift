@@ -104,7 +104,7 @@ struct RestoredOwnerTests {
         // A request beyond the slack of an exact bucket waits for the log.
         let limit = try Limit(tokens: 10, per: 1_000_000_000, burst: 10)
         let terms = BucketTerms(
-            emissionInterval: limit.emissionInterval, tolerance: limit.tolerance, unit: limit.unit, exact: true)
+            emissionInterval: limit.emissionInterval, tolerance: limit.tolerance, unit: limit.unit, isExact: true)
         let group = WaitingGroup(firstTicket: 1, count: 1, time: limit.emissionInterval, maximumWait: 0)
         let item = ReportItem(range: Self.range, id: Self.id, terms: terms, waiting: [group])
         let answer = world.owner.receive(

@@ -18,7 +18,7 @@ import Testing
         init(tat: Int64) {
             bucket = OwnedBucket(
                 id: ReturnedSpansTests.id,
-                terms: BucketTerms(emissionInterval: 1, tolerance: 1_000, unit: 1, exact: false),
+                terms: BucketTerms(emissionInterval: 1, tolerance: 1_000, unit: 1, isExact: false),
                 record: BucketRecord(tat: AxisTime(ns: tat)))
         }
 
@@ -101,15 +101,23 @@ import Testing
         #expect(world.parts == [[30, 30, 50]])
     }
 
-    @Test("A bucket keeps 64 parts, and loses the smallest one beyond that")
+    @Test("A bucket keeps 1,024 parts, and loses the smallest one beyond that")
     func manyParts() {
-        var world = World(tat: 10_000)
+        var world = World(tat: 1_000_000)
         for i in 0..<Int64(ReturnedSpans.maximumParts) { world.add(100 * i, 100 * i + 20) }
-        #expect(world.parts.count == 64 && world.free() == 1_280)
+        #expect(world.parts.count == 1_024 && world.free() == 20_480)
         world.add(50, 60)
-        #expect(world.parts.count == 64 && world.free() == 1_280)
+        #expect(world.parts.count == 1_024 && world.free() == 20_480)
         world.add(150, 180)
-        #expect(world.parts.count == 64 && world.free() == 1_290)
+        #expect(world.parts.count == 1_024 && world.free() == 20_490)
+    }
+
+    @Test("A bucket keeps 64 parts if they have no free time, or if its range is crowded", arguments: [false, true])
+    func fewParts(isCrowded: Bool) {
+        var world = World(tat: 1_000_000)
+        if isCrowded { world.returned.crowdedCount = 10 }
+        for i in 0...Int64(ReturnedSpans.fewParts) { world.add(100 * i, 100 * i + 20, used: isCrowded ? 0 : 20) }
+        #expect(world.parts.count == 64)
     }
 
     @Test("A range keeps the returned time of 4,096 buckets, and room comes with the axis")

@@ -12,6 +12,8 @@ final class TestOwner {
     private var index: LogIndex = 2
     let bucket: RequestedBucket
     var now = ClockTime(ns: 0)
+    /// Whether holders promise to settle what they spend.
+    var reportsSpent = false
 
     init(tokens: Int64, burst: Int64, reserveForCritical: Int = 0) throws {
         let rule = try Rule(
@@ -53,9 +55,10 @@ final class TestOwner {
         let conversation = UInt64(holder + 1)
         numbers[conversation, default: 0] += 1
         let number = numbers[conversation]!
-        let item = ReportItem(
-            range: bucket.range, id: bucket.id, terms: terms, refused: refused, want: want, weight: weight,
-            waiting: waiting)
+        var item = ReportItem(range: bucket.range, id: bucket.id, terms: terms, want: want, waiting: waiting)
+        item.refused = refused
+        item.weight = weight
+        item.reportsSpent = reportsSpent
         let answer = owner.receive(
             Report(conversation: conversation, number: number, verdictsSeen: .max / 2, items: [item]),
             from: NodeID(UInt32(holder + 1)), state: state, now: now)!
@@ -72,6 +75,12 @@ final class TestOwner {
         return report(holder: holder, weight: weight, refused: isShort ? 1 : 0, [group]).verdicts.reduce(0) {
             $0 + Int64($1.admitted)
         }
+    }
+
+    /// Serves the requests that give back and have waited. Returns how many still wait.
+    func serveGiving() -> Int {
+        owner.serveGiving(state: state, now: now)
+        return owner.giving.count
     }
 
     var axis: AxisTime { owner.axis(of: bucket.range, at: now)! }

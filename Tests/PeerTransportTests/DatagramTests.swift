@@ -35,9 +35,12 @@ import Testing
     }
 
     /// Two connected nodes that have heard each other's datagrams.
-    private func pair(_ body: (TestNode, TestNode) async throws -> Void) async throws {
+    private func pair(isClosedAtFirst: Bool = false, _ body: (TestNode, TestNode) async throws -> Void) async throws {
         let nodes = [1, 2].map { TestNode($0) { $0.datagrams = SealedDatagrams() } }
         let addresses = [try await nodes[0].start(), try await nodes[1].start()]
+        if isClosedAtFirst {
+            try await nodes[0].on { _ = $0.transport.datagramChannel?.close() }
+        }
         try await nodes[0].knows(nodes[1], at: addresses[1])
         try await nodes[1].knows(nodes[0], at: addresses[0])
         for (node, other) in [(nodes[0], nodes[1]), (nodes[1], nodes[0])] {
@@ -48,6 +51,9 @@ import Testing
         try await body(nodes[0], nodes[1])
         try await stopAll(nodes)
     }
+
+    @Test("Nodes that connect while a port is closed after an error use datagrams once it is open again")
+    func reopened() async throws { try await pair(isClosedAtFirst: true) { _, _ in } }
 
     @Test("Short messages travel as datagrams, and long ones over the connection")
     func messages() async throws {

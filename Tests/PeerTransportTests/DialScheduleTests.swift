@@ -40,7 +40,7 @@ struct DialScheduleTests {
     }
 
     @Test("the lower id waits to be dialled, until its own dialling has worked")
-    func patience() {
+    func secondaryWaits() {
         var lower = schedule(isPrimary: false)
         #expect(lower.failed() >= .seconds(2))
         #expect(lower.lost(after: .seconds(5), dialledByUs: false) >= .seconds(2))

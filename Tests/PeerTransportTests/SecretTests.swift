@@ -47,7 +47,10 @@ struct SecretTests {
         let (one, two, words): ([ClusterSecret], [ClusterSecret], (String, String)) =
             switch kind {
             case 0:
-                ([secret], [.random()], ("a node with another secret was refused", "refuses us: it has another secret"))
+                (
+                    [secret], [.random()],
+                    ("a node with a different secret was refused", "refuses us: it has a different secret")
+                )
             case 1: ([secret], [], ("a node without the cluster's secret was refused", "only to those that have the"))
             default: ([], [secret], ("because this one has none", "refuses us: it has no secret"))
             }
@@ -88,7 +91,7 @@ struct SecretTests {
             node.transport.flush()
         }
         try await nodes[0].until("it has cut the connection") { $0.events.prefix(2) == ["+2", "-2"] }
-        #expect(nodes[0].log.count(containing: "changed, repeated or left out on its way") == 1)
+        #expect(nodes[0].log.count(containing: "modified, replayed or dropped in transit") == 1)
         #expect(try await nodes[0].on { $0.received.isEmpty })
         // The two find each other again.
         try await settle(nodes)

@@ -1,11 +1,11 @@
 import Basics
 import Foundation
 import NIOCore
-import NodeTLS
 import TestSupport
 import Testing
 import ThrowawayCertificates
 
+@testable import NodeTLS
 @testable import PeerTransport
 
 @Suite("Nodes with certificates", .inRealTime)
@@ -76,7 +76,7 @@ final class TLSTests {
     func refusals(fault: Fault) async throws {
         let (made, reason): (ThrowawayAuthority.Made, String) =
             switch fault {
-            case .stranger: (try ThrowawayAuthority().make(), "was not made by the authority of --tls-ca")
+            case .stranger: (try ThrowawayAuthority().make(), "was not issued by the authority of --tls-ca")
             case .expired: (try authority.make(lasting: -60), "expired on")
             case .otherHost: (try authority.make(for: ["node-9"], addresses: []), "its certificate is for node-9")
             }
@@ -90,6 +90,26 @@ final class TLSTests {
         try await wire.close()
     }
 
+    /// TLS accepts this certificate, as it accepts an expired one when it resumes a session.
+    @Test("A node checks the dates of a certificate itself, and logs that even after another kind of fault")
+    func dates() async throws {
+        let one = try node(1, authority.make()) { configuration in
+            var tls = configuration.protection as? MutualTLS
+            tls?.clock = { Date(timeIntervalSinceNow: 7_200) }
+            configuration.protection = tls
+        }
+        let (stranger, late) = (try node(2, ThrowawayAuthority().make()), try node(3, authority.make(lasting: 3_600)))
+        let address = try await one.start()
+        for (other, reason) in [(stranger, "was not issued"), (late, "expired on")] {
+            _ = try await other.start()
+            try await one.knows(other, at: Address(host: "127.0.0.1", port: 1))
+            try await other.knows(one, at: address)
+            try await one.until("it has said why") { $0.log.count(containing: reason) > 0 }
+        }
+        #expect(try await one.on { $0.events.isEmpty })
+        try await stopAll([one, stranger, late])
+    }
+
     /// Nodes 1, 2 and 3, of which 2 and 3 do not reach each other.
     private func startCluster(_ nodes: [TestNode]) async throws {
         var addresses: [Address] = []
@@ -101,6 +121,17 @@ final class TLSTests {
             }
         }
         try await settle(nodes, apart: [[2, 3]])
+    }
+
+    @Test("During an upgrade, nothing is relayed to a node whose version is unknown")
+    func unknownVersion() async throws {
+        let nodes = try (1...3).map { try node($0, authority.make()) }
+        try await startCluster(nodes)
+        try await nodes[1].on { node in
+            node.transport.mayHaveOldPeers = true
+            #expect(node.transport.send([1], to: NodeID(3)) == .unreachable)
+        }
+        try await stopAll(nodes)
     }
 
     @Test("Two nodes that have never met talk through a third one")

@@ -58,11 +58,10 @@ final class TestNode: PeerTransportDelegate, @unchecked Sendable {
     /// Why a message is refused; nil for a good one.
     var mistake: (ArraySlice<UInt8>) -> String? = { _ in nil }
 
-    func received(_ message: ArraySlice<UInt8>, from peer: NodeID) -> String? {
-        if let mistake = mistake(message) { return mistake }
+    func received(_ message: ArraySlice<UInt8>, from peer: NodeID) throws {
+        if let mistake = mistake(message) { throw ProtocolViolation(mistake) }
         received.append((peer, Array(message)))
         onReceive?(message, peer)
-        return nil
     }
 
     func readBurstEnded() {

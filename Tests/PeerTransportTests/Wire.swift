@@ -53,13 +53,17 @@ final class Wire: @unchecked Sendable {
                 ways.value.toDialler.destination = near
                 ClientBootstrap(group: testLoop).connectTimeout(.minutes(5))
                     .channelInitializer { far in
-                        ways.value.fromDialler.destination = far
-                        return far.eventLoop.makeCompletedFuture {
+                        far.eventLoop.makeCompletedFuture {
                             try far.pipeline.syncOperations.addHandler(ways.value.toDialler)
                         }
                     }
                     .connect(host: target.host, port: target.port)
-                    .whenSuccess { _ in ways.value.fromDialler.pass() }
+                    .whenSuccess { far in
+                        // Bytes that are written before the connection is up would never leave.
+                        ways.value.fromDialler.destination = far
+                        ways.value.fromDialler.pass()
+                        near.closeFuture.whenComplete { _ in far.close(promise: nil) }
+                    }
                 return near.eventLoop.makeCompletedFuture {
                     try near.pipeline.syncOperations.addHandler(ways.value.fromDialler)
                 }

@@ -133,6 +133,7 @@ struct Model {
     private mutating func proceed(_ node: Int) {
         while true {
             let step = nodes[node].division.next(at: now)
+            nodes[node].nextLook = min(nodes[node].nextLook, now + nodes[node].division.pause * 6 / 5)
             send(step.orders)
             guard let cost = step.cost else { return }
             tat = max(tat, now.ns)

@@ -37,6 +37,15 @@ import Testing
         #expect(Self.tenths(&model, seconds: 10, demand: [10, 80, 10]) == [1, 8, 1])
     }
 
+    @Test(arguments: [1, 3], [false, true]) func aBurstThatRunsOutIsDividedByDemand(nodes: Int, swaps: Bool) throws {
+        var model = Model(try Self.limit(3_000, per: 60), planes: 3, nodes: nodes, seed: 1)
+        // The burst lasts for about twenty seconds.
+        if swaps { model.run(seconds: 8, demand: [20, 160, 20]) }
+        model.run(seconds: 10, demand: [160, 20, 20])
+        for _ in 0..<4 { #expect(Self.tenths(&model, seconds: 5, demand: [160, 20, 20]) == [8, 1, 1]) }
+        #expect(Double(model.admitted) > 0.8 * (3_000 + 50 * (swaps ? 38 : 30)))
+    }
+
     @Test func whatABucketHasSavedFollowsTheDemandToAnotherNode() throws {
         var model = Model(try Self.limit(10_000, per: 3_600), planes: 3, nodes: 3, seed: 1)
         model.run(seconds: 35, demand: [80, 10, 10])

@@ -95,17 +95,17 @@ import Testing
     @Test func whatOtherNodesWantStaysInTheBucket() throws {
         let division = try Self.division(60, per: 60)
         _ = division.report(first, from: a, at: Self.at(0))
-        _ = division.report(QuotaUsage(denied: 50), from: a, at: Self.at(5))
-        division.hear(30, from: NodeID(2), at: Self.at(5))
+        _ = division.report(QuotaUsage(denied: 500), from: a, at: Self.at(5))
+        division.hear(300, from: NodeID(2), at: Self.at(5))
         // A quarter of the half, and one for the beginning.
         #expect(division.next(at: Self.at(5)).cost == 8)
-        _ = division.bought(remaining: 52, at: Self.at(5))
+        _ = division.bought(remaining: 10, at: Self.at(5))
         // A quarter of the tokens that come back, and a little more.
-        _ = division.report(QuotaUsage(allowed: 8, denied: 42), from: a, at: Self.at(10))
+        _ = division.report(QuotaUsage(allowed: 8, denied: 492), from: a, at: Self.at(10))
         #expect(division.next(at: Self.at(10)).cost == 1)
         _ = division.bought(remaining: 52, at: Self.at(10))
         // Nothing has been heard of the other node for a long time.
-        _ = division.report(QuotaUsage(allowed: 1, denied: 169), from: a, at: Self.at(17))
+        _ = division.report(QuotaUsage(allowed: 1, denied: 699), from: a, at: Self.at(17))
         #expect(division.next(at: Self.at(17)).cost == 29)
     }
 
@@ -122,7 +122,7 @@ import Testing
         _ = division.report(QuotaUsage(allowed: 1), from: a, at: Self.at(0))
         #expect(division.next(at: Self.at(0)).cost == nil)
         _ = division.report(QuotaUsage(allowed: 1, denied: 1), from: a, at: Self.at(5))
-        #expect(division.next(at: Self.at(5)).cost == 10_800)
+        #expect(division.next(at: Self.at(5)).cost == 7_200)
     }
 
     @Test func anIdleDataPlaneIsAbandoned() throws {

@@ -89,6 +89,24 @@ import Testing
         await server.stop()
     }
 
+    @Test func silentConnectionsGiveWayToNewOnes() async throws {
+        let server = try await RunningServer(try TestNode()) { $0.budget = FrontendBudget(maximumConnections: 18) }
+        var clients: [TestClient] = []
+        for count in 1...18 {
+            clients.append(try await TestClient(server.address))
+            try await Self.wait { server.budget.connectionCount == count }
+        }
+        func ping(_ client: TestClient) async throws {
+            try await client.send("PING\r\n")
+            #expect(await client.receive("+PONG\r\n") == "+PONG\r\n")
+        }
+        try await ping(clients[0])
+        try await ping(try await TestClient(server.address))
+        #expect(await clients[1].receiveToEnd() == "-ERR max number of clients reached\r\n")
+        try await ping(clients[0])
+        await server.stop()
+    }
+
     /// A client sends most of a large command and stops. When others need the memory, it is disconnected.
     @Test func theLargestUnfinishedCommandLosesItsMemory() async throws {
         let server = try await RunningServer(try TestNode()) { $0.budget = FrontendBudget(maximumBytes: 20 << 10) }

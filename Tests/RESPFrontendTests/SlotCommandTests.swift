@@ -108,4 +108,15 @@ import Testing
         #expect(reply.hasPrefix("-ERR ") && reply.contains(part), "\(reply)")
         await server.stop()
     }
+
+    @Test("A slot that the node has kept comes with its own id")
+    func keptSlot() async throws {
+        let node = try TestNode()
+        let kept = SlotID(high: 1, low: 2)
+        node.limiter.slots.fail(.granted(slot: 0, generation: 1_024, lease: 30_000_000_000, id: kept))
+        let server = try await RunningServer(node)
+        let id = try await enter(try await TestClient(server.address))
+        #expect(id == kept.description)
+        await server.stop()
+    }
 }

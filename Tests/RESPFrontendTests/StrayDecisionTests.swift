@@ -103,10 +103,12 @@ import TestSupport
 
     static func anyDecision(_ random: inout SplitMix64) -> Decision {
         func number() -> Int64 { extremes[random.below(extremes.count)] }
-        return Decision(
-            outcome: Decision.Outcome(rawValue: UInt8(random.below(3)))!,
-            cause: Decision.Cause(rawValue: UInt8(random.below(5)))!, isIsolated: random.below(2) == 0,
-            isShadowed: random.below(2) == 0, limit: number(), remaining: number(), retryAfter: number(),
-            resetAfter: number(), dueIn: number())
+        var decision = Decision(
+            outcome: Decision.Outcome(rawValue: UInt8(random.below(3)))!, limit: number(), remaining: number(),
+            retryAfter: number(), resetAfter: number(), dueIn: number())
+        decision.cause = Decision.Cause(rawValue: UInt8(random.below(5)))!
+        decision.isIsolated = random.below(2) == 0
+        decision.isShadowed = random.below(2) == 0
+        return decision
     }
 }

@@ -73,12 +73,19 @@ struct Chaos {
     init(seed: UInt64, _ options: Options) throws {
         var random = SplitMix64(seed: seed)
         self.options = options
-        configuration = RaftNode.Configuration(
-            electionTicks: 10, heartbeatTicks: 2, maximumBytesPerAppend: [1, 100][random.below(2)],
-            maximumInflightAppends: 3,
-            maximumInflightBytes: 250, maximumUncommittedBytes: 600, maximumProposalBytes: 64, maximumSnapshotChunk: 16,
-            maximumSnapshotBytes: 64, maximumRetainedBytes: random.below(2) * 150, maximumWritesInFlight: 3,
-            maximumCommittedPerReady: 4, preVote: options.preVote, checkQuorum: options.checkQuorum)
+        var limits = RaftNode.Configuration(
+            electionTicks: 10, heartbeatTicks: 2, usesPreVote: options.preVote, checksQuorum: options.checkQuorum)
+        limits.maximumBytesPerAppend = [1, 100][random.below(2)]
+        limits.maximumInflightAppends = 3
+        limits.maximumInflightBytes = 250
+        limits.maximumUncommittedBytes = 600
+        limits.maximumProposalBytes = 64
+        limits.maximumSnapshotChunk = 16
+        limits.maximumSnapshotBytes = 64
+        limits.maximumRetainedBytes = random.below(2) * 150
+        limits.maximumWritesInFlight = 3
+        limits.maximumCommittedPerReady = 4
+        configuration = limits
         haste = [20, 80][random.below(2)]
         trouble = [20, 50, 100][random.below(3)]
         // Two more nodes wait until they are added.

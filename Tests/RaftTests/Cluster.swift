@@ -202,7 +202,7 @@ struct Cluster {
 
 extension RaftNode.Configuration {
     /// A configuration with only the rules of the paper's figure 2.
-    static var bare: Self { Self(preVote: false, checkQuorum: false) }
+    static var bare: Self { Self(usesPreVote: false, checksQuorum: false) }
 }
 
 extension RaftNode {

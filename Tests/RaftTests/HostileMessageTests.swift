@@ -51,9 +51,12 @@ private struct HostileNetwork {
         random = SplitMix64(seed: seed)
         self.changesMembers = changesMembers
         let isBare = random.chance(percent: 50)
-        let configuration = RaftNode.Configuration(
-            maximumBytesPerAppend: 100, maximumInflightAppends: 3, maximumSnapshotChunk: 16, maximumSnapshotBytes: 64,
-            maximumRetainedBytes: 70, preVote: !isBare, checkQuorum: !isBare)
+        var configuration = RaftNode.Configuration(usesPreVote: !isBare, checksQuorum: !isBare)
+        configuration.maximumBytesPerAppend = 100
+        configuration.maximumInflightAppends = 3
+        configuration.maximumSnapshotChunk = 16
+        configuration.maximumSnapshotBytes = 64
+        configuration.maximumRetainedBytes = 70
         self.configuration = configuration
         nodes = Self.voters.map { id in
             RaftNode(

@@ -184,9 +184,8 @@ struct LimitTests {
         for count in [9, 8] {
             let snapshot = Snapshot(index: 5, term: 1, members: Membership(voters: Self.voters), data: payload(count))
             let chunk = SnapshotChunk(
-                index: 5, term: 1, members: Membership(voters: Self.voters), totalBytes: UInt64(count),
-                checksum: snapshot.checksum,
-                offset: 0, bytes: snapshot.data)
+                lastEntry: (index: 5, term: 1), members: Membership(voters: Self.voters), totalBytes: UInt64(count),
+                checksum: snapshot.checksum, offset: 0, bytes: snapshot.data)
             if count == 8 {
                 try node.hear(2, 1, .snapshotChunk(chunk))
             } else {
@@ -227,7 +226,7 @@ struct LimitTests {
         for (voters, accepted) in [(most + [NodeID(99)], false), (most, true)] {
             let members = Membership(voters: voters)
             let chunk = SnapshotChunk(
-                index: 5, term: 1, members: members, totalBytes: 0,
+                lastEntry: (index: 5, term: 1), members: members, totalBytes: 0,
                 checksum: Snapshot(index: 5, term: 1, members: members, data: []).checksum, offset: 0, bytes: [])
             if accepted {
                 try node.hear(2, 1, .snapshotChunk(chunk))

@@ -33,6 +33,7 @@ struct MembersTests {
             #expect(cluster[1].status.peers[1].match == 2)
         }
         // But what began empty does not count for the voter, who may have promised something else.
+        #expect(!cluster[3].status.isVoter && !cluster[1].status.peers[1].isVoter && cluster[2].status.isVoter)
         cluster.isolate(2)
         _ = try cluster.propose(1, [2])
         try cluster.tick(1, 4)
@@ -47,6 +48,25 @@ struct MembersTests {
         try cluster.tick(1, 20)
         #expect(cluster[4].voters.map(\.rawValue) == [1, 2, 3, 4])
         #expect(cluster[1].membership == Membership(voters: cluster.nodes.map(\.ownMember)))
+    }
+
+    @Test(
+        "An empty disk promises nothing to an older version, which would count it for the lost one",
+        arguments: [
+            .preVote(lastIndex: 1, lastTerm: 1, round: 1), .vote(lastIndex: 1, lastTerm: 1, isTransfer: false),
+            .heartbeat(commit: 0, sequence: 1), .append(previousIndex: 0, previousTerm: 0, commit: 0, entries: []),
+        ] as [Message.Body])
+    func emptyDiskDuringUpgrade(body: Message.Body) throws {
+        func answers(voters: [UInt32], senderDisk: UInt64) throws -> Bool {
+            var node = RaftNode(id: NodeID(1), voters: voters.map { NodeID($0) }, newDisk: 7, seed: 1)
+            node.mayChangeMembers = false
+            try node.step(Message(from: NodeID(3), to: NodeID(1), disk: senderDisk, term: 2, body: body))
+            guard let ready = node.takeReady() else { return false }
+            return !(ready.messages + (ready.write?.messagesAfterSync ?? [])).isEmpty
+        }
+        #expect(try !answers(voters: [], senderDisk: 0))
+        #expect(try answers(voters: [], senderDisk: 9), "a new version tells disks apart")
+        #expect(try answers(voters: [1, 2, 3], senderDisk: 0), "this disk was there before")
     }
 
     @Test("After an upgrade, an empty disk elects nobody who does not know yet which disks the voters had")
@@ -84,6 +104,23 @@ struct MembersTests {
         try cluster.deliver(late)
         try cluster.tick(1, 30)
         #expect(cluster[1].membership == Membership(voters: voters))
+    }
+
+    @Test("An empty folder that stood in for a volume does not become a voter once the volume is back")
+    func remountedVolume() throws {
+        var cluster = Cluster(size: 2, tellsDisksApart: true)
+        try cluster.campaign(1)
+        try cluster.tick(1)
+        let members = cluster[1].membership
+        let volume = cluster.disks[1].durable
+        // The empty folder catches up, but nothing is committed without the volume.
+        cluster.wipe(2)
+        try cluster.tick(1, 15)
+        #expect(cluster[1].membership.learners == [NodeID(2)] && cluster[2].lastIndex == cluster[1].lastIndex)
+        cluster.swapDisk(2, for: volume)
+        try cluster.tick(1, 100)
+        #expect(cluster[1].membership == members)
+        #expect(cluster[1].commitIndex == cluster[1].lastIndex)
     }
 
     @Test("A follower that hears of its removal comes to rest")

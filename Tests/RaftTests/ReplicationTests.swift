@@ -263,7 +263,7 @@ struct ReplicationTests {
         try cluster.campaign(1)
         cluster.isolate(3)
         try cluster.tick(1, 11)
-        #expect(cluster[1].status.peers.map(\.recentlyActive) == [true, false])
+        #expect(cluster[1].status.peers.map(\.isRecentlyActive) == [true, false])
         #expect(cluster[1].status.peers.map(\.id) == [NodeID(2), NodeID(3)])
         #expect(cluster[2].status.peers.isEmpty)
         #expect(cluster[2].status.leader == NodeID(1))

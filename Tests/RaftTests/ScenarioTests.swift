@@ -148,7 +148,7 @@ struct ScenarioTests {
     @Test("Late pre-votes do not count as votes, and the candidate's own vote counts only when it is durable")
     func latePreVote() throws {
         var configuration = RaftNode.Configuration.bare
-        configuration.preVote = true
+        configuration.usesPreVote = true
         var node = RaftNode(
             id: NodeID(1), voters: (1...5).map { NodeID($0) }, configuration: configuration, restored: .log([1]),
             seed: 1)
@@ -200,7 +200,7 @@ struct ScenarioTests {
     @Test("An answer to an earlier round of pre-votes does not count in this one")
     func preVoteRounds() throws {
         var configuration = RaftNode.Configuration.bare
-        configuration.preVote = true
+        configuration.usesPreVote = true
         var node = RaftNode(id: NodeID(1), voters: (1...3).map { NodeID($0) }, configuration: configuration, seed: 1)
         node.campaign()
         guard case .preVote(_, _, let old)? = try node.nextReady().messages.first?.body else { return }
@@ -302,7 +302,7 @@ struct ScenarioTests {
     @Test("A candidate with a higher term than all others does not stay stuck (etcd-io/raft, TestFreeStuckCandidate)")
     func stuckCandidate() throws {
         var configuration = RaftNode.Configuration()
-        configuration.preVote = false
+        configuration.usesPreVote = false
         var cluster = Cluster([.log([1]), .log([1]), .log([1])], configuration)
         try cluster.campaign(1)
         try cluster.tick(1, 2)
@@ -323,7 +323,7 @@ struct ScenarioTests {
     @Test("CheckQuorum: a leader without a majority resigns")
     func checkQuorum() throws {
         var configuration = RaftNode.Configuration()
-        configuration.preVote = false
+        configuration.usesPreVote = false
         var cluster = Cluster(size: 3, configuration)
         try cluster.campaign(1)
         try cluster.tick(1, 4)
@@ -377,7 +377,7 @@ struct ScenarioTests {
 
     @Test("A follower of a live leader ignores candidates, and their terms (thesis 4.2.3)")
     func leaderStickiness() throws {
-        var cluster = Cluster(size: 3, RaftNode.Configuration(preVote: false))
+        var cluster = Cluster(size: 3, RaftNode.Configuration(usesPreVote: false))
         try cluster.campaign(1)
         let term = cluster[1].term
         let request = Message.Body.vote(lastIndex: 9, lastTerm: term + 1)

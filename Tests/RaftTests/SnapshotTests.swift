@@ -162,9 +162,8 @@ struct SnapshotTests {
             id: NodeID(1), voters: voters, configuration: .bare, restored: .log(log, commit: commit), seed: 1)
         let snapshot = Snapshot(index: 4, term: 2, members: Membership(voters: voters), data: Self.state)
         let chunk = SnapshotChunk(
-            index: 4, term: 2, members: Membership(voters: voters), totalBytes: 50, checksum: snapshot.checksum,
-            offset: 0,
-            bytes: Self.state)
+            lastEntry: (index: 4, term: 2), members: Membership(voters: voters), totalBytes: 50,
+            checksum: snapshot.checksum, offset: 0, bytes: Self.state)
         return (node, chunk)
     }
 

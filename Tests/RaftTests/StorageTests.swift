@@ -190,9 +190,8 @@ struct StorageTests {
         let disk = PersistedState.log([1, 1], term: 1, commit: 1)
         var follower = node(disk)
         let chunk = SnapshotChunk(
-            index: 5, term: 2, members: Membership(voters: Self.voters), totalBytes: 3, checksum: snapshot.checksum,
-            offset: 0,
-            bytes: snapshot.data)
+            lastEntry: (index: 5, term: 2), members: Membership(voters: Self.voters), totalBytes: 3,
+            checksum: snapshot.checksum, offset: 0, bytes: snapshot.data)
         try follower.hear(2, 2, .snapshotChunk(chunk))
         let write = try follower.nextWrite()
         #expect(write.parts == 2)

@@ -68,8 +68,8 @@ struct Transcript {
                 commit: LogIndex(facts["commit"]?.first ?? 0))
         }
         var configuration = RaftNode.Configuration()
-        configuration.preVote = lines.first!.contains("pre-votes")
-        configuration.checkQuorum = lines.first!.contains("quorum checks")
+        configuration.usesPreVote = lines.first!.contains("pre-votes")
+        configuration.checksQuorum = lines.first!.contains("quorum checks")
         return Cluster(
             states, configuration, spares: spares, tellsDisksApart: lines.first!.contains("numbered disks"))
     }

@@ -191,7 +191,7 @@ struct ViolationTests {
         voters: [NodeID] = voters
     ) -> SnapshotChunk {
         SnapshotChunk(
-            index: index, term: term, members: Membership(voters: voters), totalBytes: total,
+            lastEntry: (index: index, term: term), members: Membership(voters: voters), totalBytes: total,
             checksum: Snapshot(index: index, term: term, members: Membership(voters: voters), data: bytes).checksum,
             offset: offset, bytes: bytes)
     }

@@ -29,9 +29,12 @@ private let second: Int64 = 1_000_000_000
         _ process: UInt64, at clock: Int64, first: UInt32 = 0, _ keys: [RecordedBatch.Key],
         _ requests: [RecordedBatch.Request]
     ) -> RecordedBatch {
-        RecordedBatch(
+        var batch = RecordedBatch(
             process: process, isClient: false, madeAt: ClockTime(ns: clock), sampled: .max,
-            total: UInt64(requests.count), firstKey: first, keys: keys, requests: requests)
+            total: UInt64(requests.count), firstKey: first)
+        batch.keys = keys
+        batch.requests = requests
+        return batch
     }
 
     private func lines(_ recording: Recording, seconds: Int64 = 10) throws -> (
@@ -44,13 +47,26 @@ private let second: Int64 = 1_000_000_000
         return (text.split(separator: "\n"), names.split(separator: "\n"))
     }
 
+    @Test("The last batches of the recording before neither shrink the sample nor count as lost")
+    func leftOver() {
+        var recording = Recording()
+        var (busy, sampled) = (batch(1, at: 0, first: 7, [], []), batch(2, at: 0, [], []))
+        (busy.total, sampled.sampled) = (50, 5)
+        for old in [busy, sampled] { recording.add(old, of: 1, at: second / 10) }
+        #expect(recording.part == 1 && recording.lost == 0)
+        // Later, such a batch means that the first ones of its process are missing.
+        recording.add(busy, of: 1, at: second)
+        #expect(recording.lost == 50)
+    }
+
     @Test("Clocks are matched by the quickest batch, and the process that saw a key first says what it had")
     func merged() throws {
         var recording = Recording()
         let request = RecordedBatch.Request(key: 0, age: second / 2, cost: 1, outcome: .allowed)
         // Node 1's clock reads 100 s at the start, and node 2's 7 s. One batch of node 2 was late.
         recording.add(batch(1, at: 101 * second, [key("a", left: second / 4)], [request]), of: 1, at: second)
-        var late = RecordedBatch.Request(key: 0, age: 0, cost: 2, outcome: .limited, waited: 1_500_000)
+        var late = RecordedBatch.Request(key: 0, age: 0, cost: 2, outcome: .limited)
+        late.waited = 1_500_000
         late.priority = .critical
         var ofClient = batch(2, at: 8 * second, [key("a")], [late])
         ofClient.isClient = true
@@ -71,6 +87,36 @@ private let second: Int64 = 1_000_000_000
             """#
         #expect(text.joined(separator: "\n") == expected)
         #expect(names == [#"{"key":0,"name":"a"}"#])
+    }
+
+    @Test("Tokens that were only lent do not count as used")
+    func lent() throws {
+        var recording = Recording()
+        let keys = ["light", "heavy", "refused"].map { key($0, left: second / 10 * 9) }
+        let requests: [RecordedBatch.Request] = [
+            .init(key: 0, age: 0, cost: 1, outcome: .allowed), .init(key: 1, age: 0, cost: 10, outcome: .allowed),
+            .init(key: 2, age: 0, cost: 1, outcome: .limited),
+        ]
+        recording.add(batch(1, at: 0, keys, requests), of: 1, at: 0)
+        let head = try lines(recording).recording[0]
+        for (key, tokens) in [10.0, 9, 9].enumerated() {
+            #expect(head.contains(#"{"key":\#(key),"rule":"api","tokens":\#(tokens)}"#))
+        }
+    }
+
+    @Test("A node that dies or restarts leaves a gap")
+    func gaps() {
+        var recording = Recording()
+        for time in stride(from: 0, through: 5 * second, by: 500_000_000) {
+            recording.add(batch(1, at: time, [], []), of: 1, at: time)
+            if time <= second { recording.add(batch(2, at: time, [], []), of: 2, at: time) }
+            if time <= second { recording.add(batch(3, at: time, [], []), of: 3, at: time) }
+            if time >= 3 * second { recording.add(batch(4, at: time, [], []), of: 3, at: time) }
+        }
+        let (restart, end) = (3 * second, 5 * second)
+        #expect(recording.gap(of: 1, until: end) == nil)
+        #expect(recording.gap(of: 2, until: end) == second..<end)
+        #expect(recording.gap(of: 3, until: end) == second..<restart)
     }
 
     @Test("Limits that callers bring, and those of single keys, stand beside the key")
@@ -97,6 +143,7 @@ private let second: Int64 = 1_000_000_000
         let keys = [key("low", sample: 10), key("high", sample: .max)]
         let requests = [0, 1, 0].map { RecordedBatch.Request(key: $0, age: 0, cost: 1, outcome: .allowed) }
         recording.add(batch(1, at: 0, keys, requests), of: 1, at: 0)
+        recording.add(batch(2, at: 0, [], []), of: 2, at: 0)
         var half = batch(2, at: 0, keys, requests)
         half.sampled = .max / 2
         recording.add(half, of: 2, at: 0)

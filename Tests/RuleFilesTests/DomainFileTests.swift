@@ -157,4 +157,11 @@ import Testing
         }
         #expect(valid > 100)
     }
+
+    @Test func aKeyMayHaveAStar() throws {
+        let text = "domain: d\ndescriptors:\n  - key: user*\n    share_threshold: true"
+        var descriptors: [Descriptor] = []
+        if case .domain(let domain, _) = try RuleFile.contents(text, file: "test") { descriptors = domain.descriptors }
+        #expect(descriptors == [Descriptor(key: "user*", sharesBucket: true)])
+    }
 }

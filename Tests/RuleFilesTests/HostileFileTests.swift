@@ -78,6 +78,53 @@ import TestSupport
         }
     }
 
+    /// Each tag stands for its whole prefix. The list never ends, so a parser that reads on reports that instead.
+    @Test func theFirstTagEndsTheParsing() {
+        let text = "%TAG ! \(String(repeating: "x", count: 1_000))\n---\nrules: [!a b,\n!a b,\n!a b,"
+        #expect(refusal(text)?.hasPrefix("f:3:9: the tag 'xxx") == true)
+    }
+
+    @Test(arguments: ["\n", "\r", "\u{85}", "\u{2028}"]) func directivesUpToTheirLimit(lineBreak: String) {
+        func file(_ count: Int) -> String {
+            (0..<count).map { "%TAG !\($0)! x\(lineBreak)" }.joined() + "---\nrules: []"
+        }
+        #expect(refusal(file(16)) == nil)
+        #expect(refusal(file(17))?.hasSuffix("remove the lines with %TAG") == true)
+    }
+
+    @Test(arguments: [RuleFile.Format.yaml, .json]) func combiningMarksUpToTheirLimit(format: RuleFile.Format) {
+        for count in [30, 31] {
+            let text = "{\"a\(String(repeating: "\\u0301", count: count))\": 1}"
+            #expect(refusal(text, format: format)?.hasSuffix("combining marks in a row") == (count == 31))
+        }
+    }
+
+    @Test func nestedMergesCountEachTime() {
+        func file(_ levels: Int) -> String {
+            String(repeating: "{<<: ", count: levels) + "{a: \(String(repeating: "x", count: 64_000))}"
+                + String(repeating: "}", count: levels)
+        }
+        #expect(refusal(file(65))?.contains("unknown field 'a'") == true)
+        #expect(refusal(file(66))?.contains("stand for more") == true)
+    }
+
+    @Test func yamlHasOneDocumentOfLimitedDepth() {
+        #expect(refusal(String(repeating: "- ", count: 127) + "a")?.contains("expected a mapping") == true)
+        #expect(refusal(String(repeating: "- ", count: 128) + "a") == "f:1:257: nested deeper than 128 levels")
+        #expect(refusal("rules: []\n---\nrules: []")?.contains("a single document") == true)
+    }
+
+    @Test func jsonHasALimitedNumberOfValues() {
+        let text = "[" + String(repeating: "0,", count: 500_000)
+        #expect(refusal(text, format: .json) == "f:1:1000000: more than 500000 values: split the file")
+    }
+
+    @Test func theSearchForSimilarNamesIsBounded() {
+        let (wanted, other) = (String(repeating: "a", count: 64), String(repeating: "b", count: 64))
+        #expect(NearestName.near(wanted, among: Array(repeating: other, count: 15) + [wanted], limit: 1) == [wanted])
+        #expect(NearestName.near(wanted, among: Array(repeating: other, count: 16) + [wanted], limit: 1).isEmpty)
+    }
+
     @Test(arguments: ["[", "{a: ", "- ", "? ", "[[{a: ", "- - ? "]) func nestingIsBounded(opening: String) {
         #expect(refusal(String(repeating: opening, count: 200_000)) != nil)
         #expect(refusal(String(repeating: opening, count: 200_000), format: .json) != nil)

@@ -181,7 +181,7 @@ import Testing
             ])
         #expect(
             problems(rule(Self.rate, "tries: b", "concurrency: 3")) == [
-                "f:2:5: rule 'a': slots cannot be tried, only a rate: omit 'concurrency'"
+                "f:2:5: rule 'a': a trial rule can limit only the rate: omit 'concurrency'"
             ])
     }
 

@@ -25,9 +25,12 @@ import TestSupport
         _ lines: [TraceLine] = [], nodes: Int = 3, rho: Double = 0, burst: Int64 = 100,
         violations: [Story.Violation] = []
     ) -> Story {
-        Story(
-            title: "A run", seed: 42, profile: "all", nodes: nodes, rho: rho, keys: [("k1", 50, 1_000_000_000, burst)],
-            lines: lines, violations: violations)
+        var story = Story(
+            title: "A run", seed: 42, profile: "all", nodes: nodes, keys: [("k1", 50, 1_000_000_000, burst)],
+            lines: lines)
+        story.rho = rho
+        story.violations = violations
+        return story
     }
 
     /// A run with at least one event of each kind.
@@ -191,8 +194,7 @@ import TestSupport
         for story in [
             empty, Self.story(), Self.story(nodes: 0), Self.story(violations: [(0, "x")]),
             Story(
-                title: "", seed: 0, profile: "", nodes: 3, keys: [("k", 0, 0, 0)], lines: [Self.admit(0, "k", 9)],
-                violations: []),
+                title: "", seed: 0, profile: "", nodes: 3, keys: [("k", 0, 0, 0)], lines: [Self.admit(0, "k", 9)]),
         ] {
             Self.parse(timelineHTML(story))
             #expect(narrative(story, maximumCount: 5).hasSuffix("without an answer\n"))

@@ -1,4 +1,5 @@
 import Foundation
+import Testing
 
 /// Checks the promise with nothing but a run's trace, for readers who do not trust the simulator's own invariants.
 ///
@@ -29,6 +30,9 @@ struct TraceCheck {
         var burst: Int?
         var tokens: Int?
         var periodNs: Int?
+        var bucket: Int?
+        var asked: Int?
+        var debt: Int?
     }
 
     private struct Bucket: Hashable {
@@ -58,7 +62,8 @@ struct TraceCheck {
             } else if line.e == "admit", line.isolated != true {
                 admissions += 1
                 let bucket = Bucket(rule: rules[line.key!]!, version: line.version!, key: line.key!)
-                admitted[bucket, default: []].append((line.at ?? line.t!, line.cost!))
+                let at = try #require(line.at)
+                admitted[bucket, default: []].append((at, line.cost!))
             }
         }
         for (bucket, admitted) in admitted {
@@ -66,6 +71,44 @@ struct TraceCheck {
             let rate = limit.tokensPerNs * (1 + header.rho)
             worstExcess = max(worstExcess, TraceCheck.fullestWindow(admitted, rate: rate) - Double(limit.burst))
         }
+        let owed = lines.filter { ["admit-owed", "charged", "give-back"].contains($0.e) && $0.isolated != true }
+        for lines in Dictionary(grouping: owed, by: { $0.bucket! }).values {
+            worstExcess = max(worstExcess, try TraceCheck.excess(ofOwed: lines, rho: header.rho))
+        }
+    }
+
+    /// How many tokens too many the fullest window of a bucket with charges and returns has.
+    ///
+    /// A charge counts in the windows that contain both its request and the end of its debt. Returned tokens are
+    /// subtracted in the windows that overlap the time between their request and its confirmation, if that ever comes.
+    private static func excess(ofOwed lines: [Line], rho: Double) throws -> Double {
+        var taken: [(from: Int, to: Int, cost: Int)] = []
+        var returned: [(from: Int, to: Int, cost: Int)] = []
+        for line in lines {
+            let (time, cost) = (line.t!, line.cost!)
+            if line.e == "admit-owed" {
+                let at = try #require(line.at)
+                taken.append((at, at, cost))
+            } else if line.e == "give-back" {
+                returned.append((time, .max, cost))
+            } else if cost > 0 {
+                taken.append((line.asked!, time + line.debt!, cost))
+            } else if let i = returned.firstIndex(where: { $0 == (line.asked!, Int.max, cost) }) {
+                returned[i].to = time
+            }
+        }
+        taken.sort { $0.to < $1.to }
+        let rate = Double(lines[0].tokens!) / Double(lines[0].periodNs!) * (1 + rho)
+        var worst = 0.0
+        for start in taken.map(\.from) {
+            var sum = 0
+            for (from, end, cost) in taken where from >= start {
+                sum += cost
+                let net = returned.filter { $0.from <= end && $0.to >= start }.reduce(sum) { $0 + $1.cost }
+                worst = max(worst, Double(net) - rate * Double(end - start))
+            }
+        }
+        return worst - Double(lines[0].burst!)
     }
 
     /// The maximum, over all windows, of the admitted tokens less those that came back in the window.

@@ -33,6 +33,23 @@ import Testing
         #expect(with.count { $0.node == nil && $0.client == nil } > 10)
     }
 
+    /// The check notices if the returns or the debts of owed keys are missing.
+    @Test func chargesAndReturnsAreChecked() throws {
+        var schedule = Profile.calm.schedule(seed: 5, nodes: 3, seconds: 2, workload: .quiet)
+        schedule.conditions.gatheringsPerSecond = 40
+        var text = ""
+        try Run.run(schedule, keepsTrace: true).writeJSONLines { text += $0 }
+        let all = text.split(separator: "\n")
+        let owed = all.prefix(1) + all.filter { $0.contains("owed-") }
+        func excess(_ lines: some Sequence<Substring>) throws -> Double {
+            try TraceCheck(lines.joined(separator: "\n")).worstExcess
+        }
+        #expect(try excess(owed) < TraceTests.rounding)
+        #expect(try excess(owed.filter { !$0.contains("give-back") }) > 1)
+        let withoutDebts = owed.map { $0.replacing(#/"debt":\d+/#, with: #""debt":0"#) }
+        #expect(try excess(withoutDebts) > 1)
+    }
+
     private func admissions(_ schedule: Schedule) throws -> [TraceCheck.Line] {
         var text = ""
         try Run.run(schedule, keepsTrace: true).writeJSONLines { text += $0 }

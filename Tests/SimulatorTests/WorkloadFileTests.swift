@@ -78,7 +78,9 @@ import WorkloadFiles
             try Workload.read(
                 rules + "load:\n  - {rule: api, perSecond: 300, critical: \(critical)}\n", file: "w.yaml")
         }
-        #expect(try read("10%").loads == [Load(rule: "api", perSecond: 300, criticalPercent: 10)])
+        var load = Load(rule: "api", perSecond: 300)
+        load.criticalPercent = 10
+        #expect(try read("10%").loads == [load])
         #expect(try read("0%").loads[0].criticalPercent == 0 && read("100%").loads[0].criticalPercent == 100)
         for wrong in ["101%", "10", "some"] { #expect(throws: (any Error).self) { try read(wrong) } }
         #expect(

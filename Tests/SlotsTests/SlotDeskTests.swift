@@ -38,12 +38,12 @@ import Testing
     mutating func queue() {
         let half = SlotDesk.maximumQueued / 2
         #expect(renew(half, at: ClockTime(ns: 0)) == [])
-        desk.tick(table: table, now: ClockTime(ns: SlotDesk.logPatience))
+        desk.tick(table: table, now: ClockTime(ns: SlotDesk.logTimeout))
         #expect(desk.takeAnswers().count == half && desk.waitingCount == 0)
-        #expect(renew(half, at: ClockTime(ns: SlotDesk.logPatience)) == [])
-        #expect(renew(1, at: ClockTime(ns: SlotDesk.logPatience)) == [.unavailable(.overloaded)])
+        #expect(renew(half, at: ClockTime(ns: SlotDesk.logTimeout)) == [])
+        #expect(renew(1, at: ClockTime(ns: SlotDesk.logTimeout)) == [.unavailable(.overloaded)])
         // Two batches are on their way now, which makes room for others.
-        #expect(desk.flush(now: ClockTime(ns: SlotDesk.logPatience)).count == SlotDesk.maximumBatches)
-        #expect(renew(1, at: ClockTime(ns: SlotDesk.logPatience)) == [])
+        #expect(desk.flush(now: ClockTime(ns: SlotDesk.logTimeout)).count == SlotDesk.maximumBatches)
+        #expect(renew(1, at: ClockTime(ns: SlotDesk.logTimeout)) == [])
     }
 }

@@ -25,8 +25,8 @@ import Testing
             apply(
                 .take(
                     SlotClaim(
-                        id: id(number), rule: rule, pool: BucketID(high: 7, low: 0), client: client, weight: weight,
-                        lease: 30_000_000_000, origin: origin)))
+                        id: id(number), rule: rule, pool: BucketID(high: 7, low: 0),
+                        client: (hash: client, weight: weight), lease: 30_000_000_000, origin: origin)))
         }
 
         mutating func changeRules(_ slots: [String: Int]) -> [SlotEvent] {
@@ -162,7 +162,7 @@ import Testing
         log.slots["render"] = 4
         func claim(_ client: UInt64, _ weight: UInt8) -> SlotClaim {
             SlotClaim(
-                id: id(99), rule: "render", pool: BucketID(high: 7, low: 0), client: client, weight: weight,
+                id: id(99), rule: "render", pool: BucketID(high: 7, low: 0), client: (hash: client, weight: weight),
                 lease: 30_000_000_000, origin: 1)
         }
         #expect(log.table.isWithinShare(claim(1, 1), of: 4))
@@ -283,15 +283,75 @@ import Testing
         }
     }
 
-    @Test("A client whose share is less than one slot gets its turn", arguments: [true, false])
+    @Test(
+        "Earlier formats give the remainder to the longest wait, or to the heaviest client", arguments: [true, false])
     func smallShare(rotates: Bool) {
         var log = Log()
-        log.table.rotatesRemainder = rotates
+        log.table.remainder = rotates ? .longestWaiting : .heaviest
         for i in 1...6 as ClosedRange<UInt64> {
             _ = i == 3 || i == 4 ? log.take(i, client: 2) : log.take(i, client: 1, weight: 3)
         }
         // The shares are 1.5 and 0.5.
         #expect(log.apply(.giveBack(id(1))) == [.ended(id(1)), .granted(id(rotates ? 3 : 5))])
         #expect(log.apply(.giveBack(id(2))) == [.ended(id(2)), .granted(id(rotates ? 5 : 6))])
+        #expect(log.table.leads.isEmpty, "their snapshots have no room for leads")
+    }
+
+    @Test("An offer to a dead process is free again unless it was accepted, also after a snapshot")
+    func offers() throws {
+        var log = Log()
+        let granted = log.take(1) + log.take(2)
+        log.table.makeOffers(of: granted, proposedBy: 2)
+        _ = log.apply(.renew(id(1)))
+        var writer = ByteWriter()
+        writer.write(log.table)
+        var reader = ByteReader(writer.bytes)
+        log.table = try reader.readSlotTable()
+        _ = log.take(3, origin: 2)
+        #expect(log.apply(.forget(origin: 1)) == [.refused(id(2), .forgotten), .granted(id(3))])
+        #expect(log.table.grant(of: id(1)) != nil && log.table.origins.isEmpty)
+    }
+
+    @Test(
+        "Shares follow the weights where they are not whole slots, and snapshots change no grant",
+        arguments: [1, 3, 5], [[1, 1, 2], [1, 100], [2, 3, 7]] as [[UInt8]])
+    func unevenShares(slots: Int, weights: [UInt8]) throws {
+        var (log, restored) = (Log(slots: ["render": slots]), Log(slots: ["render": slots]))
+        var clients: [Int] = []
+        var working: [SlotID] = []
+        func both(_ step: (inout Log) -> [SlotEvent]) {
+            let events = step(&log)
+            if step(&restored) != events { Issue.record("the replicas differ at entry \(log.index)") }
+            for case .granted(let id) in events { working.append(id) }
+        }
+        func ask(_ client: Int) {
+            both { $0.take(UInt64(clients.count), client: UInt64(client), weight: weights[client]) }
+            clients.append(client)
+        }
+        // The lightest client has the most callers.
+        for client in weights.indices { for _ in 0..<slots + (client == 0 ? 8 : 2) { ask(client) } }
+        var used = weights.map { _ in 0.0 }
+        for step in 0..<500 {
+            if step >= 100 { for id in working { used[clients[Int(id.low)]] += 1 / Double(400 * slots) } }
+            let done = working.removeFirst()
+            both { $0.apply(.giveBack(done)) }
+            ask(clients[Int(done.low)])
+            if step % 37 == 0 { restored.table = try roundTrip(restored.table) }
+        }
+        let total = Double(weights.reduce(0, +))
+        for (share, weight) in zip(used, weights) { #expect(abs(share - Double(weight) / total) < 0.008) }
+    }
+
+    @Test("A stream of new, heavier clients does not starve a light one")
+    func newClients() {
+        var log = Log(slots: ["render": 1])
+        for number in 1...20 as ClosedRange<UInt64> { _ = log.take(number) }
+        var (working, turns) = (id(1), 0)
+        for number in 100..<120 as Range<UInt64> {
+            _ = log.take(number, client: number, weight: 2)
+            for case .granted(let next) in log.apply(.giveBack(working)) { working = next }
+            if working.low < 100 { turns += 1 }
+        }
+        #expect(turns >= 3)
     }
 }

@@ -65,7 +65,8 @@ import Testing
         for (path, text) in try Self.sources() where path.hasPrefix("Sources/") {
             for line in text.split(separator: "\n") {
                 let words = line.split { !$0.isLetter && !$0.isNumber }
-                guard let keyword = words.firstIndex(where: { ["struct", "enum", "class"].contains($0) }) else {
+                guard let keyword = words.firstIndex(where: { ["struct", "enum", "class", "typealias"].contains($0) })
+                else {
                     continue
                 }
                 declared.formUnion(words[keyword...].dropFirst().prefix(1))

@@ -4,11 +4,12 @@ import Testing
 @Suite struct FunctionTests {
     static let maximumParameters = 6
 
-    /// The functions of a source text, each with the number of its parameters. The initialisers of classes and
-    /// actors count. Those of structs do not, because a record has one parameter for each field.
+    /// A rule's initialiser validates all fields together. It mirrors the rules file, and only two fields are required.
+    static let exempt = (path: "Sources/LimiterCore/Rule.swift", name: "init")
+
+    /// The functions and initialisers of a source text, each with the number of its parameters.
     static func functions(in text: String) -> [(name: Substring, parameters: Int)] {
-        text.matches(of: #/(?:\bfunc ([^\s(<]+)| init\??)(?:<[^(]*>)?\(/#).compactMap { match in
-            guard match.1 != nil || endsInClass(text[..<match.range.upperBound]) else { return nil }
+        text.matches(of: #/(?:\bfunc ([^\s(<]+)| init\??)(?:<[^(]*>)?\(/#).map { match in
             var depth = 1
             var commas = 0
             var isEmpty = true
@@ -18,7 +19,8 @@ import Testing
                 switch character {
                 case "(", "[", "{": depth += 1
                 case ")", "]", "}": depth -= 1
-                case "<": angles += 1
+                // The second < of a shift cancels the first.
+                case "<": angles += last == "<" ? -1 : 1
                 case ">" where last != "-": angles = max(0, angles - 1)
                 case "," where depth == 1 && angles == 0: commas += 1
                 default: break
@@ -31,18 +33,10 @@ import Testing
         }
     }
 
-    /// Whether the last line of `text` declares a member of a class or an actor, judging by its indentation.
-    private static func endsInClass(_ text: Substring) -> Bool {
-        func indentation(_ line: Substring) -> Int { line.prefix { $0 == " " }.count }
-        let lines = text.split(whereSeparator: \.isNewline)
-        let depth = indentation(lines.last ?? "")
-        let declaration = lines.last { indentation($0) < depth && $0.contains(where: \.isLetter) } ?? ""
-        return declaration.split(whereSeparator: \.isWhitespace).contains { $0 == "class" || $0 == "actor" }
-    }
-
     @Test func functionsTakeAtMostSixParameters() throws {
         for (path, text) in try DesignPageTests.sources() {
             for (name, count) in Self.functions(in: text) where count > Self.maximumParameters {
+                if path == Self.exempt.path, name == Self.exempt.name { continue }
                 Issue.record("\(path): \(name) takes \(count) parameters, and the maximum is \(Self.maximumParameters)")
             }
         }
@@ -57,9 +51,9 @@ import Testing
                 struct Record {
                     init(a: Int) {}
                 }
-                init(a: Int, b: Int, c: Int, d: Int) {}
+                init(a: Int = 1 << 2, b: Int, c: Int, d: Int) {}
             }
             """
-        #expect(Self.functions(in: text).map(\.parameters) == [0, 2, 3, 4])
+        #expect(Self.functions(in: text).map(\.parameters) == [0, 2, 3, 1, 4])
     }
 }

@@ -35,9 +35,11 @@ import Testing
             let recording = try reader.finish()
             #expect(recording.duration == 2_500_000_000 && recording.nodes == 3 && recording.part == 1)
             #expect(recording.keys == [.init(rule: 0, limit: limit, tokens: 2.5)])
+            var charge = Recording.Request(at: 1_000, key: 0, cost: 0, node: 9, outcome: .shadowed)
+            charge.isCharge = true
             #expect(
                 recording.requests == [
-                    .init(at: 1_000, key: 0, cost: 0, node: 9, isCharge: true, outcome: .shadowed),
+                    charge,
                     .init(at: 1_500_000_000, key: 0, cost: 3, node: 2, isCritical: true, outcome: .refused),
                 ])
         }

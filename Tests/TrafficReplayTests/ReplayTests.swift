@@ -73,6 +73,16 @@ extension ReplayTests {
         #expect(Incident(.beyond, at: 0, for: 1) == nil)
     }
 
+    @Test("A recording has no requests for slots, so it cannot say what another concurrency would do")
+    func slots() throws {
+        let load = RecordedLoad(
+            rules: [RecordedLoad.rule("api", 100, burst: 100)], parts: [.init(rule: "api", keys: 2, perSecond: 20)],
+            seconds: 1)
+        let recording = try load.recording()
+        let change = try Rule(name: "api", limit: .unlimited, concurrency: Concurrency(slots: 5, lease: 1_000_000_000))
+        #expect(throws: ReplayError.self) { try Replay(recording, KeyNames(numbersOf: recording), changes: [change]) }
+    }
+
     @Test("Overrides need the names of the keys, and then they apply")
     func overrides() throws {
         let load = RecordedLoad(

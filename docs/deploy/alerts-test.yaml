@@ -39,7 +39,6 @@ tests:
     input_series:
       - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="allowed", by="node"}', values: '0+90x40'}
       - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="unavailable", by="owner"}', values: '0+10x40'}
-      - {series: 'millrace_client_tokens_total{instance="a", rule="api"}', values: '0x40'}
     alert_rule_test:
       - eval_time: 9m
         alertname: MillraceUndecided
@@ -120,7 +119,6 @@ tests:
     input_series:
       - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="allowed", by="node"}', values: '0+20x100'}
       - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="limited", by="node"}', values: '0+80x100'}
-      - {series: 'millrace_client_tokens_total{instance="a", rule="api"}', values: '0x100'}
     alert_rule_test:
       - eval_time: 22m
         alertname: MillraceRuleRefusesMost
@@ -134,9 +132,7 @@ tests:
       - {series: 'up{job="millrace", instance="a"}', values: '1x100'}
       - {series: 'millrace_ready{instance="a"}', values: '1x100'}
       - {series: 'millrace_raft_leader{instance="a"}', values: '2x100'}
-      - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="allowed", by="node"}', values: '0+1x100'}
-      # Embedded clients admit nearly everything by themselves.
-      - {series: 'millrace_client_tokens_total{instance="a", rule="api"}', values: '0+900x100'}
+      - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="allowed", by="node"}', values: '0+900x100'}
       - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="unavailable", by="owner"}', values: '0+1x100'}
       - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="limited", by="node"}', values: '0+10x100'}
       - {series: 'millrace_isolated_total{instance="a"}', values: '3x100'}

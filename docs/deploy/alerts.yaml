@@ -26,8 +26,7 @@ groups:
       - alert: MillraceUndecided
         expr: >-
           sum by (instance) (rate(millrace_decisions_total{outcome="unavailable"}[5m]))
-          / (sum by (instance) (rate(millrace_decisions_total[5m]))
-          + sum by (instance) (rate(millrace_client_tokens_total[5m]))) > 0.01
+          / sum by (instance) (rate(millrace_decisions_total[5m])) > 0.01
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -78,8 +77,7 @@ groups:
       - alert: MillraceRuleRefusesMost
         expr: >-
           sum by (rule) (rate(millrace_decisions_total{outcome="limited"}[10m]))
-          / (sum by (rule) (rate(millrace_decisions_total[10m]))
-          + sum by (rule) (rate(millrace_client_tokens_total[10m]))) > 0.5
+          / sum by (rule) (rate(millrace_decisions_total[10m])) > 0.5
         for: 10m
         labels: {severity: info}
         annotations:

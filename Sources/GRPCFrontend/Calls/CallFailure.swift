@@ -1,4 +1,4 @@
-/// Why a call fails, as gRPC tells it to the client.
+/// Why a call fails, as gRPC reports it to the client.
 struct CallFailure: Error, Equatable {
     /// The codes of gRPC that Millrace uses. It never sends UNKNOWN, since Envoy would let the request pass.
     enum Code: Int {
@@ -21,7 +21,7 @@ struct CallFailure: Error, Equatable {
         self.message = message
     }
 
-    /// The message as a header field can have it: percent-encoded, except for printable ASCII.
+    /// The message as a header value: percent-encoded, except for printable ASCII.
     var encodedMessage: String {
         var text = ""
         for byte in message.utf8 {

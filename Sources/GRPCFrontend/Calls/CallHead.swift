@@ -1,3 +1,4 @@
+import LimiterCore
 import NIOCore
 import NIOHPACK
 
@@ -27,7 +28,7 @@ struct CallHead {
 
     init(_ headers: HPACKHeaders) throws(NoCall) {
         var (isPost, isGRPC) = (false, false)
-        for (name, value, _) in headers {
+        for (name, value, _) in headers where !value.hasTooManyMarks {
             switch name {
             case ":path": path = value
             case ":method": isPost = value == "POST"

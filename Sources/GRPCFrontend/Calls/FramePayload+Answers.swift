@@ -18,7 +18,8 @@ extension HTTP2Frame.FramePayload {
     static func end(_ failure: CallFailure, hasHead: Bool) -> Self {
         var fields = hasHead ? [:] : headFields
         fields.add(name: "grpc-status", value: String(failure.code.rawValue))
-        fields.add(name: "grpc-message", value: failure.encodedMessage)
+        // A client can make the table of header fields as large as it likes, and provoke ever new messages.
+        fields.add(name: "grpc-message", value: failure.encodedMessage, indexing: .nonIndexable)
         return .headers(.init(headers: fields, endStream: true))
     }
 }

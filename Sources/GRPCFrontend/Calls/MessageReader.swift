@@ -10,7 +10,7 @@ struct MessageReader {
     private let splits: Bool
     /// How many bytes of a message that is read in parts have not been returned yet.
     private var unread = 0
-    /// The whole length of the message that was returned last, in bytes.
+    /// The total length of the last message returned, in bytes.
     private(set) var lastLength = 0
 
     static let prefixBytes = 5
@@ -29,7 +29,7 @@ struct MessageReader {
     /// Whether a message has begun and is not complete.
     var isInMessage: Bool { heldBytes > 0 || unread > 0 }
 
-    /// The number of bytes that wait for the rest of their message.
+    /// The number of buffered bytes of an incomplete message.
     var heldBytes: Int { input.readableBytes }
     /// The size of the memory that contains them.
     var storageBytes: Int { input.storageCapacity }

@@ -2,6 +2,8 @@
 enum Method: CaseIterable {
     case shouldRateLimit
     case streamQuotas
+    case reserve
+    case commit
     case checkHealth
     case watchHealth
     case reflect
@@ -13,6 +15,8 @@ enum Method: CaseIterable {
         switch self {
         case .shouldRateLimit: "/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit"
         case .streamQuotas: "/envoy.service.rate_limit_quota.v3.RateLimitQuotaService/StreamRateLimitQuotas"
+        case .reserve: "/millrace.v1.Reservations/Reserve"
+        case .commit: "/millrace.v1.Reservations/Commit"
         case .checkHealth: "/grpc.health.v1.Health/Check"
         case .watchHealth: "/grpc.health.v1.Health/Watch"
         case .reflect: "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
@@ -33,6 +37,6 @@ enum Method: CaseIterable {
         self == .streamQuotas ? MessageReader.maximumReportBytes : MessageReader.maximumMessageBytes
     }
 
-    /// Whether callers need a token. Health and reflection tell nothing that is secret.
-    var needsToken: Bool { self == .shouldRateLimit || self == .streamQuotas }
+    /// Whether callers need a token. Health and reflection reveal no secrets.
+    var needsToken: Bool { self == .shouldRateLimit || self == .streamQuotas || self == .reserve || self == .commit }
 }

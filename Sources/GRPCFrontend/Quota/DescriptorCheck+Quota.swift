@@ -8,8 +8,8 @@ extension DescriptorCheck {
 
     /// The limit for a bucket with this name. Its entries have no order.
     ///
-    /// Names come from the requests of anybody. So a name that is too long must not end the stream of an Envoy: its
-    /// requests are denied.
+    /// Names come from untrusted requests, so an overlong name must not end Envoy's stream. Its requests are denied
+    /// instead.
     static func target(ofQuota name: QuotaBook.Name, domain: String, in directory: RuleDirectory) -> Target {
         let bytes = name.reduce(0) { $0 + $1.key.utf8.count + $1.value.utf8.count }
         guard name.count <= maximumEntries, bytes <= Rule.maximumKeyBytes else { return .banned }

@@ -20,6 +20,7 @@ struct QuotaBook {
         let stream: QuotaStreamID
         let name: Name
         let bucket: BucketID
+        let bytes: Int
     }
 
     private struct Bucket {
@@ -28,9 +29,9 @@ struct QuotaBook {
         var division: QuotaDivision
         /// The purchase whose answer it waits for.
         var purchase: UInt64?
-        /// The tick that looks at it next.
+        /// The tick at which it is next checked.
         var nextTick = 0
-        /// Whether the other nodes will soon hear of its demand.
+        /// Whether its demand is queued for the other nodes.
         var isReported = false
     }
 
@@ -38,13 +39,17 @@ struct QuotaBook {
     private var subscriptions: [DataPlaneID: Subscription] = [:]
     private var buckets: [BucketID: Bucket] = [:]
     private var purchases: [UInt64: BucketID] = [:]
+    /// The memory used by subscriptions, per stream and in total.
+    private var streamBytes: [QuotaStreamID: Int] = [:]
+    private var totalBytes = 0
+    private let maximumBytes: Int
     private var lastPlane: UInt64 = 0
     private var lastPurchase: UInt64 = 0
     private var messages: [Message] = []
     private var requests: [PendingRequest] = []
-    /// The buckets whose demand the other nodes have to hear.
+    /// The buckets whose demand must be sent to the other nodes.
     private var reported: [BucketID] = []
-    /// All of it but the number of streams.
+    /// All statistics except the number of streams.
     private(set) var figures = QuotaFigures()
 
     private var tick = 0
@@ -56,7 +61,16 @@ struct QuotaBook {
     /// The time between two calls of ``proceed(at:)``, in nanoseconds.
     static let tickTime = QuotaDivision.minimumPause
 
+    /// The approximate memory overhead of a subscription with its bucket, and of each entry in a name.
+    static let subscriptionBytes = 1 << 10
+    private static let entryBytes = 96
+
+    init(maximumBytes: Int = .max) { self.maximumBytes = maximumBytes }
+
     var isEmpty: Bool { subscriptions.isEmpty }
+
+    /// The memory that the subscriptions of a stream take.
+    func bytes(of stream: QuotaStreamID) -> Int { streamBytes[stream] ?? 0 }
 
     /// What has to be sent and bought since the last call.
     mutating func takeSteps() -> (messages: [Message], requests: [PendingRequest]) {
@@ -66,7 +80,7 @@ struct QuotaBook {
 
     // MARK: Other nodes
 
-    /// What other nodes have to hear since the last call.
+    /// Returns the notice for the other nodes, with the demand reported since the last call.
     mutating func takeNotice() -> DemandNotice? {
         guard !reported.isEmpty else { return nil }
         let next = reported.prefix(DemandNotice.maximumItems)
@@ -92,11 +106,11 @@ struct QuotaBook {
 
     // MARK: Events
 
-    /// A data plane reports about a bucket. The first report subscribes it.
+    /// Handles a data plane's report on a bucket. The first report subscribes the data plane.
     mutating func report(_ report: QuotaReport, from stream: QuotaStreamID, at now: ClockTime) {
         figures.note(report.usage)
         switch report.target {
-        case .bucket(let bucket, let key) where !bucket.shadow:
+        case .bucket(let bucket, let key) where !bucket.isShadow:
             guard !subscribe(report, from: stream, to: bucket, key: key, at: now) else { return }
             // There is no room. With its next request, the data plane asks again.
             leave(stream, report.name)
@@ -121,11 +135,12 @@ struct QuotaBook {
     /// A data plane's stream has ended.
     mutating func end(_ stream: QuotaStreamID) {
         for plane in streams.removeValue(forKey: stream).map({ Array($0.values) }) ?? [] { remove(plane) }
+        streamBytes[stream] = nil
     }
 
     /// The bucket's answer to a purchase.
     mutating func decided(_ purchase: UInt64, _ decision: Decision, at now: ClockTime) {
-        // The bucket may have been left and subscribed to again since.
+        // The bucket may have been removed and subscribed to again in the meantime.
         guard let id = purchases.removeValue(forKey: purchase), buckets[id]?.purchase == purchase else { return }
         buckets[id]?.purchase = nil
         switch decision.outcome {
@@ -141,15 +156,12 @@ struct QuotaBook {
         tick += 1
         let due = agenda[tick % agenda.count]
         agenda[tick % agenda.count] = []
-        for id in due where buckets[id]?.nextTick == tick {
-            schedule(id)
-            proceed(with: id, at: now)
-        }
+        for id in due where buckets[id]?.nextTick == tick { proceed(with: id, at: now) }
     }
 
     // MARK: Buckets
 
-    /// Returns false if there are too many subscriptions.
+    /// Returns false if there are too many subscriptions, or if they take too much memory.
     private mutating func subscribe(
         _ report: QuotaReport, from stream: QuotaStreamID, to bucket: RequestedBucket, key: [UInt8], at now: ClockTime
     ) -> Bool {
@@ -159,19 +171,24 @@ struct QuotaBook {
             leave(stream, report.name)
             plane = nil
         }
+        var bytes = QuotaBook.subscriptionBytes + key.count
         if plane == nil {
-            guard subscriptions.count < QuotaBook.maximumSubscriptions else { return false }
+            for entry in report.name { bytes += QuotaBook.entryBytes + entry.key.utf8.count + entry.value.utf8.count }
+            guard subscriptions.count < QuotaBook.maximumSubscriptions, bytes <= maximumBytes - totalBytes else {
+                return false
+            }
             lastPlane += 1
         }
         let id = plane ?? DataPlaneID(lastPlane)
         if buckets[bucket.id] == nil {
             buckets[bucket.id] = Bucket(requested: bucket, key: key, division: QuotaDivision(of: bucket))
-            schedule(bucket.id)
         }
         guard buckets[bucket.id]?.division.report(report.usage, from: id, at: now) == true else { return false }
         if plane == nil {
             streams[stream, default: [:]][report.name] = id
-            subscriptions[id] = Subscription(stream: stream, name: report.name, bucket: bucket.id)
+            subscriptions[id] = Subscription(stream: stream, name: report.name, bucket: bucket.id, bytes: bytes)
+            streamBytes[stream, default: 0] += bytes
+            totalBytes += bytes
             figures.subscriptions = subscriptions.count
         }
         noteDemand(of: bucket.id)
@@ -184,23 +201,29 @@ struct QuotaBook {
     }
 
     private mutating func remove(_ plane: DataPlaneID) {
-        guard let id = subscriptions.removeValue(forKey: plane)?.bucket else { return }
+        guard let subscription = subscriptions.removeValue(forKey: plane) else { return }
+        let id = subscription.bucket
+        streamBytes[subscription.stream]? -= subscription.bytes
+        totalBytes -= subscription.bytes
         figures.subscriptions = subscriptions.count
         buckets[id]?.division.leave(plane)
         noteDemand(of: id)
         if buckets[id]?.division.isEmpty == true { buckets[id] = nil }
     }
 
+    /// Schedules the next check of a bucket, unless one is already due soon enough.
     private mutating func schedule(_ id: BucketID) {
         guard let pause = buckets[id]?.division.pause else { return }
         let next = tick + Int(pause / QuotaBook.tickTime)
+        if let planned = buckets[id]?.nextTick, planned > tick, planned <= next { return }
         buckets[id]?.nextTick = next
         agenda[next % agenda.count].append(id)
     }
 
-    /// Tells the data planes of a bucket what is due, and buys for them.
+    /// Sends a bucket's data planes the orders that are due, and buys tokens for them.
     private mutating func proceed(with id: BucketID, at now: ClockTime) {
         guard let step = buckets[id]?.division.next(at: now) else { return }
+        schedule(id)
         tell(step.orders)
         if let cost = step.cost, let bucket = buckets[id] {
             lastPurchase += 1

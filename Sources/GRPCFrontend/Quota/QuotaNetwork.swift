@@ -1,7 +1,7 @@
 public import Basics
 public import Quotas
 
-/// The node around the quota service: it carries notices to the other nodes, and has the metrics.
+/// The node that hosts the quota service. It carries notices to the other nodes and keeps the metrics.
 public protocol QuotaNetwork: Sendable {
     /// Sends a notice to all other nodes.
     func send(_ notice: DemandNotice)

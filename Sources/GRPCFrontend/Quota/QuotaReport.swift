@@ -3,7 +3,7 @@ import LimiterCore
 import Quotas
 import SwiftProtobuf
 
-/// What a data plane says about one of its buckets, and the limit that the bucket has.
+/// A data plane's report on one bucket, with the bucket's limit.
 struct QuotaReport {
     var name: QuotaBook.Name
     var usage: QuotaUsage
@@ -26,7 +26,7 @@ struct QuotaReport {
     ) {
         name = message.bucketID.bucket
         target = DescriptorCheck.target(ofQuota: name, domain: domain, in: directory)
-        // Envoy tells of a new bucket at once, and of all buckets every five seconds.
+        // Envoy reports a new bucket at once, and all buckets every five seconds.
         usage = QuotaUsage(
             allowed: message.numRequestsAllowed, denied: message.numRequestsDenied,
             isFirst: message.timeElapsed.seconds == 0)

@@ -15,6 +15,8 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
     private struct Stream {
         let connection: NIOLoopBound<ConnectionHandler>
         let number: HTTP2StreamID
+        /// The memory used by its subscriptions, as last reported to its connection.
+        var bytes = 0
     }
 
     private let eventLoop: any EventLoop
@@ -25,19 +27,20 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
     /// The reports that wait for the event loop.
     private let waitingReports = Atomic(0)
 
-    private var book = QuotaBook()
+    private var book: QuotaBook
     private var streams: [QuotaStreamID: Stream] = [:]
     private var isTicking = false
 
     /// The maximum number of buckets in a message.
     private static let maximumBuckets = 1_000
-    /// The maximum number of reports of buckets that wait for the event loop, of all data planes together.
+    /// The maximum number of bucket reports queued for the event loop, across all data planes.
     static let maximumWaitingReports = 65_536
 
     init(
         eventLoop: any EventLoop, path: DecisionPath, handler: any PendingRequestHandler,
-        network: (any QuotaNetwork)?
+        network: (any QuotaNetwork)?, maximumBytes: Int
     ) {
+        book = QuotaBook(maximumBytes: maximumBytes)
         self.eventLoop = eventLoop
         self.path = path
         self.handler = handler
@@ -75,7 +78,7 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
         guard enter(count) else {
             throw CallFailure(
                 .resourceExhausted,
-                "more than \(QuotaService.maximumWaitingReports) reports of buckets wait at this node: try again later")
+                "more than \(QuotaService.maximumWaitingReports) bucket reports are queued here: try again later")
         }
         let reports = message.bucketQuotaUsages.map {
             QuotaReport($0, domain: domain, isCrowded: isCrowded, in: directory)
@@ -100,7 +103,7 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
 
     // MARK: Other nodes
 
-    /// Another node says what its data planes have. If too much waits, this is ignored: it will be repeated.
+    /// Receives another node's demand. If the queue is full, the notice is dropped, since it will be repeated.
     private func hear(_ notice: DemandNotice, from node: NodeID) {
         let count = notice.items.count
         guard enter(count) else { return }
@@ -136,9 +139,21 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
             isTicking = false
             book.proceed(at: path.clock())
             proceed()
+            claimMemory()
             if let notice = book.takeNotice() { network?.send(notice) }
             noteFigures()
             if !streams.isEmpty { scheduleTick() }
+        }
+    }
+
+    /// Tells each connection how much memory its subscriptions use, if that has changed.
+    private func claimMemory() {
+        for (id, stream) in streams where stream.bytes != book.bytes(of: id) {
+            let bytes = book.bytes(of: id)
+            streams[id]?.bytes = bytes
+            stream.connection.eventLoop.execute {
+                stream.connection.value.holdSubscriptions(bytes: bytes, on: stream.number)
+            }
         }
     }
 

@@ -31,8 +31,8 @@ extension RateLimitQuotaResponse.BucketAction {
             }
             action.quotaAssignmentAction = .init(.tokenBucket(TokenBucket(assignment)), seconds: assignment.seconds)
             if assignment.isFirst { break }
-            // A bucket that replaces another one would only be as full as that was. After a rule without a bucket, it
-            // is full.
+            // A replacement bucket inherits the fill level of the old one. After a rule without a bucket, it starts
+            // full.
             var before = Self()
             before.quotaAssignmentAction = nothing
             return [before, action]
@@ -50,7 +50,7 @@ extension RateLimitQuotaResponse.BucketAction.QuotaAssignmentAction {
 }
 
 extension TokenBucket {
-    /// A bucket to which nothing comes back: one token in a year, since the protocol has no zero.
+    /// A bucket that effectively never refills: one token per year, since the protocol does not allow zero.
     fileprivate init(_ assignment: QuotaAssignment) {
         self.init()
         maxTokens = UInt32(clamping: assignment.tokens)

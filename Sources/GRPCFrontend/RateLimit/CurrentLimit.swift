@@ -2,7 +2,7 @@ import Descriptors
 import GRPCMessages
 import LimiterCore
 
-/// A limit as Envoy is told about it: whole requests in one of its units.
+/// A limit in Envoy's format: a whole number of requests per unit of time.
 struct CurrentLimit: Equatable {
     var requests: UInt32
     var unit: TimeUnit
@@ -12,8 +12,8 @@ struct CurrentLimit: Equatable {
         self.unit = unit
     }
 
-    /// The rate of a rule. Somebody may have given the rule another period than Envoy has units for. Then it is the
-    /// shortest unit in which a token comes back.
+    /// The rate of a rule. If Envoy has no unit for the rule's period, this uses the shortest unit that refills at
+    /// least one token.
     init(_ limit: Limit) {
         if let unit = TimeUnit.allCases.first(where: { $0.nanoseconds == limit.period }) {
             self.init(requests: UInt32(clamping: limit.tokens), unit: unit)

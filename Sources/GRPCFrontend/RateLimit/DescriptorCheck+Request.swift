@@ -19,7 +19,7 @@ extension DescriptorCheck {
                 "\(request.descriptors.count) descriptors: send 1 to \(maximumDescriptors) in a request")
         }
         let hits = Int64(max(1, request.hitsAddend))
-        guard let tree = directory.domains[request.domain] else {
+        guard !request.domain.hasTooManyMarks, let tree = directory.domains[request.domain] else {
             return request.descriptors.map { _ in DescriptorCheck(target: .free, hits: hits) }
         }
         var matches: [DescriptorTree.Match?] = request.descriptors.map { descriptor in

@@ -3,7 +3,7 @@ import GRPCMessages
 import LimiterCore
 import SwiftProtobuf
 
-/// One descriptor of a request, and the limit that it meets.
+/// One descriptor of a request, and the limit that applies to it.
 struct DescriptorCheck {
     enum Target {
         /// No limit applies.
@@ -18,7 +18,7 @@ struct DescriptorCheck {
     /// The number of tokens that the descriptor wants. With 0, it only wants to know whether there are any. A
     /// negative number gives tokens back.
     var hits: Int64
-    /// The number of tokens that the bucket is asked for. With 0, it is only looked at.
+    /// The number of tokens that the bucket is asked for. With 0, the request is only a peek.
     var asked: Int64 = 0
     /// What Envoy is told about the limit; nil if there is none.
     var limit: CurrentLimit?
@@ -35,9 +35,10 @@ struct DescriptorCheck {
         case .free, .unlimited: return false
         case .banned: return true
         case .bucket(let bucket, _):
-            if bucket.shadow { return false }
-            guard let decision else { return bucket.time(of: hits) == nil }
-            return asked > 0 ? !decision.isAllowed : decision.remaining < max(1, hits)
+            if bucket.isShadow { return false }
+            if let decision, asked > 0 { return !decision.isAllowed }
+            guard bucket.time(of: hits) != nil else { return true }
+            return decision.map { $0.remaining < max(1, hits) } ?? false
         }
     }
 
@@ -51,7 +52,7 @@ struct DescriptorCheck {
         // The tokens of a request that was refused because of another limit have been put back.
         let returned = decision.isAllowed && !decision.isShadowed && !isCharged ? asked : 0
         status.limitRemaining = UInt32(clamping: min(decision.limit, (Amount(decision.remaining) + returned).value))
-        // Envoy shows whole seconds, and must not call anybody back too early.
+        // Envoy shows whole seconds, and must not tell callers to retry too early.
         let wait = decision.retryAfter > 0 ? decision.retryAfter : decision.resetAfter
         status.durationUntilReset.seconds = (Amount(wait) + 999_999_999).value / 1_000_000_000
         return status

@@ -1,5 +1,6 @@
 import GRPCMessages
 import LimiterCore
+import SwiftProtobuf
 
 /// A request of Envoy, from its descriptors to the answer. Either it is admitted and uses the tokens of all its limits,
 /// or it is refused and uses none.
@@ -9,18 +10,26 @@ import LimiterCore
 ///     …                                                    // as the answers come:
 ///     check.answer(index, decision, span)
 ///     …                                                    // once there are as many answers as were missing:
+///     let looks = check.returnIfRefused(on: path, now: now)  // answer these, too
 ///     let response = try check.finish(on: path, now: now)
 struct RateLimitCheck {
     private var descriptors: [DescriptorCheck]
-    /// The indices of those with a bucket, except those that give tokens back.
+    /// The indices of the descriptors with a bucket, except those that give tokens back.
     private let counted: [Int]
     private let drift: DriftBound
-    /// What the only bucket was asked.
+    /// The request, if there is only one bucket.
     private var question: Question?
-    /// Only if there are several buckets.
+    /// Only if there are several buckets, or for a reservation.
     private var gathering: Gathering?
     /// The charges that were sent to owners, by their numbers, and whether each was refused before.
     private var charges: [Int: (request: PendingRequest, wasRefused: Bool)] = [:]
+    /// The permits whose owners have granted tokens that can go back.
+    private var granted: [Int] = []
+    /// For a reservation: where its tokens are kept, and for how many nanoseconds.
+    var reserving: (service: ReservationService, time: Int64)?
+
+    /// The request number that marks an answer as irrelevant.
+    private static let ignoredNumber = 2 * DescriptorCheck.maximumDescriptors
 
     init(_ request: RateLimitRequest, in directory: RuleDirectory) throws(CallFailure) {
         descriptors = try DescriptorCheck.checks(for: request, in: directory)
@@ -35,7 +44,7 @@ struct RateLimitCheck {
         take(on: path, now: now) + returns
     }
 
-    /// The requests that give tokens back, whatever becomes of the others. Their numbers come after those.
+    /// The requests that return tokens, regardless of the outcome of the others. They are numbered after the others.
     private var returns: [PendingRequest] {
         descriptors.indices.compactMap { i in
             guard descriptors[i].hits < 0, case .bucket(let bucket, let key) = descriptors[i].target else { return nil }
@@ -45,37 +54,37 @@ struct RateLimitCheck {
     }
 
     private mutating func take(on path: DecisionPath, now: ClockTime) -> [PendingRequest] {
-        if counted.count > 1 {
-            for index in counted {
-                guard case .bucket(let bucket, _) = descriptors[index].target else { continue }
-                descriptors[index].asked = descriptors[index].hits
-                descriptors[index].decision = path.refusal(
-                    of: descriptors[index].hits, by: bucket, drift: drift, now: now)
-            }
-        }
-        // A request that cannot pass only looks at its buckets.
-        let takes = !isRefused
         let permits = counted.compactMap { index -> Gathering.Permit? in
             guard case .bucket(let bucket, let key) = descriptors[index].target else { return nil }
             let hits = descriptors[index].hits
-            descriptors[index].asked = takes && Question(of: hits, from: bucket) == .take ? hits : 0
+            descriptors[index].asked = Question(of: hits, from: bucket) == .take ? hits : 0
             return Gathering.Permit(bucket: bucket, key: key, cost: descriptors[index].asked)
         }
-        guard permits.count > 1 else { return permits.isEmpty ? [] : decide(permits[0], on: path, now: now) }
-        let gathering = Gathering(permits, from: path, drift: drift, now: now, needsAll: false)
+        guard !permits.isEmpty else { return [] }
+        guard permits.count > 1 || reserving != nil else { return decide(permits[0], on: path, now: now) }
+        let gathering = Gathering(permits, from: path, drift: drift, now: now) { [descriptors, counted] refusals in
+            var checks = descriptors
+            for (index, refusal) in zip(counted, refusals) where refusal != nil { checks[index].decision = refusal }
+            return RateLimitCheck.isOver(checks)
+        }
         self.gathering = gathering
+        for (i, index) in counted.enumerated() {
+            let refusal = gathering.refusal(of: i)
+            descriptors[index].decision = refusal ?? gathering.decisions[i]
+            if refusal == nil { descriptors[index].asked = gathering.permits[i].cost }
+        }
         return gathering.missing.map { gathering.request(for: $0, number: UInt64($0)) }
     }
 
-    /// Charges all buckets for what was used without asking, whatever they have. Returns the requests for those that
-    /// only their owners can charge.
+    /// Charges all buckets for what was used without asking, even if they are empty. Returns the requests for those
+    /// that only their owners can charge.
     mutating func charge(on path: DecisionPath, now: ClockTime) -> [PendingRequest] {
         var requests: [PendingRequest] = []
         for (number, index) in counted.enumerated() {
             guard case .bucket(let bucket, let key) = descriptors[index].target, descriptors[index].hits > 0 else {
                 continue
             }
-            // No bucket can have and owe more.
+            // This is the most that a bucket can hold and owe combined.
             let maximumHits = bucket.terms.tokens(in: bucket.terms.tolerance + bucket.terms.maximumDebt)
             let hits = min(descriptors[index].hits, maximumHits)
             descriptors[index].asked = hits
@@ -90,8 +99,8 @@ struct RateLimitCheck {
         return requests + returns
     }
 
-    /// What to ask instead of a charge that was refused because the debt would be too large: as much as still fits.
-    /// Envoy ignores the answer to a charge, so the largest responses would be free otherwise.
+    /// The largest charge that still fits, after one was refused because the debt would be too large. Envoy ignores the
+    /// answer to a charge, so the largest responses would be free otherwise.
     mutating func smallerCharge(_ index: Int, after decision: Decision) -> PendingRequest? {
         guard decision.outcome == .limited, var (request, wasRefused) = charges[index] else { return nil }
         let terms = request.bucket.terms
@@ -106,6 +115,9 @@ struct RateLimitCheck {
     /// Decides about the only bucket. If it is known to be empty, the owner need not be asked.
     private mutating func decide(_ permit: Gathering.Permit, on path: DecisionPath, now: ClockTime) -> [PendingRequest]
     {
+        var permit = permit
+        // A request that cannot pass only looks at its bucket.
+        if isRefused { (permit.cost, descriptors[counted[0]].asked) = (0, 0) }
         if let decision = path.decide(permit.bucket, cost: permit.cost, drift: drift, now: now) {
             descriptors[counted[0]].decision = decision
             path.tell(decision, about: permit.bucket, key: permit.key, cost: permit.cost, at: now)
@@ -118,22 +130,40 @@ struct RateLimitCheck {
 
     /// Takes the decision about a request that ``start(on:now:)`` returned.
     mutating func answer(_ index: Int, _ decision: Decision, _ span: HeldSpan?) {
+        guard index != RateLimitCheck.ignoredNumber else { return }
         guard index < counted.count else {
             descriptors[index - counted.count].decision = decision
             return
         }
-        descriptors[counted[index]].decision = question?.answer(decision) ?? decision
+        let refusal = decision.outcome == .unavailable ? nil : gathering?.refusal(of: index)
+        descriptors[counted[index]].decision = refusal ?? question?.answer(decision) ?? decision
         gathering?.answer(index, decision, span)
+        if span != nil { granted.append(index) }
+    }
+
+    /// Puts back what owners have granted to a request that is refused. Returns requests that look at those buckets.
+    /// Once these are answered, the owners have the tokens again, and the caller's next request finds them at any node.
+    mutating func returnIfRefused(on path: DecisionPath, now: ClockTime) -> [PendingRequest] {
+        guard let gathering, !granted.isEmpty, isRefused else { return [] }
+        self.gathering = nil
+        gathering.giveUp(on: path, now: now)
+        return granted.map { gathering.permits[$0] }.map {
+            PendingRequest(bucket: $0.bucket, key: $0.key, cost: 0, number: UInt64(RateLimitCheck.ignoredNumber))
+        }
+    }
+
+    /// Finishes the check, and returns the message that answers its call.
+    mutating func reply(on path: DecisionPath, now: ClockTime) throws(CallFailure) -> [UInt8] {
+        let response = try finish(on: path, now: now)
+        guard let (service, time) = reserving else { return response.encoded }
+        return try service.answer(response, keeping: gathering, until: now + time).encoded
     }
 
     /// The answer to Envoy. Throws if a limit could not be decided: then nothing is used.
     mutating func finish(on path: DecisionPath, now: ClockTime) throws(CallFailure) -> RateLimitResponse {
-        if let gathering {
-            for (index, decision) in zip(counted, gathering.decisions) { descriptors[index].decision = decision }
-        }
         let undecided = descriptors.first { $0.decision?.outcome == .unavailable }?.decision
         let isAdmitted = undecided == nil && !isRefused
-        gathering?.finish(isAdmitted: isAdmitted, on: path, now: now)
+        if !isAdmitted || reserving == nil { gathering?.finish(isAdmitted: isAdmitted, on: path, now: now) }
         if let undecided { throw CallFailure(undecided.cause) }
         var response = RateLimitResponse()
         response.overallCode = isAdmitted ? .ok : .overLimit
@@ -141,11 +171,13 @@ struct RateLimitCheck {
         return response
     }
 
-    /// Puts back what was taken, because nobody waits for the answer any more.
+    /// Returns the tokens taken so far, because the caller is no longer waiting.
     func giveUp(on path: DecisionPath, now: ClockTime) { gathering?.giveUp(on: path, now: now) }
 
-    /// Whether the request as a whole is over the limit. Quotas only count together: one that is left is enough.
-    private var isRefused: Bool {
+    private var isRefused: Bool { gathering?.isRefusedAtOnce == true || RateLimitCheck.isOver(descriptors) }
+
+    /// Whether a request as a whole is over the limit. Quotas refuse it only if all of them are exhausted.
+    private static func isOver(_ descriptors: [DescriptorCheck]) -> Bool {
         let quotas = descriptors.filter { $0.isQuota && $0.hits >= 0 }
         return descriptors.contains { !$0.isQuota && $0.isOver } || !quotas.isEmpty && quotas.allSatisfy(\.isOver)
     }

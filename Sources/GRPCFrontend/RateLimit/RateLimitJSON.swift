@@ -5,7 +5,7 @@ import SwiftProtobuf
 /// A request of Envoy's rate limit service as JSON, which envoyproxy/ratelimit answers over HTTP.
 ///
 ///     var check = try RateLimitJSON(body, on: path)
-///     …                                              // answer each of `check.missing`
+///     …                                              // answer each of `check.missing`, then of `returnIfRefused`
 ///     let (isAdmitted, json) = try check.finish(on: path)
 public struct RateLimitJSON: Sendable {
     /// Why there is no answer. The texts say what is wrong and what to do.
@@ -23,7 +23,7 @@ public struct RateLimitJSON: Sendable {
     }
 
     private var check: RateLimitCheck
-    /// What only the runtime can decide. Each has its number for ``answer(_:_:_:)``.
+    /// The requests that only the runtime can decide. Each has its number for ``answer(_:_:_:)``.
     public let missing: [PendingRequest]
 
     /// Decides what it can at once.
@@ -43,11 +43,17 @@ public struct RateLimitJSON: Sendable {
         check.answer(Int(number), decision, span)
     }
 
-    /// Call it when nothing is missing any more.
+    /// Call it when the missing requests are answered. Returns further ones, with which the tokens of a refused request
+    /// go back to their owners.
+    public mutating func returnIfRefused(on path: DecisionPath) -> [PendingRequest] {
+        check.returnIfRefused(on: path, now: path.clock())
+    }
+
+    /// Call it once all requests are answered.
     public mutating func finish(on path: DecisionPath) throws(Failure) -> (isAdmitted: Bool, json: [UInt8]) {
         do throws(CallFailure) {
             let response = try check.finish(on: path, now: path.clock())
-            // Encoding only fails for messages of any type, and ours have none.
+            // Encoding only fails for messages of type `Any`, and ours have none.
             return (response.overallCode == .ok, (try? response.jsonUTF8Bytes()) ?? [])
         } catch { throw Failure(error) }
     }

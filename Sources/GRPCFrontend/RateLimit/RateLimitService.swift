@@ -2,10 +2,10 @@ import GRPCMessages
 import LimiterCore
 import SwiftProtobuf
 
-/// `RateLimitService/ShouldRateLimit` for the calls of one connection.
+/// `RateLimitService/ShouldRateLimit` and `Reservations/Reserve` for the calls of one connection.
 struct RateLimitService {
     enum Step {
-        case answered(RateLimitResponse)
+        case answered([UInt8])
         /// Only the runtime can decide these requests of the check.
         case undecided(RateLimitCheck, [PendingRequest])
     }
@@ -19,6 +19,15 @@ struct RateLimitService {
     /// Decides a request from the node's table if that is possible. With `isCharge`, it reports what was used already.
     mutating func start(_ message: [UInt8], isCharge: Bool = false) throws(CallFailure) -> Step {
         let request = try RateLimitRequest(message: message)
+        return try start(RateLimitCheck(request, in: currentDirectory()), isCharge: isCharge)
+    }
+
+    /// The same for a reservation.
+    mutating func reserve(_ message: [UInt8], at service: ReservationService) throws(CallFailure) -> Step {
+        try start(service.check(message, in: currentDirectory()), isCharge: false)
+    }
+
+    private mutating func currentDirectory() throws(CallFailure) -> RuleDirectory {
         // Read the generation first: if the rules change in between, they are only loaded once more.
         let current = path.generation
         if current != generation {
@@ -26,11 +35,15 @@ struct RateLimitService {
             directory = path.directory
         }
         guard let directory else { throw CallFailure(.starting) }
-        var check = try RateLimitCheck(request, in: directory)
+        return directory
+    }
+
+    private func start(_ check: consuming RateLimitCheck, isCharge: Bool) throws(CallFailure) -> Step {
         // The request is admitted at this instant, so the clock must be read after the request has arrived.
         let now = path.clock()
         let missing = isCharge ? check.charge(on: path, now: now) : check.start(on: path, now: now)
-        return missing.isEmpty ? .answered(try check.finish(on: path, now: now)) : .undecided(check, missing)
+        guard missing.isEmpty else { return .undecided(check, missing) }
+        return .answered(try check.reply(on: path, now: now))
     }
 }
 

@@ -12,7 +12,7 @@ extension Answer {
     /// An item without an allowance.
     private static let minimumItemBytes = 25
 
-    /// About how many bytes it takes.
+    /// Its approximate size in bytes.
     package var encodedSize: Int {
         21 + readings.count * Answer.readingBytes + items.count * (Answer.minimumItemBytes + 16) + verdicts.encodedSize
     }
@@ -87,15 +87,15 @@ extension Answer {
 }
 
 extension VerdictBatch {
-    /// In a verdict's outcome: axis and `tat` follow, which are ``AxisTime/never`` otherwise.
+    /// A flag in a verdict's outcome: the axis and `tat` follow. They default to ``AxisTime/never``.
     private static let hasTimes: UInt8 = 1 << 7
-    /// In a verdict's outcome: the refusal's `tat` follows, which is the verdict's otherwise.
+    /// A flag in a verdict's outcome: the refusal's `tat` follows. It defaults to the verdict's `tat`.
     private static let hasRefusal: UInt8 = 1 << 6
-    /// In a verdict's outcome: the epoch of gathered spans follows, which is 0 otherwise.
+    /// A flag in a verdict's outcome: the epoch of gathered spans follows. It defaults to 0.
     private static let hasEpoch: UInt8 = 1 << 5
     /// A verdict without times.
     private static let minimumVerdictBytes = 17
-    /// About how many bytes it takes.
+    /// Its approximate size in bytes.
     package var encodedSize: Int { 12 + verdicts.count * (VerdictBatch.minimumVerdictBytes + 24) }
 
     package func encode(into writer: inout ByteWriter) {

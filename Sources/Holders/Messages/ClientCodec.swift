@@ -2,14 +2,14 @@ public import Basics
 public import LimiterCore
 import Slots
 
-/// The bytes of what embedded clients and their node say to each other; the same rules as for messages between nodes,
-/// with kinds from 64 on.
+/// Encodes and decodes the messages between embedded clients and their node. They follow the same rules as messages
+/// between nodes, and their kinds start at 64.
 ///
 ///     version  UInt8    ``formatVersion``
 ///     kind     UInt8    ``Kind``
 ///     body
 public enum ClientCodec {
-    /// The only format that is spoken: 1 had neither weights nor priorities, and 2 had no settlements.
+    /// The only supported format. Format 1 had neither weights nor priorities, and 2 had no settlements.
     static let formatVersion: UInt8 = 3
 
     enum Kind: UInt8 {
@@ -23,6 +23,7 @@ public enum ClientCodec {
         case slotWanted = 71
         case record = 72
         case recorded = 73
+        case figures = 74
     }
 
     /// The message as bytes. Cost: one pass over it, and usually one allocation.
@@ -59,6 +60,10 @@ public enum ClientCodec {
             var writer = writer(.recorded, bytes: 4 + batch.count)
             writer.write(counted: batch)
             return writer.bytes
+        case .figures(let figures):
+            var writer = writer(.figures, bytes: 128)
+            figures.encode(into: &writer)
+            return writer.bytes
         case .slotWanted(let id):
             var writer = writer(.slotWanted, bytes: 16)
             writer.write(id)
@@ -71,16 +76,16 @@ public enum ClientCodec {
         }
     }
 
-    /// The beginning of a message with rules; ``encode(_:)-([VersionedRule])`` is the rest. That one is long, and all
-    /// clients can share it.
+    /// Encodes the header of a rules message. ``encode(_:)-([VersionedRule])`` encodes the long body, which all clients
+    /// can share.
     public static func encodeBeginning(of rules: ClientRules) -> [UInt8] {
         var writer = writer(.rules, bytes: 64)
         writer.write(rules.node.node.rawValue)
         writer.write(rules.node.incarnation)
-        writer.write(rules.cluster)
-        writer.write(rules.secretHigh)
-        writer.write(rules.secretLow)
-        writer.write(rules.rho)
+        writer.write(rules.cluster.id)
+        writer.write(rules.cluster.secretHigh)
+        writer.write(rules.cluster.secretLow)
+        writer.write(rules.cluster.rho)
         writer.write(rules.version)
         writer.write(rules.part)
         writer.write(rules.parts)
@@ -119,6 +124,7 @@ public enum ClientCodec {
         case .goodbye: message = .goodbye
         case .slotWanted: message = .slotWanted(try reader.readSlotID())
         case .record: message = .record(sampled: try reader.readBool() ? try reader.read() : nil)
+        case .figures: message = .figures(try ClientFigures(from: &reader))
         case .recorded: message = .recorded(Array(try reader.readCounted()))
         case .slotRequest: message = .slotRequest(number: try reader.read(), try reader.readSlotRequest())
         case .slotAnswer: message = .slotAnswer(number: try reader.read(), try reader.readSlotAnswer())
@@ -136,9 +142,10 @@ public enum ClientCodec {
 
     private static func decodeRules(from reader: inout ByteReader) throws(DecodingFailure) -> ClientRules {
         ClientRules(
-            node: Tenant(node: NodeID(try reader.read()), incarnation: try reader.read()), cluster: try reader.read(),
-            secretHigh: try reader.read(), secretLow: try reader.read(), rho: try reader.read(),
-            version: try reader.read(), part: try reader.read(), parts: try reader.read(),
+            node: Tenant(node: NodeID(try reader.read()), incarnation: try reader.read()),
+            cluster: ClientRules.Cluster(
+                id: try reader.read(), secretHigh: try reader.read(), secretLow: try reader.read(),
+                rho: try reader.read()), version: try reader.read(), part: try reader.read(), parts: try reader.read(),
             rules: try reader.readEach(limit: RuleDirectory.maximumRules, bytesEach: 16) {
                 (reader: inout ByteReader) throws(DecodingFailure) -> VersionedRule in try reader.readVersionedRule()
             })

@@ -18,14 +18,26 @@ public struct ClientID: RawRepresentable, Hashable, Comparable, Sendable, Bitwis
 /// The rules in force, with what a client must know to hash keys and to compute with limits. If there are many rules,
 /// this is one part of them.
 public struct ClientRules: Hashable, Sendable {
+    /// The values that never change during the life of a cluster.
+    public struct Cluster: Hashable, Sendable {
+        /// The random number of the cluster: a client never mixes the spans of two clusters.
+        public var id: UInt64
+        public var secretHigh: UInt64
+        public var secretLow: UInt64
+        /// `rho`, in parts per billion.
+        public var rho: Int64
+
+        public init(id: UInt64, secretHigh: UInt64, secretLow: UInt64, rho: Int64) {
+            self.id = id
+            self.secretHigh = secretHigh
+            self.secretLow = secretLow
+            self.rho = rho
+        }
+    }
+
     /// The node's process, to which the client's requests go.
     public var node: Tenant
-    /// The random number of the cluster: a client never mixes the spans of two clusters.
-    public var cluster: UInt64
-    public var secretHigh: UInt64
-    public var secretLow: UInt64
-    /// `rho`, in parts per billion.
-    public var rho: Int64
+    public var cluster: Cluster
     /// The newest log entry that the rules reflect. Rules with a higher version replace those with a lower one.
     public var version: UInt64
     /// The number of this part, from 0, and the number of parts.
@@ -34,14 +46,11 @@ public struct ClientRules: Hashable, Sendable {
     public var rules: [VersionedRule]
 
     public init(
-        node: Tenant, cluster: UInt64, secretHigh: UInt64, secretLow: UInt64, rho: Int64, version: UInt64,
+        node: Tenant, cluster: Cluster, version: UInt64,
         part: UInt16, parts: UInt16, rules: [VersionedRule]
     ) {
         self.node = node
         self.cluster = cluster
-        self.secretHigh = secretHigh
-        self.secretLow = secretLow
-        self.rho = rho
         self.version = version
         self.part = part
         self.parts = parts
@@ -68,22 +77,25 @@ public enum ClientMessage: Hashable, Sendable {
     case slotRequest(number: UInt64, SlotRequest)
     /// From the node.
     case slotAnswer(number: UInt64, SlotAnswer)
-    /// From the node: somebody else waits for such a slot. The client should give this one back when nobody works with
-    /// it.
+    /// From the node: another caller is waiting for a slot of this key. The client should give this one back once it is
+    /// idle.
     case slotWanted(SlotID)
-    /// From the node: somebody records the keys whose sample number is at most this one, or nobody does any more.
+    /// From the node: record the keys whose sample number is at most `sampled`. Nil stops the recording.
     case record(sampled: UInt32?)
-    /// From the client: a ``RecordedBatch``, for whoever records.
+    /// From the client: a ``RecordedBatch``, for the active recording.
     case recorded([UInt8])
+    /// From the client, for the node's metrics.
+    case figures(ClientFigures)
     /// From the node: it is about to stop, and the client should go to another node.
     case goodbye
 }
 
 extension ClientMessage {
-    /// Throws if no correct client can have sent this to a node.
+    /// Throws if no correct client could have sent this to a node.
     public func validateFromClient() throws(InvalidValue) {
         if case .slotRequest(_, let request) = self { return try request.validate() }
         if case .recorded = self { return }
+        if case .figures = self { return }
         guard case .report(let report) = self else {
             throw InvalidValue("a client sent a message that only nodes may send")
         }
@@ -113,22 +125,24 @@ extension ClientMessage {
         try report.validate()
     }
 
-    /// Throws if no correct node can have sent this to a client.
+    /// Throws if no correct node could have sent this to a client.
     public func validateFromNode() throws(InvalidValue) {
         switch self {
         case .rules(let rules):
             guard rules.parts > 0, rules.part < rules.parts else {
                 throw InvalidValue("part \(rules.part) of \(rules.parts)")
             }
-            guard (0...100_000_000).contains(rules.rho) else { throw InvalidValue("a drift of \(rules.rho) ppb") }
+            guard (0...100_000_000).contains(rules.cluster.rho) else {
+                throw InvalidValue("a drift of \(rules.cluster.rho) ppb")
+            }
         case .answer(let answer): try answer.validate()
         case .verdicts(_, let batch): try batch.validate()
-        case .slotAnswer(_, .granted(_, _, let lease)):
+        case .slotAnswer(_, .granted(_, _, let lease, _)):
             guard lease <= Rule.maximumDelay + Concurrency.leases.upperBound else {
                 throw InvalidValue("a lease of \(lease) ns")
             }
         case .slotAnswer, .slotWanted, .record, .goodbye: break
-        case .report, .slotRequest, .recorded: throw InvalidValue("a node must not send a client's messages")
+        case .report, .slotRequest, .recorded, .figures: throw InvalidValue("a node must not send a client's messages")
         }
     }
 }

@@ -1,14 +1,14 @@
 public import Basics
 public import LimiterCore
 
-/// What a node or an embedded client has decided lately, while somebody records the cluster's traffic.
+/// The recent decisions of a node or an embedded client, for a recording of the cluster's traffic.
 public struct RecordedBatch: Hashable, Sendable {
     /// A key that occurs for the first time.
     public struct Key: Hashable, Sendable {
-        /// The name of its rule; ``RuleDirectory/adHocName`` if callers bring the limit.
+        /// The name of its rule; ``RuleDirectory/adHocName`` if callers supply the limit.
         public var rule: String
         public var name: [UInt8]
-        /// A number that is the same in all processes. A part of the keys is recorded: those with the lowest ones.
+        /// A number that is the same in all processes. Only the keys with the lowest numbers are recorded.
         public var sample: UInt32
         public var terms: BucketTerms
         /// The virtual time that the bucket had left before the key's first request here, in nanoseconds. It is
@@ -32,7 +32,7 @@ public struct RecordedBatch: Hashable, Sendable {
     }
 
     public struct Request: Hashable, Sendable {
-        /// The number of its key: the first one of the process is 0.
+        /// The number of its key. Each process numbers its keys from 0.
         public var key: UInt32
         /// How long before ``madeAt`` it arrived, in nanoseconds.
         public var age: Int64
@@ -42,11 +42,10 @@ public struct RecordedBatch: Hashable, Sendable {
         /// Whether the request was a charge for tokens that were already used.
         public var isCharge: Bool
         /// How long the caller had to wait for its turn, in nanoseconds.
-        public var waited: Int64
+        public var waited: Int64 = 0
 
         public init(
-            key: UInt32, age: Int64, cost: Int64, outcome: Outcome, priority: Priority = .normal,
-            isCharge: Bool = false, waited: Int64 = 0
+            key: UInt32, age: Int64, cost: Int64, outcome: Outcome, priority: Priority = .normal, isCharge: Bool = false
         ) {
             self.key = key
             self.age = age
@@ -54,7 +53,6 @@ public struct RecordedBatch: Hashable, Sendable {
             self.outcome = outcome
             self.priority = priority
             self.isCharge = isCharge
-            self.waited = waited
         }
     }
 
@@ -66,25 +64,20 @@ public struct RecordedBatch: Hashable, Sendable {
     public var madeAt: ClockTime
     /// Only keys with at most this ``Key/sample`` are still recorded.
     public var sampled: UInt32
-    /// The number of requests so far, with those that were lost.
+    /// The number of requests so far, including those that were lost.
     public var total: UInt64
-    /// The number of the first one of ``keys``. The others follow.
+    /// The number of the first key in ``keys``. The rest are numbered consecutively.
     public var firstKey: UInt32
-    public var keys: [Key]
-    public var requests: [Request]
+    public var keys: [Key] = []
+    public var requests: [Request] = []
 
-    public init(
-        process: UInt64, isClient: Bool, madeAt: ClockTime, sampled: UInt32, total: UInt64, firstKey: UInt32,
-        keys: [Key], requests: [Request]
-    ) {
+    public init(process: UInt64, isClient: Bool, madeAt: ClockTime, sampled: UInt32, total: UInt64, firstKey: UInt32) {
         self.process = process
         self.isClient = isClient
         self.madeAt = madeAt
         self.sampled = sampled
         self.total = total
         self.firstKey = firstKey
-        self.keys = keys
-        self.requests = requests
     }
 
     // MARK: Bytes
@@ -118,7 +111,7 @@ public struct RecordedBatch: Hashable, Sendable {
         return writer.bytes
     }
 
-    /// Throws unless a correct process can have made this.
+    /// Throws if no correct process could have produced these bytes.
     public init(decoding bytes: [UInt8]) throws(DecodingFailure) {
         var reader = ByteReader(bytes)
         process = try reader.read()
@@ -134,7 +127,7 @@ public struct RecordedBatch: Hashable, Sendable {
             let sample = try reader.read(UInt32.self)
             let terms = BucketTerms(
                 emissionInterval: try reader.read(), tolerance: try reader.read(), unit: try reader.read(),
-                exact: false)
+                isExact: false)
             do { try terms.validate() } catch { throw DecodingFailure("a recorded key with \(error)") }
             let left = try reader.read(Int64.self)
             guard left <= terms.tolerance, left >= -terms.maximumDebt else {
@@ -150,9 +143,11 @@ public struct RecordedBatch: Hashable, Sendable {
             guard let outcome = Outcome(rawValue: kind & 3), kind < 16, age <= madeAt else {
                 throw DecodingFailure("a recorded request of kind \(kind), \(age) ns old")
             }
-            return Request(
+            var recorded = Request(
                 key: key, age: age, cost: cost, outcome: outcome, priority: kind & 4 != 0 ? .critical : .normal,
-                isCharge: kind & 8 != 0, waited: try reader.readTime())
+                isCharge: kind & 8 != 0)
+            recorded.waited = try reader.readTime()
+            return recorded
         }
         try reader.finish()
     }

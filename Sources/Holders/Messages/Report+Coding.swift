@@ -18,7 +18,7 @@ extension Report {
     /// Conversation, number, verdicts seen, and the count of items.
     private static let headerBytes = 28
 
-    /// About how many bytes it takes.
+    /// Its approximate size in bytes.
     package var encodedSize: Int {
         precondition(
             items.count <= Report.maximumItems,
@@ -67,7 +67,7 @@ extension Report {
 }
 
 extension ReportItem {
-    /// Which fields of an item follow; ``exact`` is a field itself.
+    /// Which fields of an item follow; ``exact`` and ``reportsSpent`` are fields themselves.
     struct Flags: OptionSet {
         var rawValue: UInt16
 
@@ -85,13 +85,14 @@ extension ReportItem {
         /// The weight is not 1.
         static let weight = Flags(rawValue: 1 << 9)
         static let settled = Flags(rawValue: 1 << 10)
-        static let all = Flags(rawValue: 1 << 11 - 1)
+        static let reportsSpent = Flags(rawValue: 1 << 11)
+        static let all = Flags(rawValue: 1 << 12 - 1)
 
         init(rawValue: UInt16) { self.rawValue = rawValue }
 
         init(_ item: ReportItem) {
             rawValue = 0
-            if item.terms.exact { insert(.exact) }
+            if item.terms.isExact { insert(.exact) }
             if item.terms.unit != 1 { insert(.unit) }
             if item.used != 0 { insert(.used) }
             if item.refused != 0 { insert(.refused) }
@@ -99,16 +100,17 @@ extension ReportItem {
             if !item.predecessors.isEmpty { insert(.predecessors) }
             if !item.waiting.isEmpty { insert(.waiting) }
             if item.name != nil { insert(.named) }
-            if item.terms.reserve != 0 { insert(.reserve) }
+            if item.terms.criticalReserve != 0 { insert(.reserve) }
             if item.weight != 1 { insert(.weight) }
             if item.settlement != nil { insert(.settled) }
+            if item.reportsSpent { insert(.reportsSpent) }
         }
     }
 
     /// An item without any of the fields that flags announce.
     fileprivate static let minimumBytes = 35
     fileprivate static let predecessorBytes = 32
-    /// A group of requests to which nothing is closed.
+    /// The size of a group of requests without a closed part.
     fileprivate static let groupBytes = 28
     /// A flag in a group's count: its requests gather.
     private static let gathers: UInt32 = 1 << 31
@@ -130,7 +132,7 @@ extension ReportItem {
         writer.write(terms.emissionInterval)
         writer.write(terms.tolerance)
         if flags.contains(.unit) { writer.write(terms.unit) }
-        if flags.contains(.reserve) { writer.write(terms.reserve) }
+        if flags.contains(.reserve) { writer.write(terms.criticalReserve) }
         if flags.contains(.used) { writer.write(used) }
         if flags.contains(.refused) { writer.write(refused) }
         if flags.contains(.want) { writer.write(want) }
@@ -203,8 +205,9 @@ extension ReportItem {
         self.init(
             range: range, id: id,
             terms: BucketTerms(
-                emissionInterval: interval, tolerance: tolerance, unit: unit, exact: flags.contains(.exact)))
-        if flags.contains(.reserve) { terms.reserve = try reader.read(Int64.self, otherThan: 0) }
+                emissionInterval: interval, tolerance: tolerance, unit: unit, isExact: flags.contains(.exact)))
+        reportsSpent = flags.contains(.reportsSpent)
+        if flags.contains(.reserve) { terms.criticalReserve = try reader.read(Int64.self, otherThan: 0) }
         if flags.contains(.used) { used = try reader.read(Int64.self, otherThan: 0) }
         if flags.contains(.refused) { refused = try reader.read(UInt32.self, otherThan: 0) }
         if flags.contains(.want) { want = try reader.read(Int64.self, otherThan: 0) }
@@ -240,14 +243,14 @@ extension ReportItem {
             if count & charges != 0, count & givesBack != 0 {
                 throw DecodingFailure("requests that charge and give back, at offset \(reader.consumed)")
             }
-            groups.append(
-                WaitingGroup(
-                    firstTicket: ticket, count: count & ~(gathers | critical | closed | charges | givesBack),
-                    purpose: count & charges != 0 ? .charge : count & givesBack != 0 ? .giveBack : .take,
-                    time: try reader.read(),
-                    maximumWait: try reader.read(), gathers: count & gathers != 0,
-                    priority: count & critical != 0 ? .critical : .normal,
-                    closed: count & closed != 0 ? try reader.read(Int64.self, otherThan: 0) : 0))
+            var group = WaitingGroup(
+                firstTicket: ticket, count: count & ~(gathers | critical | closed | charges | givesBack),
+                purpose: count & charges != 0 ? .charge : count & givesBack != 0 ? .giveBack : .take,
+                time: try reader.read(), maximumWait: try reader.read(),
+                priority: count & critical != 0 ? .critical : .normal)
+            group.gathers = count & gathers != 0
+            group.closed = count & closed != 0 ? try reader.read(Int64.self, otherThan: 0) : 0
+            groups.append(group)
         }
         return groups
     }

@@ -7,45 +7,43 @@ public struct WaitingGroup: Hashable, Sendable, BitwiseCopyable {
     public var firstTicket: UInt64
     public var count: UInt32
     public var purpose: Purpose
-    /// The virtual time that one of them takes; 0 only looks.
+    /// The virtual time that one of them takes; 0 for read-only requests.
     public var time: Int64
     /// How long they would wait for their turn, in nanoseconds.
     public var maximumWait: Int64
     /// Whether an admitted request gets its span, so that its holder can put it back among its allowances.
-    public var gathers: Bool
+    public var gathers = false
     public var priority: Priority
     /// The part of the bucket that they cannot use, in nanoseconds of virtual time. A node sets this for a client that
-    /// has had more than its share while other clients go short.
-    public var closed: Int64
+    /// has had more than its share while other clients are hungry.
+    public var closed: Int64 = 0
 
     public init(
         firstTicket: UInt64, count: UInt32, purpose: Purpose = .take, time: Int64, maximumWait: Int64,
-        gathers: Bool = false, priority: Priority = .normal, closed: Int64 = 0
+        priority: Priority = .normal
     ) {
         self.firstTicket = firstTicket
         self.count = count
         self.purpose = purpose
         self.time = time
         self.maximumWait = maximumWait
-        self.gathers = gathers
         self.priority = priority
-        self.closed = closed
     }
 }
 
 extension [WaitingGroup] {
-    /// The virtual time of a typical request, leaning towards the larger ones, after these have arrived. `known` is the
-    /// value before.
+    /// Updates `known`, the virtual time of a typical request, with this group. The estimate leans towards larger
+    /// requests.
     package func typicalRequest(after known: Int64) -> Int64 {
         isEmpty ? known : reduce(known - known / 8) { Swift.max($0, $1.time) }
     }
 }
 
-/// A client's name for a bucket, with which its node can ask for the bucket in its own name.
+/// A client's name for a bucket. The node needs it to make its own requests for that bucket.
 public struct ItemName: Hashable, Sendable {
-    /// The rule's name; empty if the caller brought the limit, or if the rule is gone.
+    /// The rule's name; empty if the caller supplied the limit, or if the rule is gone.
     public var rule: [UInt8]
-    /// The rule's version; 0 if the caller brought the limit.
+    /// The rule's version; 0 if the caller supplied the limit.
     public var version: UInt64
     public var key: [UInt8]
 
@@ -58,10 +56,10 @@ public struct ItemName: Hashable, Sendable {
 
 /// Reservations of a bucket that have ended.
 public struct Settlement: Hashable, Sendable {
-    /// What the owner's last answer in this conversation said of the range.
+    /// The range's reading in the owner's last answer in this conversation.
     ///
-    /// An owner that has forgotten the conversation could take a late copy of this report for a new one. But its
-    /// answers have other readings since then, so it takes no span back twice.
+    /// An owner that has forgotten the conversation could mistake a late copy of this report for a new one. But its
+    /// later answers have different readings, so it never takes a span back twice.
     public var asOf: AxisReading
     public var spans: [SettledSpan]
 
@@ -79,8 +77,8 @@ public struct Settlement: Hashable, Sendable {
         }
         if asOf.range != range || !asOf.axis.isReading { throw InvalidValue("a settlement as of \(asOf)") }
         for span in spans {
-            guard Allowance(start: span.start, end: span.end).isPossible,
-                (0..<span.end - span.start).contains(span.used)
+            guard AxisSpan(start: span.start, end: span.end).isPossible,
+                (0...span.end - span.start).contains(span.used)
             else {
                 throw InvalidValue("a reservation from \(span.start) to \(span.end), of which \(span.used) were used")
             }
@@ -94,16 +92,18 @@ public struct ReportItem: Hashable, Sendable {
     public var id: BucketID
     public var terms: BucketTerms
     /// The buckets that the key had under earlier versions of its rule, newest first.
-    public var predecessors: [RuleDirectory.Predecessor]
+    public var predecessors: [RuleDirectory.Predecessor] = []
     /// Tokens spent from allowances since the last report.
     public var used: Int64
     /// Requests refused by the holder itself since the last report.
-    public var refused: UInt32
+    public var refused: UInt32 = 0
     /// The allowance that the holder would like to have, in nanoseconds of virtual time; 0 for none.
     public var want: Int64
-    /// The holder's weight when it competes for the bucket. For a client it is configured. For a node it is the sum
-    /// over those of its clients and callers that go short.
-    public var weight: UInt32
+    /// Whether the holder will settle what it has spent of that allowance, so that callers can give it back.
+    public var reportsSpent = false
+    /// The holder's weight when it competes for the bucket. For a client it is configured. For a node it is the total
+    /// weight of its hungry clients and callers.
+    public var weight: UInt32 = 1
     public var waiting: [WaitingGroup]
     /// Reservations that have ended; nil if there are none.
     public var settlement: Settlement?
@@ -111,20 +111,14 @@ public struct ReportItem: Hashable, Sendable {
     public var name: ItemName?
 
     public init(
-        range: RangeID, id: BucketID, terms: BucketTerms, predecessors: [RuleDirectory.Predecessor] = [],
-        used: Int64 = 0,
-        refused: UInt32 = 0, want: Int64 = 0, weight: UInt32 = 1, waiting: [WaitingGroup] = [], name: ItemName? = nil
+        range: RangeID, id: BucketID, terms: BucketTerms, used: Int64 = 0, want: Int64 = 0, waiting: [WaitingGroup] = []
     ) {
         self.range = range
         self.id = id
         self.terms = terms
-        self.predecessors = predecessors
         self.used = used
-        self.refused = refused
         self.want = want
-        self.weight = weight
         self.waiting = waiting
-        self.name = name
     }
 }
 
@@ -134,7 +128,7 @@ public struct Report: Hashable, Sendable {
     public var conversation: UInt64
     /// The number of the report, from 1.
     public var number: UInt64
-    /// The number of the last verdict up to which all have arrived.
+    /// All verdicts up to this number have arrived.
     public var verdictsSeen: UInt64
     public var items: [ReportItem]
 
@@ -150,7 +144,7 @@ public struct Report: Hashable, Sendable {
     public static let maximumClientWeight: UInt32 = 100
     /// The highest weight of a node: that of all its clients at their highest weight, and 1 for its own callers.
     public static let maximumWeight = UInt32(maximumClients) * maximumClientWeight + 1
-    /// How long a holder that went short of a bucket counts among those that share it, in nanoseconds.
+    /// How long a hungry holder still counts as sharing a bucket, in nanoseconds.
     package static let presenceLasts: Int64 = 1_000_000_000
     /// The maximum number of predecessors of a bucket.
     public static let maximumPredecessors = VersionedRule.maximumPrevious
@@ -163,8 +157,11 @@ public struct Report: Hashable, Sendable {
     }
 }
 
-/// A span of virtual time `[start, end)` that its holder may spend without asking anybody.
-public struct Allowance: Hashable, Sendable, BitwiseCopyable {
+/// A span that its holder may spend without asking anybody.
+public typealias Allowance = AxisSpan
+
+/// A span of virtual time: `[start, end)`.
+public struct AxisSpan: Hashable, Sendable, BitwiseCopyable {
     public var start: AxisTime
     public var end: AxisTime
 
@@ -173,11 +170,11 @@ public struct Allowance: Hashable, Sendable, BitwiseCopyable {
         self.end = end
     }
 
-    /// Whether an owner can have handed this out.
+    /// Whether an owner could have handed this out.
     var isPossible: Bool { start.isPoint && end.isPoint && start < end && length <= Limit.maximumTolerance }
 }
 
-extension Allowance {
+extension AxisSpan {
     /// In nanoseconds of virtual time.
     package var length: Int64 { end - start }
 }
@@ -199,7 +196,7 @@ public struct AxisReading: Hashable, Sendable, BitwiseCopyable {
 public struct AnswerItem: Hashable, Sendable, BitwiseCopyable {
     public var range: RangeID
     public var id: BucketID
-    /// The `tat` by which the holder can refuse requests: one that would end beyond `axis + tau` cannot pass.
+    /// The `tat` that the holder can use to refuse requests: one that would end beyond `axis + tau` cannot pass.
     public var tat: AxisTime
     /// Whether the `tat` may fall again, because some of the tokens are reserved or have come back.
     public var mayFall: Bool
@@ -219,18 +216,18 @@ public struct Verdict: Hashable, Sendable, BitwiseCopyable {
     public enum Outcome: UInt8, Sendable, BitwiseCopyable {
         /// The first `admitted` of them pass. The others are over the limit.
         case decided = 0
-        /// The asked node does not own the range, or no longer does. The holder should ask the owner.
+        /// The node does not own the range, or no longer does. The holder should ask the owner.
         case notOwner = 1
         /// The owner cannot decide: it is cut off from the log, or too many requests wait there.
         case unknown = 2
-        /// The asked node was cut off from the owner and decided by the rule's `onIsolation`. The promise does not
-        /// cover this.
+        /// The node was cut off from the owner and decided by the rule's `onIsolation`. The promise does not cover
+        /// this.
         case isolated = 3
-        /// The asked node could not decide, because it is cut off from the owner.
+        /// The node could not decide, because it is cut off from the owner.
         case cutOff = 4
-        /// The asked node could not decide, because the owner did not answer in time.
+        /// The node could not decide, because the owner did not answer in time.
         case timeout = 5
-        /// The asked node could not decide, because too many requests wait there.
+        /// The node could not decide, because too many requests wait there.
         case overloaded = 6
     }
 
@@ -242,15 +239,14 @@ public struct Verdict: Hashable, Sendable, BitwiseCopyable {
     public var axis: AxisTime
     /// The bucket's `tat` after the last admitted request.
     public var tat: AxisTime
-    /// The `tat` by which the others were refused. It is ahead of ``tat`` for a holder that has had more than its
-    /// share.
+    /// The `tat` used to refuse the others. It is ahead of ``tat`` for a holder that has had more than its share.
     public var refusalTat: AxisTime
     /// The epoch of the spans, for requests that gather; 0 otherwise.
-    public var epoch: UInt64
+    public var epoch: UInt64 = 0
 
     public init(
         firstTicket: UInt64, count: UInt32, outcome: Outcome, admitted: UInt32 = 0, axis: AxisTime = .never,
-        tat: AxisTime = .never, refusalTat: AxisTime = .never, epoch: UInt64 = 0
+        tat: AxisTime = .never
     ) {
         self.firstTicket = firstTicket
         self.count = count
@@ -258,8 +254,7 @@ public struct Verdict: Hashable, Sendable, BitwiseCopyable {
         self.admitted = admitted
         self.axis = axis
         self.tat = tat
-        self.refusalTat = refusalTat
-        self.epoch = epoch
+        refusalTat = tat
     }
 }
 
@@ -344,7 +339,7 @@ extension Report {
                     throw InvalidValue("a wait of \(group.maximumWait) ns")
                 }
                 if group.purpose != .take, group.gathers || group.time == 0 {
-                    throw InvalidValue("a \(group.purpose) that gathers or does nothing")
+                    throw InvalidValue("a \(group.purpose) must not gather or have a time of 0")
                 }
                 if !(0...item.terms.tolerance).contains(group.closed) {
                     throw InvalidValue("\(group.closed) ns closed")

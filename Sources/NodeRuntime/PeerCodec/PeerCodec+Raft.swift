@@ -74,7 +74,7 @@ extension PeerCodec {
         case .heartbeatResponse(let sequence, let context):
             precondition(context.count <= RaftNode.maximumContextBytes, "a heartbeat context of \(context.count) bytes")
             writer.write(sequence)
-            // The leader reads a node's report here, and an old one only the first part.
+            // The leader reads a node's report here. An older leader reads only the first part.
             writer.write(counted: version == .old ? Array(context.prefix(NodeReport.firstBytes)) : context)
         case .snapshotChunk(let chunk):
             writer.write(chunk, as: version)
@@ -251,12 +251,11 @@ extension ByteReader {
                 (reader: inout ByteReader) throws(DecodingFailure) -> NodeID in NodeID(try reader.read())
             }
             members = Membership(voters: voters)
-            guard members.voters.map(\.id) == voters else { throw DecodingFailure("voters in another order") }
+            guard members.voters.map(\.id) == voters else { throw DecodingFailure("voters out of order") }
         case .current: members = try Membership(encoded: try readCounted())
         }
         return SnapshotChunk(
-            index: index, term: term, members: members, totalBytes: try read(), checksum: try read(),
-            offset: try read(),
-            bytes: Array(try readCounted(limit: PeerCodec.Limits.snapshotChunkBytes)))
+            lastEntry: (index: index, term: term), members: members, totalBytes: try read(), checksum: try read(),
+            offset: try read(), bytes: Array(try readCounted(limit: PeerCodec.Limits.snapshotChunkBytes)))
     }
 }

@@ -47,7 +47,7 @@ struct BenchClientFleet {
         // Wait until all clients are connected and the first burst is over.
         try await Task.sleep(for: .seconds(4))
         let (cpu, start, messages) = (nodes.map(Self.cpuTime), SystemClock.now(), try await Self.messages())
-        try await Task.sleep(for: .seconds(seconds))
+        try await Bench.wait(for: "a fleet of clients", seconds: seconds)
         let (cpuAfter, end, messagesAfter) = (nodes.map(Self.cpuTime), SystemClock.now(), try await Self.messages())
         fleet.stop()
         await running.value

@@ -287,7 +287,7 @@ struct Bench: AsyncParsableCommand {
                 var before: [[Int]] = []
                 for node in cluster.nodes { before.append(await counters(node, names)) }
                 let cpu = cpuSeconds()
-                try await Task.sleep(for: .seconds(min(seconds, 600)))
+                try await Bench.wait(for: "idle nodes", seconds: min(seconds, 600))
                 let used = cpuSeconds() - cpu
                 say(
                     String(

@@ -42,12 +42,12 @@ extension Bench {
     }
 }
 
-/// `millrace bench failover`: three processes, of which one after the other is killed.
+/// `millrace bench failover`: three processes, killed one after the other.
 private final class BenchFailover {
     private static let keys = 16
     private let folder = FileManager.default.temporaryDirectory.appending(path: "millrace-failover-\(getpid())")
     private let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-    /// By the number of the node.
+    /// The processes by node number.
     private var processes: [Int: Process] = [:]
 
     func run(kills: Int) async throws {

@@ -7,7 +7,7 @@ import NIOCore
 import SwiftProtobuf
 
 extension Bench {
-    /// Envoy's rate limit service beside a server that answers a constant.
+    /// Envoy's rate limit service compared with a server that returns a constant.
     struct GRPC: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "grpc",
@@ -60,7 +60,7 @@ extension Bench {
             }
         }
 
-        /// The calls in a second that each server answers if nearly every one is for another user.
+        /// The calls per second that each server answers when nearly every call is for a different user.
         private func measureRandom(_ ports: [Int], group: any EventLoopGroup) async throws -> [Double] {
             let (user, connections) = ("######", 4)
             let message = try GRPC.request(user: user)
@@ -89,7 +89,7 @@ extension Bench {
             return try request.serializedBytes()
         }
 
-        /// What the reference answers: as long as the real answer.
+        /// The reference's response, which has the same length as the real one.
         private static var answer: [UInt8] {
             get throws {
                 var (response, status) = (RateLimitResponse(), RateLimitResponse.DescriptorStatus())

@@ -30,7 +30,7 @@ struct BenchIdleConnections {
         await cluster.stop()
     }
 
-    /// Opens the idle connections, some at a time. Each has asked once.
+    /// Opens the idle connections, a few at a time. Each makes one request.
     private func connect(_ port: Int, _ group: any EventLoopGroup) async throws -> [any Channel] {
         var channels: [any Channel] = []
         while channels.count < idle {

@@ -22,7 +22,7 @@ struct BenchReaders {
         await cluster.stop()
     }
 
-    /// Connects the readers. Each has got its first event.
+    /// Connects the readers, and waits for each one's first event.
     private func connect(_ port: Int, _ group: any EventLoopGroup) async throws -> [any Channel] {
         var channels: [any Channel] = []
         for _ in 0..<readers {
@@ -41,7 +41,7 @@ struct BenchReaders {
     }
 }
 
-/// Asks for events, and reads them without looking at what they say.
+/// Subscribes to events and discards them.
 private final class EventReader: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer

@@ -25,12 +25,13 @@ struct GRPCLoad {
         return [0, UInt8(length >> 8), UInt8(length & 0xFF), type, flags] + id + payload
     }
 
-    /// Begins a connection: no settings, the answer to those of the server, and room for any number of answers.
+    /// The connection preface: empty settings, an acknowledgement of the server's settings, and a window for any number
+    /// of responses.
     private static let beginning: [UInt8] =
         Array("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".utf8) + frame(4, []) + frame(4, [], flags: 0x1)
         + frame(8, [0x7F, 0xFF, 0, 0])
 
-    /// The header fields, without compression but for the numbers of usual names (RFC 7541, appendix A).
+    /// The header fields, uncompressed except for names in the static table (RFC 7541, appendix A).
     private static let head: [UInt8] =
         [0x83, 0x86] + field([0x04], "/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit")
         + field([0x01], "127.0.0.1") + field([0x0F, 0x10], "application/grpc")

@@ -5,7 +5,7 @@ import MillraceServer
 struct H2Load {
     struct Result {
         var perSecond: Double
-        /// The time that 99 % of the calls took at most, in milliseconds.
+        /// The 99th percentile of the latency, in milliseconds.
         var p99: Double
     }
 

@@ -1,6 +1,6 @@
 import Foundation
 
-/// A program of others that a measurement uses as its load or its reference.
+/// A third-party program that a measurement uses as its load or its reference.
 struct InstalledProgram {
     let url: URL
 
@@ -12,7 +12,7 @@ struct InstalledProgram {
         url = URL(filePath: path)
     }
 
-    /// Runs it to its end, and returns all that it has printed.
+    /// Runs it to completion and returns its output.
     func output(_ arguments: [String]) throws -> String {
         let (process, pipe) = (Process(), Pipe())
         process.executableURL = url

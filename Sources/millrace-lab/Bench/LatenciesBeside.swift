@@ -26,7 +26,7 @@ struct LatenciesBeside {
         var (alone, beside): ([PacedLoad.Result], [PacedLoad.Result]) = ([], [])
         for round in 0..<load.rounds {
             Bench.tell("with and without \(others)", round: round, of: load.rounds)
-            // They take turns at coming first.
+            // Alternate which one runs first.
             for isBeside in round.isMultiple(of: 2) ? [false, true] : [true, false] {
                 let channels = isBeside ? try await connect(clients) : []
                 let result = try await measure(cluster, clients)

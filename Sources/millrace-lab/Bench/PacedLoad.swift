@@ -4,8 +4,8 @@ import NIOPosix
 
 /// A steady load: each connection sends a request at fixed times, whether or not the last one has been answered.
 ///
-/// An answer's latency counts from the time at which its request was due. So a server that stands still cannot hide
-/// that by slowing the load down.
+/// An answer's latency counts from the time at which its request was due. So a stalled server cannot hide that by
+/// slowing the load down.
 struct PacedLoad {
     var port: Int
     var connections: Int

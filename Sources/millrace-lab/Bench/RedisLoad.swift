@@ -17,7 +17,7 @@ struct RedisLoad {
     func run(port: Int, _ load: Bench.Load, _ group: any EventLoopGroup) async throws -> Double {
         if let program = RedisLoad.program {
             return try await Task.detached {
-                // It takes a number of requests and no time. A short run says how many are needed.
+                // It takes a request count, not a duration. A short run estimates the count.
                 let rate = try run(program, requests: 10_000, port: port, load)
                 return try run(program, requests: max(1, Int(rate * load.seconds)), port: port, load)
             }.value

@@ -14,7 +14,7 @@ struct RingMember: Sendable {
     }
 
     /// What a member knows at the end.
-    struct Report: Sendable {
+    struct Tally: Sendable {
         var place: Int
         var sent = 0
         var received = 0
@@ -51,13 +51,13 @@ struct RingMember: Sendable {
     let inbox: AsyncStream<Event>
     /// Called when the connection to the next member is open or has failed.
     let isConnected: @Sendable () -> Void
-    /// Called whenever this member believes in another leader.
+    /// Called whenever this member's view of the leader changes.
     let tell: @Sendable (Int, UInt64?) -> Void
 
     /// Takes part until the inbox ends.
-    func run(_ start: Elector) async -> Report {
+    func run(_ start: Elector) async -> Tally {
         var elector = start
-        var report = Report(place: place)
+        var tally = Tally(place: place)
         var connections: [Int: any Channel] = [:]
         // A neighbour's message may arrive before the start. Keep it until then. Otherwise the number of messages would
         // depend on timing.
@@ -70,36 +70,36 @@ struct RingMember: Sendable {
             case .start:
                 let waiting = early ?? []
                 early = nil
-                for event in [event] + waiting { await carryOut(event, &elector, &report, &connections) }
+                for event in [event] + waiting { await carryOut(event, &elector, &tally, &connections) }
             case .frame, .tick:
                 if early != nil {
                     early!.append(event)
                 } else {
-                    await carryOut(event, &elector, &report, &connections)
+                    await carryOut(event, &elector, &tally, &connections)
                 }
             }
         }
         for channel in connections.values { try? await channel.close() }
-        if case .repaired(let ring) = elector { report.suspects = ring.suspects.indices.filter { ring.suspects[$0] } }
-        return report
+        if case .repaired(let ring) = elector { tally.suspects = ring.suspects.indices.filter { ring.suspects[$0] } }
+        return tally
     }
 
     private func carryOut(
-        _ event: Event, _ elector: inout Elector, _ report: inout Report, _ connections: inout [Int: any Channel]
+        _ event: Event, _ elector: inout Elector, _ tally: inout Tally, _ connections: inout [Int: any Channel]
     ) async {
         if case .frame(let frame) = event {
-            report.received += 1
-            if frame.from == (place + ports.count - 1) % ports.count { report.heardPredecessor = true }
+            tally.received += 1
+            if frame.from == (place + ports.count - 1) % ports.count { tally.heardPredecessor = true }
         }
         for (target, frame) in handle(event, &elector) {
-            report.sent += 1
+            tally.sent += 1
             guard let channel = await connection(to: target, &connections) else { continue }
             var buffer = channel.allocator.buffer(capacity: RingFrame.bytes)
             frame.encode(into: &buffer)
             channel.writeAndFlush(buffer, promise: nil)
         }
-        if elector.leader != report.leader {
-            report.leader = elector.leader
+        if elector.leader != tally.leader {
+            tally.leader = elector.leader
             tell(place, elector.leader)
         }
     }

@@ -9,7 +9,7 @@ struct SocketRing {
         var leader: UInt64?
         /// The time from the start until all members knew the leader.
         var took: Duration
-        var reports: [RingMember.Report]
+        var tallies: [RingMember.Tally]
     }
 
     private enum Word: Sendable {
@@ -52,7 +52,7 @@ struct SocketRing {
         let (words, tell) = AsyncStream.makeStream(of: Word.self)
         let clock = ContinuousClock()
         var beliefs: [UInt64?] = Array(repeating: nil, count: uids.count)
-        let (reports, leader, took) = await withTaskGroup(of: RingMember.Report?.self) { tasks in
+        let (tallies, leader, took) = await withTaskGroup(of: RingMember.Tally?.self) { tasks in
             for place in uids.indices {
                 let member = RingMember(
                     place: place, ports: ports, group: group, inbox: inboxes[place],
@@ -98,16 +98,16 @@ struct SocketRing {
             }
             let took = began.duration(to: clock.now)
             for continuation in all { continuation.finish() }
-            var reports: [RingMember.Report] = []
+            var tallies: [RingMember.Tally] = []
             // The members' tasks end with their inboxes. The other tasks end when they are cancelled.
-            while reports.count < uids.count, let finished = await tasks.next() {
-                if let report = finished { reports.append(report) }
+            while tallies.count < uids.count, let finished = await tasks.next() {
+                if let tally = finished { tallies.append(tally) }
             }
             tasks.cancelAll()
-            return (reports.sorted { $0.place < $1.place }, leader, took)
+            return (tallies.sorted { $0.place < $1.place }, leader, took)
         }
         for listener in listeners { try? await listener.close() }
-        return Result(leader: leader, took: took, reports: reports)
+        return Result(leader: leader, took: took, tallies: tallies)
     }
 
     private func elector(_ place: Int) -> RingMember.Elector {

@@ -84,7 +84,7 @@ struct LCRCommand: AsyncParsableCommand {
                         .utf8))
             throw ExitCode(1)
         }
-        let sent = result.reports.reduce(0) { $0 + $1.sent }
+        let sent = result.tallies.reduce(0) { $0 + $1.sent }
         guard let leader = result.leader else {
             say(excuse(result, uids))
             throw ExitCode(1)
@@ -93,9 +93,9 @@ struct LCRCommand: AsyncParsableCommand {
         say(
             "member \(uids.firstIndex(of: leader)! + 1) (UID \(leader)) leads: known to \(answering) of \(nodes) after "
                 + milliseconds(result.took))
-        let skipped = Set(result.reports.flatMap(\.suspects)).sorted()
+        let skipped = Set(result.tallies.flatMap(\.suspects)).sorted()
         for place in skipped {
-            let by = result.reports.filter { $0.suspects.contains(place) }.map { "\($0.place + 1)" }
+            let by = result.tallies.filter { $0.suspects.contains(place) }.map { "\($0.place + 1)" }
             say("member \(place + 1) never answered: skipped by \(by.joined(separator: ", "))")
         }
         say(
@@ -112,11 +112,11 @@ struct LCRCommand: AsyncParsableCommand {
     /// Why nobody was elected, as far as the members know.
     private func excuse(_ result: SocketRing.Result, _ uids: [UInt64]) -> String {
         var lines = ["no leader after \(timeout) s"]
-        for report in result.reports where !report.heardPredecessor && nodes > 1 {
-            let before = (report.place + nodes - 1) % nodes
-            let given = result.reports[before].received
+        for tally in result.tallies where !tally.heardPredecessor && nodes > 1 {
+            let before = (tally.place + nodes - 1) % nodes
+            let given = result.tallies[before].received
             lines.append(
-                "  member \(before + 1) (UID \(uids[before])) never answered: it took \(given) messages, and member \(report.place + 1), "
+                "  member \(before + 1) (UID \(uids[before])) never answered: it took \(given) messages, and member \(tally.place + 1), "
                     + "which is next to it, heard nothing")
         }
         if lines.count == 1 { lines.append("  all members answered: give it more time with --timeout") }

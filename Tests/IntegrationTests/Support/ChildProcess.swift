@@ -2,6 +2,9 @@ import Glibc
 import Synchronization
 
 /// A process that never outlives the test. A watchdog kills it even if the test process itself is killed.
+///
+/// Tests must not use Foundation's `Process` beside it. That class learns of an exit through a socket which the child
+/// inherits. If `closeOnSpawn` marks this socket first, `waitUntilExit` can hang forever.
 final class ChildProcess: Sendable {
     /// How a process ended.
     enum End: Equatable, Sendable {

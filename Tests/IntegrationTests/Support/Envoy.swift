@@ -123,9 +123,9 @@ final class Envoy {
                   typed_extension_protocol_options:
                     envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
                       "@type": \(types).upstreams.http.v3.HttpProtocolOptions
-                      explicit_http_config: {http2_protocol_options: {}}
+                      explicit_http_config: {http2_protocol_options: {connection_keepalive: {interval: 1s, timeout: 5s}}}
                   health_checks:
-                    - {timeout: 5s, interval: 1s, unhealthy_threshold: 1, healthy_threshold: 1, grpc_health_check: {}}
+                    - {timeout: 5s, interval: 1s, no_traffic_interval: 1s, unhealthy_threshold: 1, healthy_threshold: 1, grpc_health_check: {}}
                   # Even if all nodes seem ill, they are asked.
                   load_assignment:
                     cluster_name: millrace

@@ -72,7 +72,7 @@ private final class Worker: Sendable {
     }
 
     /// The maximum time to wait for answers after the last request.
-    private static let patience: Int64 = 1_500_000_000
+    private static let timeout: Int64 = 1_500_000_000
 
     private func run() {
         let start = MachineClock.now()
@@ -92,7 +92,7 @@ private final class Worker: Sendable {
                 }
                 if isFinishing { finishingSince = now }
             }
-            if let since = finishingSince, now - since > Worker.patience || lanes.allSatisfy(\.isIdle) { break }
+            if let since = finishingSince, now - since > Worker.timeout || lanes.allSatisfy(\.isIdle) { break }
             var polled = lanes.map { pollfd(fd: $0.descriptor, events: Int16(POLLIN), revents: 0) }
             _ = poll(&polled, nfds_t(polled.count), 2)
             for i in lanes.indices where polled[i].fd >= 0 && polled[i].revents != 0 { lanes[i].receive(into: &record) }

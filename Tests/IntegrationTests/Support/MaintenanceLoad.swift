@@ -28,7 +28,7 @@ final class MaintenanceLoad {
         self.cluster = cluster
         load = LoadGenerator(streams + [.ping], at: nodes)
         // Until then, the slow keys live on their bursts.
-        pause(seconds: 2)
+        pause(seconds: Self.isLong ? 5 : 2)
         try step("nothing happens") {}
     }
 
@@ -58,6 +58,8 @@ final class MaintenanceLoad {
                     + "\(outcomes.count { $0.kind == .error }) errors, \(outcomes.count { $0.kind == .lost }) "
                     + "unanswered, slowest PING \(milliseconds(ping))")
             #expect(pause < (step.isCrash ? generousPause : generousPlannedPause), "\(step.name)")
+            // A long run has a quiet machine, so the promised pauses hold without any allowance.
+            if Self.isLong { #expect(pause <= (step.isCrash ? 1_200_000_000 : 100_000_000), "\(step.name)") }
         }
         let uses = streams.indices.map { record.use(of: $0, from: 0, to: .max, startsFull: true) }
         let ideal = uses.reduce(0) { $0 + $1.idealAtSending }

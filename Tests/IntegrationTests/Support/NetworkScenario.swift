@@ -1,3 +1,5 @@
+import Foundation
+
 /// Something that happens to the network of a cluster, and how much harm it may do.
 struct NetworkScenario: Sendable {
     /// The cluster when the scenario begins.
@@ -10,6 +12,9 @@ struct NetworkScenario: Sendable {
         func node(_ id: Int) -> ClusterHarness.Node { cluster.nodes[id - 1] }
     }
 
+    /// Whether faults last as long as real ones, and the bars hold without any allowance for a busy machine.
+    static let isLong = ProcessInfo.processInfo.environment["MILLRACE_LONG"] != nil
+
     let name: String
     /// How long the network stays as `begin` has left it, in seconds.
     let seconds: Double
@@ -17,7 +22,8 @@ struct NetworkScenario: Sendable {
     let maximumPause: Double
     /// The same for a key with a token a second, beyond that second.
     let maximumScarcePause: Double
-    /// The maximum time from the repair of the network to the last error at any node, in seconds.
+    /// The maximum time from the repair of the network until every node admits again and gives no more errors,
+    /// in seconds.
     let maximumRecovery: Double
     /// Breaks something, and returns the nodes that are cut off from the majority.
     let begin: @Sendable (Scene) throws -> Set<Int>
@@ -41,12 +47,14 @@ struct NetworkScenario: Sendable {
         var recovery: Int64 = 0
         /// The longest time that any node needed to answer a `PING`. A busy machine delays everything by as much.
         var delay: Int64 = 0
+        /// How long the cluster was watched beyond the bar for its recovery.
+        var overtime: Int64 = 0
         var violations: [String] = []
         /// The part of all requests that ended with an error or without an answer.
         var failed = 0.0
 
         var description: String {
-            "longest pauses \(milliseconds(pause)) and \(milliseconds(scarcePause)), last error after"
+            "longest pauses \(milliseconds(pause)) and \(milliseconds(scarcePause)), normal after"
                 + " \(milliseconds(recovery)), PING took \(milliseconds(delay))"
         }
     }
@@ -55,13 +63,17 @@ struct NetworkScenario: Sendable {
     private static let steps = 5.0
 
     func isWithinBars(_ result: Result) -> Bool {
-        let slack = Double(result.delay) * Self.steps
+        let slack = Self.isLong ? 0 : Double(result.delay) * Self.steps
         return Double(result.pause) < maximumPause * 1e9 + slack
             && Double(result.scarcePause) < maximumScarcePause * 1e9 + slack
-            && Double(result.recovery) < maximumRecovery * 1e9 + slack
+            // A cluster that never recovers has its last error when the watching ends.
+            && Double(result.recovery) <= maximumRecovery * 1e9 + min(slack, Double(result.overtime) / 2)
     }
 
-    func run(_ streams: [Stream], on cluster: ClusterHarness, in network: TestNetwork) throws -> Result {
+    /// Runs the scenario, and watches the cluster for `overtime` seconds longer than it may need to recover.
+    func run(
+        _ streams: [Stream], on cluster: ClusterHarness, in network: TestNetwork, overtime: Double = 0.1
+    ) throws -> Result {
         try cluster.waitUntilWhole()
         let scene = Scene(cluster: cluster, network: network, leader: try cluster.leader().id)
         let load = LoadGenerator(streams + [.ping], at: cluster.nodes)
@@ -76,12 +88,12 @@ struct NetworkScenario: Sendable {
         try network.heal()
         let healed = MachineClock.now()
         let fallen = Set(cluster.nodes.filter { !$0.isRunning }.map(\.id))
-        pause(seconds: maximumRecovery + 0.1)
+        pause(seconds: maximumRecovery + overtime)
         let end = MachineClock.now()
         let record = load.stop()
         for id in fallen { try cluster.start(scene.node(id)) }
 
-        var result = Result(violations: record.violations)
+        var result = Result(overtime: Int64(overtime * 1e9), violations: record.violations)
         let failed = record.count(.error) + record.count(.lost)
         result.failed = Double(failed) / Double(max(1, record.outcomes.count - record.count(.echoed)))
         let connected = Set(cluster.nodes.map(\.id)).subtracting(cutOff)
@@ -94,6 +106,12 @@ struct NetworkScenario: Sendable {
             } else {
                 let longest = connected.map { record.longestPause(of: i, at: [$0], from: start, to: end) }.max()!
                 result.pause = max(result.pause, longest)
+            }
+        }
+        // A node that refuses everything, or does not answer, gives no errors either.
+        for (i, stream) in streams.enumerated() where !stream.isScarce {
+            for node in cutOff.subtracting(fallen) {
+                result.recovery = max(result.recovery, record.longestPause(of: i, at: [node], from: healed, to: end))
             }
         }
         for outcome in record.outcomes where !fallen.contains(outcome.node) {

@@ -14,7 +14,8 @@ struct PageFigures {
             names.map { ((traffic[list] as? [[String: Any]])?.first?[$0] as? NSNumber)?.doubleValue ?? .nan }
         }
         let rule = figures("rules", "limitedPerSecond", "allowedPerSecond", "unavailablePerSecond")
-        let key = figures("keys", "refusedPerSecond", "admittedPerSecond", "tokens", "limit", "holders")
+        let key = figures(
+            "keys", "refusedPerSecond", "admittedPerSecond", "tokens", "limit", "holders", "range", "owner")
         let requests = rule.reduce(0, +)
         let shares = figures("rules", "limitedPerSecond", "inPlacePerSecond").map { 100 * $0 / requests }
         expected = [requests] + shares + key + rule

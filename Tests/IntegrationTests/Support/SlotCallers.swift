@@ -133,7 +133,7 @@ final class SlotCallers: Sendable {
             if MachineClock.now() < ended.possession.to {
                 record.lost.append("slot \(ended.possession.slot), generation \(ended.possession.generation)")
             }
-        case .integer: held[i].possession.to = sent + held[i].lease
+        case .integer(let lease): held[i].possession.to = sent + lease * 1_000_000
         case let answer: throw HarnessError("\(answer)")
         }
     }

@@ -11,6 +11,9 @@ final class TestNetwork {
     private var isDelaying = false
     /// The percentage of packets that are still lost after ``heal()``.
     var lastingLoss = 0
+    /// Whether this process delays packets, and not the kernel. That needs no netem, but a machine with time to spare.
+    var delaysItself = false
+    private var delayLine: DelayLine?
 
     /// Whether this machine can have such a network. Prints the reason if not.
     static let isPossible: Bool = {
@@ -46,6 +49,7 @@ final class TestNetwork {
     deinit { remove() }
 
     private func remove() {
+        delayLine?.stop()
         for node in 1...count {
             try? ip("link del \(name)v\(node)")
             try? ip("netns del \(name)-\(node)")
@@ -95,12 +99,25 @@ final class TestNetwork {
 
     /// Delays all packets that leave a node. Throws ``NotPossible`` if the kernel cannot do that.
     func delay(milliseconds: Int) throws {
+        if delaysItself { return try routeThroughDelayLine(milliseconds: milliseconds) }
         for node in 1...count {
             let command = try self.command(at: node, Self.required("tc"))
             let change = "qdisc add dev eth0 root netem delay \(milliseconds)ms".split(separator: " ").map(String.init)
             do { try run(command[0], Array(command.dropFirst()) + change) } catch { throw NotPossible() }
         }
         isDelaying = true
+    }
+
+    private func routeThroughDelayLine(milliseconds: Int) throws {
+        delayLine = try DelayLine(devices: (1...count).map { "\(name)t\($0)" }, milliseconds: milliseconds)
+        for node in 1...count {
+            try ip("link set \(name)t\(node) netns \(name)-\(node)")
+            try ip("-n \(name)-\(node) link set \(name)t\(node) up")
+        }
+        // This route covers the nodes, and leaves out the test's own address.
+        for node in 1...count {
+            try ip("-n \(name)-\(node) route add 10.77.0.0/25 dev \(name)t\(node) src \(address(of: node))")
+        }
     }
 
     struct NotPossible: Error {}
@@ -115,6 +132,7 @@ final class TestNetwork {
     func heal() throws {
         for node in 1...count { try change(at: node, "flush chain inet faults arriving") }
         if lastingLoss > 0 { try lose(percent: lastingLoss) }
+        delayLine?.stop()
         guard isDelaying else { return }
         isDelaying = false
         for node in 1...count { try ip("netns exec \(name)-\(node) tc qdisc del dev eth0 root") }

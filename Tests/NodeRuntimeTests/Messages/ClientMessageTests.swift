@@ -10,7 +10,7 @@ import TestSupport
 
 /// The messages between embedded clients and nodes.
 struct ClientMessageTests {
-    private static let kinds = 10
+    private static let kinds = 11
 
     private func message(_ kind: Int, _ generator: inout SplitMix64) throws -> ClientMessage {
         switch kind {
@@ -24,8 +24,9 @@ struct ClientMessageTests {
             return .rules(
                 ClientRules(
                     node: Tenant(node: NodeID(generator.number()), incarnation: generator.number()),
-                    cluster: generator.number(), secretHigh: generator.number(), secretLow: generator.number(),
-                    rho: generator.number(), version: generator.number(), part: generator.number(),
+                    cluster: ClientRules.Cluster(
+                        id: generator.number(), secretHigh: generator.number(), secretLow: generator.number(),
+                        rho: generator.number()), version: generator.number(), part: generator.number(),
                     parts: generator.number(),
                     rules: Array(
                         repeating: VersionedRule(rule: rule, version: generator.number(), previous: [earlier]),
@@ -43,8 +44,23 @@ struct ClientMessageTests {
         case 6: return .slotWanted(SlotID(from: &generator))
         case 7: return .record(sampled: generator.chance(oneIn: 2) ? nil : generator.number(UInt32.self))
         case 8: return .recorded(generator.bytes(upTo: 20))
+        case 9:
+            var figures = ClientFigures()
+            for i in 0..<generator.below(3) {
+                figures.add(RuleDecisions(allowed: generator.number(), limited: 2, shadowed: 3), ofRule: "r\(i)")
+                figures.add(delay: generator.number())
+            }
+            return .figures(figures)
         default: return .goodbye
         }
+    }
+
+    @Test("Figures have a limited number of delays")
+    func manyDelays() throws {
+        var figures = ClientFigures()
+        for _ in 0...ClientFigures.maximumDelays { figures.add(delay: 1_000) }
+        #expect(figures.delays.count == ClientFigures.maximumDelays)
+        #expect(try ClientCodec.decode(ClientCodec.encode(.figures(figures))[...]) == .figures(figures))
     }
 
     @Test("Every kind of message can be encoded and decoded", arguments: 0..<kinds)
@@ -97,7 +113,7 @@ struct ClientMessageTests {
 
     @Test("Messages that no correct client sends are refused with a reason")
     func clientMistakes() {
-        let terms = BucketTerms(emissionInterval: 1_000, tolerance: 100_000, unit: 1, exact: false)
+        let terms = BucketTerms(emissionInterval: 1_000, tolerance: 100_000, unit: 1, isExact: false)
         func refusal(of message: ClientMessage) -> String? {
             do { try message.validateFromClient() } catch { return error.description }
             return nil
@@ -105,8 +121,8 @@ struct ClientMessageTests {
         func refusal(_ change: (inout ReportItem) -> Void) -> String? {
             var item = ReportItem(
                 range: RangeID(1), id: BucketID(high: 1, low: 2), terms: terms,
-                waiting: [WaitingGroup(firstTicket: 1, count: 1, time: 1_000, maximumWait: 0)],
-                name: ItemName(rule: Array("r".utf8), version: 1, key: [1]))
+                waiting: [WaitingGroup(firstTicket: 1, count: 1, time: 1_000, maximumWait: 0)])
+            item.name = ItemName(rule: Array("r".utf8), version: 1, key: [1])
             change(&item)
             return refusal(of: .report(Report(conversation: 1, number: 1, verdictsSeen: 0, items: [item])))
         }

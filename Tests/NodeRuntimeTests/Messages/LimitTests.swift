@@ -11,16 +11,17 @@ import Testing
 /// Our own sender would trap beyond a limit. So the tests raise the count of a message at its limit, and append the
 /// bytes of one more element.
 struct LimitTests {
-    private static let terms = BucketTerms(emissionInterval: 1_000, tolerance: 100_000, unit: 1, exact: false)
+    private static let terms = BucketTerms(emissionInterval: 1_000, tolerance: 100_000, unit: 1, isExact: false)
     private static let id = BucketID(high: 1, low: 2)
 
     private func item(_ groups: Int = 0, predecessors: Int = 0) -> ReportItem {
-        ReportItem(
+        var item = ReportItem(
             range: RangeID(1), id: Self.id, terms: Self.terms,
-            predecessors: Array(
-                repeating: RuleDirectory.Predecessor(id: Self.id, emissionInterval: 1, unit: 1), count: predecessors),
             waiting: Array(
                 repeating: WaitingGroup(firstTicket: 1, count: 1, time: 1_000, maximumWait: 0), count: groups))
+        item.predecessors = Array(
+            repeating: RuleDirectory.Predecessor(id: Self.id, emissionInterval: 1, unit: 1), count: predecessors)
+        return item
     }
 
     private func report(_ items: [ReportItem]) -> PeerMessage {
@@ -139,7 +140,7 @@ struct LimitTests {
             raft(.heartbeatResponse(sequence: 1, context: Array(repeating: 7, count: RaftNode.maximumContextBytes))),
             countAt: 34, as: UInt32.self, elementBytes: 1)
         let piece = SnapshotChunk(
-            index: 1, term: 1, members: Membership(), totalBytes: 1, checksum: 1, offset: 0,
+            lastEntry: (index: 1, term: 1), members: Membership(), totalBytes: 1, checksum: 1, offset: 0,
             bytes: Array(repeating: 7, count: PeerCodec.Limits.snapshotChunkBytes))
         try check(raft(.snapshotChunk(piece)), countAt: 83, as: UInt32.self, elementBytes: 1)
     }
@@ -166,7 +167,7 @@ struct LimitTests {
         #expect(size([heavy]) == size([item(1)]))
         heavy.weight = 2
         #expect(size([heavy]) == size([item(1)]) + 4)
-        heavy.terms.reserve = 1_000
+        heavy.terms.criticalReserve = 1_000
         heavy.waiting[0].closed = 1_000
         #expect(size([heavy]) == size([item(1)]) + 20)
     }

@@ -75,7 +75,7 @@ extension SplitMix64 {
         case 9:
             .snapshotChunk(
                 SnapshotChunk(
-                    index: number(), term: number(), members: members(), totalBytes: number(),
+                    lastEntry: (index: number(), term: number()), members: members(), totalBytes: number(),
                     checksum: number(), offset: number(), bytes: bytes(upTo: 60)))
         case 10: .snapshotResponse(index: number(), snapshotTerm: number(), offset: number(), received: number())
         case 11: .staleTerm
@@ -91,6 +91,7 @@ extension SplitMix64 {
     private mutating func reportItem() -> ReportItem {
         var item = plainItem()
         guard chance(oneIn: 3) else { return item }
+        item.reportsSpent = item.want > 0
         item.settlement = Settlement(
             asOf: AxisReading(range: item.range, epoch: number(), axis: axis()),
             spans: list(upTo: 4) { SettledSpan(start: $0.axis(), end: $0.axis(), used: $0.number()) })
@@ -98,29 +99,37 @@ extension SplitMix64 {
     }
 
     private mutating func plainItem() -> ReportItem {
-        ReportItem(
+        var item = ReportItem(
             range: range(), id: id(),
             terms: BucketTerms(
-                emissionInterval: number(), tolerance: number(), unit: number(), exact: chance(oneIn: 2),
-                reserve: chance(oneIn: 2) ? 0 : number()),
-            predecessors: chance(oneIn: 2)
-                ? []
-                : list(upTo: Report.maximumPredecessors) { generator in
-                    RuleDirectory.Predecessor(
-                        id: generator.id(), emissionInterval: generator.number(), unit: generator.number())
-                },
-            used: number(), refused: number(), want: number(), weight: chance(oneIn: 2) ? 1 : number(),
-            waiting: list(upTo: 3) { $0.group() },
-            name: chance(oneIn: 2)
-                ? nil : ItemName(rule: bytes(upTo: Rule.maximumNameLength), version: number(), key: bytes(upTo: 60)))
+                emissionInterval: number(), tolerance: number(), unit: number(), isExact: chance(oneIn: 2),
+                criticalReserve: chance(oneIn: 2) ? 0 : number()))
+        item.predecessors =
+            chance(oneIn: 2)
+            ? []
+            : list(upTo: Report.maximumPredecessors) { generator in
+                RuleDirectory.Predecessor(
+                    id: generator.id(), emissionInterval: generator.number(), unit: generator.number())
+            }
+        item.used = number()
+        item.refused = number()
+        item.want = number()
+        item.weight = chance(oneIn: 2) ? 1 : number()
+        item.waiting = list(upTo: 3) { $0.group() }
+        item.name =
+            chance(oneIn: 2)
+            ? nil : ItemName(rule: bytes(upTo: Rule.maximumNameLength), version: number(), key: bytes(upTo: 60))
+        return item
     }
 
     mutating func group() -> WaitingGroup {
-        WaitingGroup(
+        var group = WaitingGroup(
             firstTicket: number(), count: number(UInt32.self) & 0x07ff_ffff, purpose: pick(Purpose.allCases),
-            time: number(), maximumWait: number(),
-            gathers: chance(oneIn: 2), priority: chance(oneIn: 2) ? .critical : .normal,
-            closed: chance(oneIn: 2) ? 0 : number())
+            time: number(), maximumWait: number())
+        group.gathers = chance(oneIn: 2)
+        group.priority = chance(oneIn: 2) ? .critical : .normal
+        group.closed = chance(oneIn: 2) ? 0 : number()
+        return group
     }
 
     mutating func answer() -> Answer {
@@ -142,9 +151,11 @@ extension SplitMix64 {
 
     mutating func verdict() -> Verdict {
         let tat = axis()
-        return Verdict(
+        var verdict = Verdict(
             firstTicket: number(), count: number(), outcome: Verdict.Outcome(rawValue: UInt8(below(7)))!,
-            admitted: number(),
-            axis: axis(), tat: tat, refusalTat: chance(oneIn: 2) ? tat : axis(), epoch: chance(oneIn: 2) ? 0 : number())
+            admitted: number(), axis: axis(), tat: tat)
+        verdict.refusalTat = chance(oneIn: 2) ? tat : axis()
+        verdict.epoch = chance(oneIn: 2) ? 0 : number()
+        return verdict
     }
 }

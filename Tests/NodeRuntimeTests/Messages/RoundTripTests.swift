@@ -55,7 +55,7 @@ struct RoundTripTests {
             ]
         let members = Membership(voters: [NodeID(1), NodeID(2), NodeID(3)])
         let expected = SnapshotChunk(
-            index: 40, term: 4, members: members, totalBytes: 2, checksum: 99, offset: 0, bytes: [7, 8])
+            lastEntry: (index: 40, term: 4), members: members, totalBytes: 2, checksum: 99, offset: 0, bytes: [7, 8])
         #expect(
             try PeerCodec.decode(chunk[...])
                 == .raft(Message(from: NodeID(1), to: NodeID(3), term: 5, body: .snapshotChunk(expected))))

@@ -55,8 +55,10 @@ final class StoreNode: ChannelInboundHandler {
 
     init(id: Int, peers: [SocketAddress], log: WriteAheadLog, restored: PersistedState, channel: any Channel) {
         // Every message has to fit into a datagram, as JSON.
-        let configuration = RaftNode.Configuration(
-            maximumBytesPerAppend: 8 << 10, maximumProposalBytes: 4 << 10, maximumSnapshotChunk: 8 << 10)
+        var configuration = RaftNode.Configuration()
+        configuration.maximumBytesPerAppend = 8 << 10
+        configuration.maximumProposalBytes = 4 << 10
+        configuration.maximumSnapshotChunk = 8 << 10
         raft = RaftNode(
             id: NodeID(UInt32(id)), voters: peers.indices.map { NodeID(UInt32($0 + 1)) }, configuration: configuration,
             restored: restored, seed: .random(in: 0 ... .max))

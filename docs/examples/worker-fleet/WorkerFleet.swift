@@ -48,7 +48,7 @@ struct Workers: Service {
 
     func run() async throws {
         // A call waits for its turn for up to a second. If that is too short, the job is put off.
-        let partner = OutgoingLimiter(client, rule: "partner", key: .shared("api-key-1"), patience: .seconds(1))
+        let partner = OutgoingLimiter(client, rule: "partner", key: .shared("api-key-1"), maximumWait: .seconds(1))
         let later = ReplayQueue<Int>(capacity: 1_000, whenFull: .refuse)
         let clock = ContinuousClock()
         let start = clock.now

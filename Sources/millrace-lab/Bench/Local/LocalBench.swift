@@ -8,7 +8,7 @@ import Synchronization
 /// Time is the thread's own processor time, so that interruptions do not count.
 enum LocalBench {
     /// The medians, in nanoseconds per operation.
-    struct Report: Sendable {
+    struct Results: Sendable {
         /// One hot key: a clock reading, the rule by its name, the keyed hash, and the decision from an allowance.
         var hotDecision: Double
         /// A clock reading, an uncontended lock around one addition, and the same keyed hash.
@@ -31,14 +31,14 @@ enum LocalBench {
         var description: String
     }
 
-    /// Runs all measurements. This takes some seconds, and 300 MB for a million keys.
+    /// Runs all measurements. This takes a few seconds, and 300 MB for a million keys.
     ///
     /// `rounds` rounds of `hotOperations` operations on the hot key and one pass over all `keys` keys, per variant.
     /// Throws if the tables cannot be filled.
     static func run(rounds: Int = 15, hotOperations: Int = 1_000_000, keys: Int = 1_000_000) throws(Failure)
-        -> Report
+        -> Results
     {
-        let hot = try HotKey()
+        let hot = try HotKeyBenchmark()
         let many = try ManyKeys(count: keys)
         var samples: [[Double]] = Array(repeating: [], count: 4)
         for round in 0...max(1, rounds) {
@@ -54,7 +54,7 @@ enum LocalBench {
         guard hot.isSound, many.isSound else {
             throw Failure(description: "a decision went wrong: the figures mean nothing")
         }
-        return Report(
+        return Results(
             hotDecision: medians[0], hotReference: medians[1], manyDecision: medians[2], manyReference: medians[3],
             keys: keys)
     }
@@ -71,7 +71,7 @@ enum LocalBench {
     }
 }
 
-extension LocalBench.Report: CustomStringConvertible {
+extension LocalBench.Results: CustomStringConvertible {
     var description: String {
         func figure(_ value: Double) -> String { "\((value * 100).rounded() / 100)" }
         return """

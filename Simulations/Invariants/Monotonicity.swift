@@ -4,7 +4,7 @@ import Raft
 
 /// In one process, the epoch, stamp and floor of a range never decrease. On one disk, acknowledged terms and votes
 /// never get lost (design, section 3).
-final class Monotony: Invariant {
+final class Monotonicity: Invariant {
     private struct Seen {
         var incarnation: UInt64
         var applied: UInt64 = 0
@@ -17,7 +17,7 @@ final class Monotony: Invariant {
     /// The highest term on each node's disk, over all its processes.
     @exclusivity(unchecked) private var terms: PerNode<UInt64> = PerNode()
 
-    init() { super.init("Monotony") }
+    init() { super.init("Monotonicity") }
 
     override func replacedDisk(_ node: Int, _ cluster: SimulatedCluster) { terms[node] = nil }
 

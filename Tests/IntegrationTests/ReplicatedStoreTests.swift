@@ -41,45 +41,31 @@ struct ReplicatedStoreTests {
 /// Three processes of the example, each with a folder of its own.
 private final class StoreCluster {
     let ports: [Int]
-    private let program: URL
-    private let folder: URL
-    private var processes: [Int: Process] = [:]
+    private let folder: TemporaryFolder
+    private var processes: [Int: ChildProcess] = [:]
 
     init() throws {
-        ports = try (0..<3).map { _ in try UDPSocket().port }
-        folder = FileManager.default.temporaryDirectory.appending(path: "replicated-store-\(UUID().uuidString)")
-        // Beside this test program.
-        let own = try FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
-        let candidates = [own, CommandLine.arguments[0]].map {
-            URL(filePath: $0).deletingLastPathComponent().appending(path: "replicated-store")
-        }
-        program = try #require(
-            candidates.first { FileManager.default.isExecutableFile(atPath: $0.path) }, "replicated-store is not built")
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        ports = try FreePorts.take(3)
+        folder = try TemporaryFolder()
     }
 
     func start(_ id: Int) throws {
-        let process = Process()
-        process.executableURL = program
-        process.arguments = ["\(id)", folder.appending(path: "\(id)").path] + ports.map(String.init)
-        // After each kill, the process prints what it has repaired.
-        process.standardOutput = FileHandle.nullDevice
-        try process.run()
-        processes[id] = process
+        let log = folder.file("\(id).log")
+        processes[id] = try ChildProcess(
+            Binary.path(of: "replicated-store"), ["\(id)", folder.file("\(id)")] + ports.map(String.init), output: log,
+            errors: log)
     }
 
     /// Sends `kill -9` and waits for the end of the process.
     func kill(_ id: Int) {
         guard let process = processes.removeValue(forKey: id) else { return }
-        Glibc.kill(process.processIdentifier, SIGKILL)
-        process.waitUntilExit()
+        process.destroy()
         // The signal must have ended the process, and not an error before it.
-        #expect(process.terminationReason == .uncaughtSignal && process.terminationStatus == SIGKILL)
+        #expect(process.ended == .signalled(SIGKILL), "\(Binary.text(of: folder.file("\(id).log")))")
     }
 
     func destroy() {
         for id in 1...3 { kill(id) }
-        try? FileManager.default.removeItem(at: folder)
     }
 }
 
@@ -116,27 +102,17 @@ private struct StoreClient {
     }
 }
 
-/// A socket on loopback with a port of its own.
+/// A socket that sends to ports on loopback.
 private final class UDPSocket {
     struct Failure: Error {}
 
     private let descriptor: Int32
-    let port: Int
 
     init() throws {
         descriptor = socket(AF_INET, Int32(SOCK_DGRAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
-        var patience = timeval(tv_sec: 0, tv_usec: 200_000)
-        setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &patience, socklen_t(MemoryLayout<timeval>.size))
-        var address = UDPSocket.loopback(port: 0)
-        var size = socklen_t(MemoryLayout<sockaddr_in>.size)
-        let (descriptor, length) = (descriptor, size)
-        let isBound = withUnsafeMutablePointer(to: &address) { pointer in
-            pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                bind(descriptor, $0, length) == 0 && getsockname(descriptor, $0, &size) == 0
-            }
-        }
-        port = Int(UInt16(bigEndian: address.sin_port))
-        guard isBound else { throw Failure() }
+        guard descriptor >= 0 else { throw Failure() }
+        var timeout = timeval(tv_sec: 0, tv_usec: 200_000)
+        setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &timeout, socklen_t(MemoryLayout<timeval>.size))
     }
 
     deinit { close(descriptor) }

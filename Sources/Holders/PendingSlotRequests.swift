@@ -3,8 +3,8 @@ import Slots
 
 /// An embedded client's requests about slots. Renewals and returns are sent again to the next node until they have an
 /// answer.
-struct SlotErrands {
-    private struct Errand {
+struct PendingSlotRequests {
+    private struct Entry {
         var request: SlotRequest
         var until: ClockTime
         /// When it was sent to the present node.
@@ -20,62 +20,62 @@ struct SlotErrands {
     /// How long a node may take to commit something, in nanoseconds. That is enough for an election.
     private static let silence: Int64 = 1_200_000_000
 
-    private var errands: [UInt64: Errand] = [:]
-    /// The numbers of those that the node does not know yet.
+    private var entries: [UInt64: Entry] = [:]
+    /// The numbers of the requests that have not been sent to this node yet.
     private var unsent: [UInt64] = []
     private var nextWithoutCaller = firstWithoutCaller
     /// When an answer last showed that the node can commit.
     private var heardAt = ClockTime(ns: .min / 2)
 
     mutating func add(_ request: SlotRequest, number: UInt64, until: ClockTime) {
-        errands[number] = Errand(request: request, until: until)
+        entries[number] = Entry(request: request, until: until)
         unsent.append(number)
     }
 
     /// Handles a connection to a new node. Returns the claims whose callers must ask again.
     ///
-    /// They need new ids. The earlier node gives back what a lost client has waited for, perhaps much later. Under the
-    /// same id, that would free a slot whose caller is at work.
+    /// The claims need new ids. The previous node gives back the slots that a disconnected client was waiting for,
+    /// perhaps much later. With the same id, that would free a slot that is in use.
     mutating func connected(now: ClockTime) -> [UInt64] {
-        let claims = errands.filter { $0.value.isClaim }.keys.sorted()
+        let claims = entries.filter { $0.value.isClaim }.keys.sorted()
         for number in claims { withdraw(number, now: now) }
-        unsent = errands.keys.sorted()
+        unsent = entries.keys.sorted()
         heardAt = now
         return claims
     }
 
     /// Whether the node seems to be stopped or cut off. A renewal keeps half of its time for another node.
     func isNodeSilent(now: ClockTime) -> Bool {
-        errands.values.contains { errand in
-            guard !errand.isClaim, let sentAt = errand.sentAt else { return false }
-            return now - max(sentAt, heardAt) > min(SlotErrands.silence, (errand.until - sentAt) / 2)
+        entries.values.contains { entry in
+            guard !entry.isClaim, let sentAt = entry.sentAt else { return false }
+            return now - max(sentAt, heardAt) > min(PendingSlotRequests.silence, (entry.until - sentAt) / 2)
         }
     }
 
-    /// Tests the node if callers wait and nothing is heard, since a full key is as silent as a stopped node. The test
-    /// gives back a slot that nobody has.
+    /// Probes a silent node while callers are waiting. Silence can mean that all slots are taken or that the node has
+    /// stopped. The probe gives back a slot that nobody holds.
     mutating func probe(now: ClockTime) {
-        guard errands.values.allSatisfy(\.isClaim), let first = errands.min(by: { $0.key < $1.key })?.value,
-            let sentAt = first.sentAt, now - max(sentAt, heardAt) > SlotErrands.silence
+        guard entries.values.allSatisfy(\.isClaim), let first = entries.min(by: { $0.key < $1.key })?.value,
+            let sentAt = first.sentAt, now - max(sentAt, heardAt) > PendingSlotRequests.silence
         else { return }
         heardAt = now
         giveBack(SlotID(high: ~first.request.id.high, low: first.request.id.low), now: now)
     }
 
-    /// Takes note of an answer. Returns the request; nil if nobody waits for the answer.
+    /// Handles an answer. Returns the request; nil if nobody waits for the answer.
     mutating func answered(_ number: UInt64, _ answer: SlotAnswer, now: ClockTime) -> SlotRequest? {
         switch answer {
         case .granted, .givenBack, .unknown: heardAt = now
         case .refused, .unavailable: break
         }
-        guard let errand = errands.removeValue(forKey: number), number < SlotErrands.firstWithoutCaller else {
+        guard let entry = entries.removeValue(forKey: number), number < PendingSlotRequests.firstWithoutCaller else {
             return nil
         }
-        return errand.request
+        return entry.request
     }
 
     mutating func withdraw(_ number: UInt64, now: ClockTime) {
-        guard let errand = errands.removeValue(forKey: number), case .take(let id, _, _, _, _) = errand.request else {
+        guard let entry = entries.removeValue(forKey: number), case .take(let id, _, _, _, _) = entry.request else {
             return
         }
         // The node may have granted it already.
@@ -84,24 +84,28 @@ struct SlotErrands {
 
     /// Gives a slot back for a caller that has gone. Nobody waits for the answer.
     mutating func giveBack(_ id: SlotID, now: ClockTime) {
-        add(.giveBack(id), number: nextWithoutCaller, until: now + SlotErrands.returnTime)
+        add(.giveBack(id), number: nextWithoutCaller, until: now + PendingSlotRequests.returnTime)
         nextWithoutCaller += 1
     }
 
-    /// Gives up requests that have waited for too long. Returns those that somebody waits for.
+    /// Times out overdue requests. Returns those that have a waiting caller.
     mutating func takeOverdue(now: ClockTime) -> [UInt64] {
-        guard !errands.isEmpty else { return [] }
-        let overdue = errands.filter { $0.value.until <= now }.keys.sorted()
+        guard !entries.isEmpty else { return [] }
+        let overdue = entries.filter { $0.value.until <= now }.keys.sorted()
         for number in overdue {
-            if number < SlotErrands.firstWithoutCaller { withdraw(number, now: now) } else { errands[number] = nil }
+            if number < PendingSlotRequests.firstWithoutCaller {
+                withdraw(number, now: now)
+            } else {
+                entries[number] = nil
+            }
         }
-        return overdue.filter { $0 < SlotErrands.firstWithoutCaller }
+        return overdue.filter { $0 < PendingSlotRequests.firstWithoutCaller }
     }
 
     mutating func takeUnsent(now: ClockTime) -> [(number: UInt64, request: SlotRequest)] {
         guard !unsent.isEmpty else { return [] }
         defer { unsent = [] }
-        for number in unsent { errands[number]?.sentAt = now }
-        return unsent.compactMap { number in errands[number].map { (number, $0.request) } }
+        for number in unsent { entries[number]?.sentAt = now }
+        return unsent.compactMap { number in entries[number].map { (number, $0.request) } }
     }
 }

@@ -3,7 +3,7 @@ import LimiterCore
 import Synchronization
 
 /// One key that is asked for again and again, and its reference.
-final class HotKey {
+final class HotKeyBenchmark {
     private let path: DecisionPath
     private let directory: RuleDirectory
     private let name = Array("requests-per-user".utf8)

@@ -72,7 +72,7 @@ extension SimulatedCluster {
         return found
     }
 
-    /// The state of a key at each living node, for people.
+    /// A human-readable description of a key's state at each living node.
     package func describe(rule: String, key: String) -> String {
         var lines: [String] = []
         for i in living {

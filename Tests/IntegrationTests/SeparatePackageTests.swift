@@ -57,27 +57,13 @@ import Testing
         try? files.copyItem(
             at: Self.root.appending(path: "Package.resolved"), to: package.appending(path: "Package.resolved"))
 
-        let (status, output) = try build(package)
-        #expect(status == 0, "\(output.suffix(4_000))")
-    }
-
-    private func build(_ package: URL) throws -> (status: Int32, output: String) {
-        let log = package.appending(path: "log")
-        _ = FileManager.default.createFile(atPath: log.path, contents: nil)
-        let process = Process()
-        process.executableURL = URL(filePath: "/usr/bin/env")
         // Other tests run at the same time, and some of them depend on time.
-        process.arguments = [
+        let command = [
             "nice", "swift", "build", "--skip-update", "--disable-index-store", "-debug-info-format", "none",
             "--package-path", package.path, "--scratch-path",
             Self.root.appending(path: ".build/separate-package").path,
         ]
-        process.environment = ProcessInfo.processInfo.environment.filter { !$0.key.hasPrefix("MILLRACE_") }
-        let output = try FileHandle(forWritingTo: log)
-        process.standardOutput = output
-        process.standardError = output
-        try process.run()
-        process.waitUntilExit()
-        return (process.terminationStatus, try String(contentsOf: log, encoding: .utf8))
+        let result = try Binary.run(program: "/usr/bin/env", command, within: 3_600)
+        #expect(result.code == 0, "\(result.output.suffix(4_000))\(result.errors.suffix(4_000))")
     }
 }

@@ -1,0 +1,75 @@
+import HTTPTypes
+import HummingbirdCore
+import NIOCore
+import NIOHTTP1
+import NIOHTTPTypes
+
+/// The requests of one connection that ``AcquireHandler`` passes on, and their answers.
+///
+/// Hummingbird has such a loop too. But on an idle connection, it keeps the last request and a deep stack.
+///
+/// `@unchecked Sendable`: the task of the connection waits while the task of a request uses ``parts``.
+final class RequestLoop: @unchecked Sendable {
+    typealias Responder = @Sendable (HTTPRequest, RequestLoop) async throws -> Void
+
+    let channel: any Channel
+    private var parts: NIOAsyncChannelInboundStream<HTTPRequestPart>.AsyncIterator
+    private let outbound: NIOAsyncChannelOutboundWriter<HTTPResponsePart>
+
+    /// Answers up to this length, in bytes, may follow each other before the event loop has seen them.
+    private static let shortAnswerBytes = 1 << 10
+
+    private init(
+        _ channel: any Channel, _ inbound: NIOAsyncChannelInboundStream<HTTPRequestPart>,
+        _ outbound: NIOAsyncChannelOutboundWriter<HTTPResponsePart>
+    ) {
+        self.channel = channel
+        self.outbound = outbound
+        parts = inbound.makeAsyncIterator()
+    }
+
+    /// Answers requests until the connection is closed.
+    static func run(on connection: HTTP1Channel.Value, _ respond: @escaping Responder) async throws {
+        try await connection.executeThenClose { inbound, outbound in
+            let requests = RequestLoop(connection.channel, inbound, outbound)
+            do {
+                while try await requests.answerNext(respond) {}
+            } catch is HTTPParserError {
+                let head = HTTPResponse(status: .badRequest, headerFields: [.connection: "close", .contentLength: "0"])
+                try await outbound.write(contentsOf: [.head(head), .end(nil)])
+            }
+            outbound.finish()
+            try await requests.channel.closeFuture.get()
+        }
+    }
+
+    /// Answers a request, or skips an unread part of the previous one. Returns whether more may follow.
+    private func answerNext(_ respond: @escaping Responder) async throws -> Bool {
+        guard let part = try await parts.next() else { return false }
+        guard case .head(let head) = part else { return true }
+        // A task never shrinks its stack, and this one lives as long as the connection. So a child does the work.
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            group.addTask { try await respond(head, self) }
+            try await group.next()
+        }
+        return head.headerFields[.connection] != "close"
+    }
+
+    /// The next part of the current request's body; nil at its end, after which it must not be called again.
+    func nextOfBody() async throws -> ByteBuffer? {
+        // Half of a rules file may be valid, too.
+        guard let part = try await parts.next() else { throw ChannelError.inputClosed }
+        return if case .body(let bytes) = part { bytes } else { nil }
+    }
+
+    /// Tells a client that waits with its body to send it.
+    func askForBody() async throws { try await outbound.write(.head(HTTPResponse(status: .continue))) }
+
+    /// Sends an answer. Waits while the client has not read earlier ones.
+    func write(_ response: Response) async throws {
+        try await ResponseWriter(outbound: outbound).write(response: response.head, body: response.body)
+        guard response.body.contentLength ?? 0 > Self.shortAnswerBytes else { return }
+        // Only the event loop finds out that the client does not read. While it is busy, answers would pile up.
+        try await channel.eventLoop.submit {}.get()
+    }
+}

@@ -1,0 +1,32 @@
+import LimiterCore
+import Slots
+
+/// Counts requests for slots as decisions of their rules, so that operators see them.
+struct SlotDecisions: Sendable {
+    /// The requests that wait for their answers. The desk limits their number.
+    private var requests: [UInt64: (rule: DecisionCounts.RuleReference, name: String, key: [UInt8], pool: BucketID)] =
+        [:]
+    var keys = SlotKeys()
+
+    mutating func asked(_ request: SlotRequest, number: UInt64, directory: RuleDirectory?) {
+        guard case .take(_, let name, let key, _, _) = request, let directory,
+            let rule = directory.reference(toRule: name)
+        else { return }
+        requests[number] = (rule, name, key, directory.slots(ofRule: name, key: key))
+    }
+
+    mutating func answered(_ number: UInt64, _ answer: SlotAnswer, into counts: inout DecisionCounts, now: ClockTime) {
+        guard let (rule, name, key, pool) = requests.removeValue(forKey: number) else { return }
+        switch answer {
+        case .granted:
+            counts.add(RuleDecisions(allowed: 1), for: rule)
+            keys.count(pool, rule: name, key: key, isGranted: true, now: now)
+        case .refused(.full):
+            counts.add(RuleDecisions(limited: 1), for: rule)
+            keys.count(pool, rule: name, key: key, isGranted: false, now: now)
+        case .refused(.tooMany), .unavailable: counts.add(RuleDecisions(unavailable: 1), for: rule)
+        // The caller has left, or the rule has no slots.
+        case .refused, .givenBack, .unknown: break
+        }
+    }
+}

@@ -1,0 +1,88 @@
+import CYaml
+
+/// The events of a YAML text, from the libYAML that Yams brings.
+struct YAMLEvents: ~Copyable {
+    struct Event {
+        enum Kind: Equatable {
+            case scalar(String, isQuoted: Bool)
+            case alias(String)
+            case list
+            case mapping
+            /// The end of a list, a mapping or the text.
+            case end
+        }
+
+        var kind = Kind.end
+        var position: Position
+        var anchor: String?
+        var tag: String?
+    }
+
+    /// The parser points to itself and to the text, so neither may move.
+    private let parser = UnsafeMutablePointer<yaml_parser_t>.allocate(capacity: 1)
+    private let bytes: UnsafeMutableBufferPointer<UInt8>
+
+    init(_ text: String) {
+        bytes = .allocate(capacity: text.utf8.count)
+        _ = bytes.initialize(fromContentsOf: text.utf8)
+        let result = yaml_parser_initialize(parser)
+        precondition(result == 1, "no memory for a YAML parser")
+        yaml_parser_set_encoding(parser, YAML_UTF8_ENCODING)
+        yaml_parser_set_input_string(parser, bytes.baseAddress, bytes.count)
+    }
+
+    deinit {
+        yaml_parser_delete(parser)
+        parser.deallocate()
+        bytes.deallocate()
+    }
+
+    /// The next event. The bounds of documents are skipped.
+    mutating func next() throws(DocumentError) -> Event {
+        while true {
+            var raw = yaml_event_t()
+            guard yaml_parser_parse(parser, &raw) == 1 else { throw failure() }
+            defer { yaml_event_delete(&raw) }
+            if let event = Self.event(raw) { return event }
+        }
+    }
+
+    private static func event(_ raw: yaml_event_t) -> Event? {
+        func text(_ bytes: UnsafeMutablePointer<UInt8>?) -> String? { bytes.map { String(cString: $0) } }
+        let position = position(of: raw.start_mark)
+        switch raw.type {
+        case YAML_SCALAR_EVENT:
+            let scalar = raw.data.scalar
+            let value = String(decoding: UnsafeBufferPointer(start: scalar.value, count: scalar.length), as: UTF8.self)
+            return Event(
+                kind: .scalar(value, isQuoted: scalar.style != YAML_PLAIN_SCALAR_STYLE), position: position,
+                anchor: text(scalar.anchor), tag: text(scalar.tag))
+        case YAML_SEQUENCE_START_EVENT:
+            let start = raw.data.sequence_start
+            return Event(kind: .list, position: position, anchor: text(start.anchor), tag: text(start.tag))
+        case YAML_MAPPING_START_EVENT:
+            let start = raw.data.mapping_start
+            return Event(kind: .mapping, position: position, anchor: text(start.anchor), tag: text(start.tag))
+        case YAML_ALIAS_EVENT: return Event(kind: .alias(text(raw.data.alias.anchor) ?? ""), position: position)
+        case YAML_STREAM_START_EVENT, YAML_DOCUMENT_START_EVENT, YAML_DOCUMENT_END_EVENT: return nil
+        default: return Event(position: position)
+        }
+    }
+
+    private static func position(of mark: yaml_mark_t) -> Position {
+        Position(line: mark.line + 1, column: mark.column + 1)
+    }
+
+    private func failure() -> DocumentError {
+        let state = parser.pointee
+        let problem = [state.context, state.problem].compactMap { $0.map { String(cString: $0) } }.joined(
+            separator: " ")
+        let hint = problem.hasSuffix("cannot start any token") ? " (indent with spaces, not with tabs)" : ""
+        var position = Self.position(of: state.problem_mark)
+        if state.error == YAML_READER_ERROR {
+            position = .start
+            for byte in bytes.prefix(state.problem_offset) { position.advance(over: byte) }
+        }
+        return DocumentError(position: position, message: "not valid YAML: \(problem)\(hint)")
+    }
+}

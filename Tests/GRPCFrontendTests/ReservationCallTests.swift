@@ -1,0 +1,90 @@
+import Basics
+import FrontendBudget
+import FrontendTestSupport
+import GRPCMessages
+import LimiterCore
+import SwiftProtobuf
+import TestSupport
+import Testing
+
+@testable import GRPCFrontend
+
+/// `millrace.v1.Reservations`.
+@Suite(.inRealTime) struct ReservationCallTests {
+    private static func request(_ descriptors: [String], _ amount: UInt64, seconds: Int64 = 1) -> [UInt8] {
+        var request = ReserveRequest()
+        (request.domain, request.descriptors) = ("web", RateLimitRequest(descriptors).descriptors)
+        request.amount = amount
+        request.ttl.seconds = seconds
+        return request.encoded
+    }
+
+    private static func reserve(_ stream: Int, _ request: [UInt8], at client: TestClient) async throws
+        -> ReserveResponse
+    {
+        try ReserveResponse(
+            message: try await client.call(stream, request, to: Method.reserve.path).messages.first ?? [])
+    }
+
+    private static func commit(_ stream: Int, _ made: ReserveResponse, _ actual: UInt64, at client: TestClient)
+        async throws -> TestClient.Answer
+    {
+        var request = CommitRequest()
+        (request.reservationID, request.actualAmount) = (made.reservationID, actual)
+        return try await client.call(stream, request.encoded, to: Method.commit.path)
+    }
+
+    @Test(arguments: [["user=1"], ["user=1", "user=2", "other=1"]])
+    func whatWasNotUsedComesBackOnce(descriptors: [String]) async throws {
+        try await TestServer.run { (_, client) async throws in
+            let made = try await Self.reserve(1, Self.request(descriptors, 3), at: client)
+            #expect(made.code == .ok && made.statuses.count == descriptors.count)
+            let refused = try await Self.reserve(3, Self.request(descriptors + ["user=3"], 1), at: client)
+            #expect(refused.code == .overLimit && refused.reservationID.isEmpty)
+            let answer = try await Self.commit(5, made, 1, at: client)
+            #expect(try CommitResponse(message: answer.messages.first ?? []).returned == 2)
+            #expect(try await Self.commit(7, made, 1, at: client).code == 5)
+            #expect(try await client.ask(9, RateLimitRequest(descriptors, hits: 2)).overallCode == .ok)
+            #expect(try await client.ask(11, RateLimitRequest(descriptors)).overallCode == .overLimit)
+        }
+    }
+
+    @Test func wrongCallsGetErrors() async throws {
+        try await TestServer.run { (server, client) async throws in
+            let small = try await Self.reserve(1, Self.request(["user=1"], 1), at: client)
+            #expect(try await Self.commit(3, small, .max, at: client).code == 3)
+            let late = try await Self.reserve(5, Self.request(["user=1"], 2), at: client)
+            server.clock.advance(1_000_000_001)
+            #expect(try await Self.commit(7, late, 0, at: client).code == 5)
+            #expect(try await client.ask(9, RateLimitRequest(["user=1"])).overallCode == .overLimit)
+            #expect(try await Self.reserve(11, Self.request(["user=2"], .max), at: client).code == .overLimit)
+            let times: [Int64] = [0, 3_601, .max, .min]
+            let requests =
+                [Self.request([], 1), Self.request(["user=2"], 0)] + times.map { Self.request(["a"], 1, seconds: $0) }
+            for (i, request) in requests.enumerated() {
+                #expect(try await client.call(13 + 2 * i, request, to: Method.reserve.path).code == 3)
+            }
+        }
+    }
+
+    @Test func theNumberOfOpenReservationsIsLimited() {
+        let open = OpenReservations(path: DecisionPath(capacity: 8, shards: 1) { ClockTime(ns: 0) })
+        let ids = (0...OpenReservations.maximumOpen).compactMap { _ in open.add([], until: ClockTime(ns: 1)) }
+        #expect(ids.count == OpenReservations.maximumOpen)
+        #expect(open.take(ids[0]) != nil && open.add([], until: ClockTime(ns: 1)) != nil)
+    }
+
+    @Test func changedReservationsNeverTrap() throws {
+        let path = DecisionPath(capacity: 100, shards: 1) { ClockTime(ns: 1_000_000_000_000) }
+        try TestServer.apply(TestServer.domain, to: path)
+        var (limiter, generator, valid) = (RateLimitService(path: path), SplitMix64(seed: 1), 0)
+        let (service, original) = (ReservationService(path: path), Self.request(["user=1", "watched=1"], 2))
+        for _ in FuzzRun("reservations of gRPC", usually: 2_000) {
+            var bytes = original
+            generator.change(&bytes)
+            if (try? limiter.reserve(bytes, at: service)) != nil { valid += 1 }
+            if (try? service.commit(bytes)) != nil { Issue.record("committed: \(bytes)") }
+        }
+        #expect(valid > 10)
+    }
+}
