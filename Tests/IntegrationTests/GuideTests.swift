@@ -22,7 +22,7 @@ extension IntegrationTests {
             #expect(guide.steps.first?.command.hasPrefix("millrace dev") == true, "a guide begins with a cluster")
             let folder = try TemporaryFolder()
             // The ports of the guide are moved, since others may use them.
-            let offset = try FreePorts.take(1)[0] % 20_000 + 10_000
+            let offset = try FreePorts.takeOffset(for: Binary.devPorts + [Guide.envoyPort])
             let log = folder.file("dev.log")
             let cluster = try ChildProcess(
                 Binary.path(), ["dev", "--port-offset", "\(offset)"], output: log, errors: log)
@@ -73,6 +73,9 @@ private struct Guide {
         /// Lines in which `…` stands for anything.
         var output: [String] = []
     }
+
+    /// The port on which Envoy listens in the guides.
+    static let envoyPort = 8_000
 
     private(set) var steps: [Step] = []
 

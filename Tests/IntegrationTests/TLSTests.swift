@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 extension IntegrationTests {
@@ -13,8 +14,7 @@ extension IntegrationTests {
         func trial() throws {
             let folder = try TemporaryFolder()
             let (output, errors) = (folder.file("output"), folder.file("errors"))
-            // Beyond the ports that other tests take, and below those of outgoing connections.
-            let offset = 24_650
+            let offset = try FreePorts.takeOffset(for: Binary.devPorts)
             let dev = try ChildProcess(
                 Binary.path(), ["dev", "--tls", "--port-offset", "\(offset)"], output: output, errors: errors)
             defer { dev.destroy() }

@@ -25,16 +25,20 @@ extension MillraceClientTests {
                         : try await client.acquire("api", key: key, within: .seconds(1))
                     #expect(decision.isAllowed && !decision.isShadowed)
                 }
-                var (modest, greedy, refused) = (0, 0, 0)
+                var refused = 0
                 let isCounted = try await eventually {
-                    modest = try await client.peek("next", key: "modest").remaining
-                    greedy = try await client.peek("next", key: "greedy").remaining
                     refused = await cluster.nodes[0].metricsText().split(separator: "\n").filter {
                         $0.hasPrefix("millrace_decisions_total{rule=\"next\",outcome=\"shadowed\"")
                     }.compactMap { $0.split(separator: " ").last.flatMap { Int($0) } }.reduce(0, +)
-                    return (10...20).contains(modest) && greedy <= 5 && (12...25).contains(refused)
+                    return (12...25).contains(refused)
                 }
-                #expect(isCounted, "\(modest) and \(greedy) tokens left, \(refused) requests refused")
+                #expect(isCounted, "\(refused) requests refused")
+                // A peek would miss the tokens that the node and the client hold, so spend what is left.
+                var left = ["modest": 0, "greedy": 0]
+                for key in ["modest", "greedy"] {
+                    for _ in 0..<30 where try await !client.tryAcquire("next", key: key).isShadowed { left[key]! += 1 }
+                }
+                #expect((10...20).contains(left["modest"]!) && left["greedy"]! <= 5, "\(left) tokens were left")
             }
         }
     }

@@ -5,6 +5,7 @@ import NIOPosix
 import PeerTransport
 import Basics
 import Synchronization
+import TestSupport
 import Testing
 
 /// One thread runs all nodes of all tests.
@@ -136,11 +137,8 @@ final class TestNode: PeerTransportDelegate, @unchecked Sendable {
     }
 }
 
-private let portsTaken = Atomic(Int(getpid()) % 1_000)
-
-/// A port for a node that stops and starts again. The kernel gives none below 32,768 to outgoing connections, so no
-/// other test takes it in the meantime.
-func lastingPort() -> Int { 31_000 + portsTaken.add(1, ordering: .relaxed).newValue % 1_700 }
+/// A port for a node that stops and starts again. No other test takes it in the meantime.
+func lastingPort() -> Int { try! FreePorts.take(1)[0] }
 
 /// Starts nodes 1... that know each other, except for the pairs in `apart`, who know wrong addresses.
 func startCluster(

@@ -22,6 +22,21 @@ public enum FreePorts {
         }
     }
 
+    /// Finds a number that moves all these ports to free ones.
+    public static func takeOffset(for ports: [Int]) throws -> Int {
+        let offsets = range.lowerBound - ports.min()!..<range.upperBound - ports.max()!
+        return try taken.withLock { taken in
+            for _ in 0..<10_000 {
+                let offset = Int.random(in: offsets)
+                let moved = ports.map { $0 + offset }
+                guard taken.isDisjoint(with: moved), moved.allSatisfy(isFree) else { continue }
+                taken.formUnion(moved)
+                return offset
+            }
+            throw Exhausted()
+        }
+    }
+
     private static func isFree(_ port: Int) -> Bool {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
         defer { close(descriptor) }

@@ -13,6 +13,9 @@ enum Binary {
         return try path(of: "millrace")
     }
 
+    /// The ports on which `millrace dev` listens.
+    static let devPorts = [6_380, 7_100, 7_200, 8_080, 9_080].flatMap { base in (1...3).map { base + $0 } }
+
     /// A `millrace` of an earlier version, for the test of upgrades.
     static let oldPath = ProcessInfo.processInfo.environment["MILLRACE_OLD_BINARY"]
 
