@@ -183,7 +183,7 @@ extension Mutant {
             .expression("min(axis, log.horizon)", becomes: "axis", in: granting)),
         Mutant(
             "coordination.ignores-grace",
-            "An owner hands out what is reserved, however long ago its horizon has passed (section 3).",
+            "An owner hands out what is covered, however long ago its horizon has passed (section 3).",
             .expression("axis <= log.horizon + parameters.grace", becomes: "true", in: granting)),
         Mutant(
             "coordination.grants-on-proposed-bound",
@@ -228,7 +228,7 @@ extension Mutant {
         Mutant(
             "coordination.forgets-predecessors",
             "A new version of a rule starts with full buckets (section 2).",
-            .insert("return", before: "guard bucket.record.takenOver == .never", in: predecessors)),
+            .insert("return", before: "guard bucket.record.carriedOver == .never", in: predecessors)),
         Mutant(
             "coordination.forgets-older-versions",
             "A new version of a rule takes over only what was used under the last three (section 7).",

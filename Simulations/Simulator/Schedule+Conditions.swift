@@ -11,7 +11,7 @@ extension Schedule {
         package var syncNanoseconds: Int64 = 1_000_000
         /// The maximum number of buckets in a holder's table.
         package var tableCapacity = 4_096
-        /// How long after its horizon a tenure may hand out what is reserved, in nanoseconds.
+        /// How long after its horizon a tenure may still hand out covered spans, in nanoseconds.
         package var grace: Int64 = 10_000_000_000
         /// How many live buckets an owner keeps for each range, and how many bounds the state of the log keeps. They
         /// forget any excess.

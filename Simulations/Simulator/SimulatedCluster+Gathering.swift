@@ -67,7 +67,8 @@ extension SimulatedCluster {
             guard let bucket = caller.directory.bucket(rule: name.span.bytes, key: bytes.span.bytes),
                 bucket.time(of: cost) != nil
             else { return }
-            permits.append(Gathering.Permit(bucket: bucket, key: bytes, cost: cost))
+            let permit = Gathering.Permit(bucket: bucket, key: bytes, cost: cost)
+            if case .reserve = use { permits.append(permit.forReservation) } else { permits.append(permit) }
         }
         let places = permits.map { books.openPlace(of: $0.bucket) }
         let now = clock(of: caller)

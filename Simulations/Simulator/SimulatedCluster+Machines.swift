@@ -134,7 +134,7 @@ extension SimulatedCluster {
         trace.note("crash", at: time, node: i)
         // Its callers have lost their connections.
         asked = asked.filter { $0.value.incarnation != process.incarnation }
-        // The machine refuses new ones, unless it is dead, too.
+        // If only the process has died, its machine refuses new connections.
         guard parts == 3 else { return }
         for other in living where !network.isCut(from: i, to: other) && !network.isCut(from: other, to: i) {
             tell(other, thatProcessEnded: i)

@@ -28,7 +28,7 @@ package enum FleetFault: Sendable {
 package struct FleetConditions: Sendable {
     /// The rate of requests at each machine, at random intervals from ``loadStart`` on.
     package var perSecond: [Double]
-    /// Or exactly these requests: the time after ``loadStart``, and the machine.
+    /// Explicit requests, used instead of a generated load: the time after ``loadStart``, and the machine.
     package var arrivals: [(at: Int64, machine: Int)] = []
     package var limit: Limit
     package var links = LinkKind.tcp

@@ -147,8 +147,7 @@ extension Rule {
     /// The same rule with these overrides. The result is a standalone rule, even if the original was a trial of
     /// another.
     func with(_ overrides: [Override]) throws(RuleError) -> Rule {
-        try Rule(
-            name: name, limit: limit, onLimit: onLimit, onIsolation: onIsolation, exact: exact, shadow: shadow,
-            reserveForCritical: reserveForCritical, overrides: overrides, concurrency: concurrency)
+        try Rule(name: name, limit: limit, onLimit: onLimit, onIsolation: onIsolation, exact: exact, shadow: shadow)
+            .reserving(percentForCritical: reserveForCritical).overriding(overrides).limiting(to: concurrency)
     }
 }

@@ -17,9 +17,8 @@ final class SlotDriver {
 
     /// The rule of a run's slots.
     static func rule(slots: Int = 4) throws -> Rule {
-        try Rule(
-            name: "slots", limit: .unlimited,
-            concurrency: Concurrency(slots: slots, lease: 1_000_000_000, weights: [.init(client: "b", weight: 2)]))
+        try Rule(name: "slots", limit: .unlimited).limiting(
+            to: Concurrency(slots: slots, lease: 1_000_000_000, weights: [.init(client: "b", weight: 2)]))
     }
 
     func start(_ cluster: SimulatedCluster) {

@@ -45,7 +45,8 @@ package struct Workload: Codable, Equatable, Sendable {
             try Rule(
                 name: name, limit: Limit(tokens: tokens, per: period, burst: burst ?? self.burst),
                 onLimit: delay > 0 ? .delay(delay) : .reject, onIsolation: RuleTerms.isolation(onIsolation),
-                exact: isExact, reserveForCritical: reserveForCritical ?? 0)
+                exact: isExact
+            ).reserving(percentForCritical: reserveForCritical ?? 0)
         }
 
         private static func isolation(_ word: String) -> OnIsolation {

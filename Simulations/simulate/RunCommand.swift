@@ -13,7 +13,7 @@ struct Choice: ParsableArguments {
             """)
     var profile = "all"
 
-    @Option(help: "Nodes, 3 or 5; by the seed if not given.")
+    @Option(help: "The number of nodes, 3 or 5. By default, the seed chooses.")
     var nodes: Int?
 
     @Option(help: "How long faults happen, in simulated seconds, 1 to 3600.")
@@ -21,8 +21,8 @@ struct Choice: ParsableArguments {
 
     @Option(
         help: """
-            The load: standard, hot, cold, slow or quiet, or a file of your own (docs/simulation.md has its format); by the seed if not \
-            given.
+            The load: standard, hot, cold, slow or quiet, or a file of your own (docs/simulation.md has its format). \
+            By default, the seed chooses.
             """)
     var workload: String?
 

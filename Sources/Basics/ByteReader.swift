@@ -111,6 +111,6 @@ public struct ByteReader: Sendable {
 
     /// Throws if there are bytes left. That means that writer and reader disagree about the format.
     @inlinable public func finish() throws(DecodingFailure) {
-        guard remaining == 0 else { throw DecodingFailure("\(remaining) bytes too many at offset \(consumed)") }
+        guard remaining == 0 else { throw DecodingFailure("\(remaining) extra bytes at offset \(consumed)") }
     }
 }

@@ -37,9 +37,9 @@ package struct BoundTable: ~Copyable {
         precondition(position != nil, "no room for a bound after making room")
     }
 
-    /// Drops the bounds that the axis has passed. If that is not enough, it drops the quarter of the rest that costs
-    /// least, since absent buckets of the class then count as used up to there. Going by time alone would be wrong:
-    /// fast buckets are always the nearest, and would never be kept.
+    /// Drops the bounds that the axis has passed. If that is not enough, it also drops a quarter of the rest. Each
+    /// dropped bound raises the floor of its class, so it drops those that cost the smallest part of a burst. Dropping
+    /// the earliest bounds would always evict the fast buckets.
     private mutating func makeRoom(axis: AxisTime) {
         dropPassed(axis)
         guard table.count > table.capacity / 8 * 7 else { return }

@@ -8,7 +8,7 @@ package struct RangeState: ~Copyable {
     var epoch: UInt64 = 0
     /// Nil before the first assignment and after a release.
     var owner: Tenant?
-    /// The horizon of earlier epochs: they may have handed out slack up to here, plus the slack itself.
+    /// The highest horizon of earlier epochs. They may have handed out spans up to `floor + slack`.
     package internal(set) var floor: AxisTime = .never
     /// The newest known reading of the range's axis.
     var stamp = AxisTime(ns: 0)

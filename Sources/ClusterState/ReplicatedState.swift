@@ -324,7 +324,7 @@ public struct ReplicatedState: ~Copyable {
 }
 
 extension [VersionedRule] {
-    /// Why the rules that are tried cannot stay beside the others; nil if they can. The rules must be sorted by name.
+    /// The reason why the trial rules are invalid; nil if they are valid. The rules must be sorted by name.
     fileprivate var refusalOfTrials: String? {
         var trials: [String: String] = [:]
         for trial in self {

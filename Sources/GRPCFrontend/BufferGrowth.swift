@@ -2,9 +2,9 @@
 struct BufferGrowth {
     /// What stays of each stream that was open at the busiest moment, in bytes.
     static let streamBytes = 256
-    /// What stays of each frame in the fullest portion, in bytes: room in the queues for its answer.
+    /// The memory that NIO's queues retain for each frame of the largest portion, in bytes.
     static let frameBytes = 128
-    /// What stays of the queue of writes once it has been full, in bytes.
+    /// The memory that the write queue retains after it has been full, in bytes.
     static let stallBytes = 256 << 10
 
     /// The largest number of streams that were open at a time.

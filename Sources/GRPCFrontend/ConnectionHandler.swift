@@ -53,7 +53,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
             messages = MessageReader(maximumBytes: method.maximumMessageBytes, splits: method == .streamQuotas)
         }
 
-        /// The memory that the client makes the node hold for it now.
+        /// The memory that this call currently uses, in bytes.
         var currentBytes: Int {
             func length(_ text: String?) -> Int { text?.utf8.count ?? 0 }
             let texts = length(watched?.service) + length(quotas?.domain) + length(quotas?.authorization)
@@ -94,7 +94,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     private var entry: (gate: Gate, seat: FrontendBudget.Seat)?
     private var isStranger = true
     private var growth = BufferGrowth()
-    /// How long there will have been no calls at the next ``IdleCheck``, at least.
+    /// The minimum time for which the connection will have been idle at the next ``IdleCheck``.
     private var idleTime = TimeAmount.zero
     private var hasSaidFarewell = false
     /// Whether the connection closes with its last call.
@@ -176,7 +176,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
             idleTime = .zero
         case let event as StreamClosedEvent:
             openStreams -= 1
-            // The client has given up, unless the call is answered.
+            // If the call is still unanswered, the client has given up on it.
             if let call = calls.removeValue(forKey: event.streamID) { close(call) }
             closeIfDone()
         case let check as IdleCheck: closeIfIdle(check)
@@ -417,7 +417,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
         guard !report.domain.hasTooManyMarks else {
             throw CallFailure(.invalidArgument, "the domain has too many combining marks")
         }
-        if !report.domain.isEmpty { call.quotas?.domain = report.domain }
+        if call.quotas?.domain.isEmpty == true { call.quotas?.domain = report.domain }
         guard let quotas = call.quotas, !quotas.domain.isEmpty else {
             throw CallFailure(.invalidArgument, "the domain is empty: set it in Envoy's quota filter")
         }

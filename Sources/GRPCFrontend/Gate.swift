@@ -94,8 +94,8 @@ final class Gate: Sendable {
         // The node hardly ever resets a stream.
         connection.maximumRecentlyResetStreams = 8
         var stream = NIOHTTP2Handler.StreamConfiguration()
-        // In a negative window, NIO counts nothing. `FrameCutter` limits resets and settings, and NIO's count of
-        // glitches limits errors. Pings cost less than calls, and some clients send one with every call.
+        // A negative window turns NIO's rate limits off. `FrameCutter` limits resets and settings, and NIO's glitch
+        // count limits errors. Pings cost less than calls, and some clients send one with every call.
         let never = TimeAmount.nanoseconds(-1)
         (stream.streamResetFrameRateLimit.maximumCount, stream.streamResetFrameRateLimit.windowLength) = (1, never)
         (stream.streamErrorRateLimit.maximumCount, stream.streamErrorRateLimit.windowLength) = (1, never)

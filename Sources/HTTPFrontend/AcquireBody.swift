@@ -24,7 +24,7 @@ struct AcquireBody {
 
         func string(in body: Span<UInt8>) -> String {
             let text = String(decoding: bytes(in: body), as: UTF8.self)
-            // What is left is quick to compare, and still too long for any name.
+            // The truncated text is quick to compare, and still too long to be a valid name.
             return text.hasTooManyMarks ? String(text.unicodeScalars.prefix(Concurrency.maximumClientBytes + 1)) : text
         }
     }

@@ -16,7 +16,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     typealias OutboundIn = HTTPServerResponsePart
     typealias OutboundOut = HTTPServerResponsePart
 
-    /// What comes after a request that is not answered yet.
+    /// Input that is held back until the request before it has been answered.
     private enum Held {
         case part(HTTPServerRequestPart)
         case event(Any)
@@ -207,7 +207,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     }
 
     func channelReadComplete(context: ChannelHandlerContext) {
-        // Half a head does not count. Otherwise a client could take hours to send one.
+        // An incomplete head does not count as activity. Otherwise a client could take hours to send one.
         if hasHeard { lastActive = .now() }
         hasHeard = false
         finish(context)

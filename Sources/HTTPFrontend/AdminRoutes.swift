@@ -219,7 +219,7 @@ struct AdminRoutes: Sendable {
             status: error.isMalformed ? .badRequest : .unprocessableContent,
             name: error.isMalformed ? "malformed-request" : "bad-rule",
             title: error.isMalformed ? "The body cannot be read" : "The rule is refused",
-            detail: error.description, remedy: "correct what is named and send it again; nothing was changed",
+            detail: error.description, remedy: "fix the listed problems and send it again; nothing was changed",
             members: [("problems", "[\(problems)]")])
     }
 

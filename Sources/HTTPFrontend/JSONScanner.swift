@@ -158,7 +158,7 @@ struct JSONScanner {
     /// Skips a value of any kind. Throws if it is not valid JSON.
     mutating func skipValue(_ body: Span<UInt8>, depth: Int = 1) throws(ScanError) {
         guard depth <= JSONScanner.maximumDepth else {
-            throw ScanError(offset: offset, message: "more than \(JSONScanner.maximumDepth) values within each other")
+            throw ScanError(offset: offset, message: "values are nested more than \(JSONScanner.maximumDepth) deep")
         }
         skipSpace(body)
         guard offset < body.count else { throw error("expected a value", body) }

@@ -9,9 +9,9 @@ struct PreparedChannel: ServerChildChannel {
     let base: HTTP1Channel
     let budget: FrontendBudget
     let respond: RequestLoop.Responder
-    /// Called before there are handlers for HTTP, for example to add TLS.
+    /// Called before the HTTP handlers are added, for example to add TLS.
     let prepare: (@Sendable (any Channel) throws -> Void)?
-    /// Called when there are, unless the connection is refused.
+    /// Called after the HTTP handlers are added, unless the connection is refused.
     let extend: @Sendable (any Channel, FrontendBudget.Seat) throws -> Void
 
     /// The number of unsent bytes at which a connection gets no further answers.

@@ -16,7 +16,7 @@ final class RequestLoop: @unchecked Sendable {
     private var parts: NIOAsyncChannelInboundStream<HTTPRequestPart>.AsyncIterator
     private let outbound: NIOAsyncChannelOutboundWriter<HTTPResponsePart>
 
-    /// Answers up to this length, in bytes, may follow each other before the event loop has seen them.
+    /// The maximum length of an answer that is written without waiting for the event loop, in bytes.
     private static let shortAnswerBytes = 1 << 10
 
     private init(
@@ -62,7 +62,7 @@ final class RequestLoop: @unchecked Sendable {
         return if case .body(let bytes) = part { bytes } else { nil }
     }
 
-    /// Tells a client that waits with its body to send it.
+    /// Sends `100 Continue`, so that the client sends its body.
     func askForBody() async throws { try await outbound.write(.head(HTTPResponse(status: .continue))) }
 
     /// Sends an answer. Waits while the client has not read earlier ones.

@@ -23,14 +23,14 @@ final class Reserver: Sendable {
     func reserve(_ body: ByteBuffer, for head: HTTPRequest) async throws -> Response {
         let (resolved, ttl) = try resolve(body)
         let path = acquirer.path
-        let gathering = await acquirer.gather([resolved.permit], drift: resolved.drift)
+        let gathering = await acquirer.gather([resolved.permit.forReservation], drift: resolved.drift)
         let now = path.clock()
         let (decision, reservation) = gathering.reserve(until: now + ttl * 1_000_000, on: path, now: now)
         if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }
         guard let reservation else { return resolved.answer.response(decision, to: head) }
         guard let id = open.add([reservation], until: reservation.deadline) else {
             throw Problem.unavailable(
-                "\(OpenReservations.maximumOpen) reservations are open at this node",
+                "too many reservations are open at this node",
                 remedy: "commit or cancel some, or send the request to another node")
         }
         return resolved.answer.response(decision, to: head, reservation: id)

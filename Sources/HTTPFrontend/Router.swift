@@ -48,7 +48,7 @@ struct Router: Sendable {
             throw Problem.malformed("the path is not percent-encoded UTF-8", remedy: "encode it as RFC 3986 says")
         }
         guard let (route, parameter) = Route.find(target.segments) else {
-            // Only those who may use a path hear which ones there are.
+            // Authenticate first, because the error lists the valid paths.
             _ = try caller(of: head)
             throw unknownPath(head)
         }

@@ -24,7 +24,8 @@ extension Holder {
             decideAlone(waiting, now: now)
             return
         }
-        keys.ask(request.bucket, key: request.key, asked: request.purpose == .take ? time : 0, now: now)
+        let asked = request.purpose == .take && request.isDemand ? time : 0
+        keys.ask(request.bucket, key: request.key, asked: asked, now: now)
         route(waiting, now: now)
     }
 

@@ -40,8 +40,9 @@ extension AllowanceStore {
             switch finding {
             case .allowed: table.decisions.noteAllowed(rule, hash)
             // If it may wait for its turn, the owner decides, and the holder counts.
-            case .limited where !mayWait: table.decisions.noteLimited(rule, hash, isShadowed: isShadow)
-            case .limited, .unknown: break
+            case .limited where mayWait: table.forgetRefusal(of: id)
+            case .limited: table.decisions.noteLimited(rule, hash, isShadowed: isShadow)
+            case .unknown: break
             }
             return finding
         }

@@ -130,7 +130,7 @@ extension AllowanceTable {
         return (tat, axis)
     }
 
-    /// Takes back the last refusal: it was a client's, and is counted elsewhere.
+    /// Takes back the last refusal, because it is counted elsewhere: it was a client's, or its owner decides after all.
     public mutating func forgetRefusal(of id: BucketID) {
         guard let at = table.find(id), table[at].refused > 0 else { return }
         table[at].refused -= 1

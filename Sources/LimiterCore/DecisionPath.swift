@@ -12,6 +12,8 @@ public struct PendingRequest: Sendable {
     public var maximumWait: Int64
     /// Whether the caller may want to put the tokens back. Then the decision comes with its ``HeldSpan``.
     public var gathers = false
+    /// Whether it counts as demand, by which its holder sizes allowances.
+    public var isDemand = true
     /// The part of the bucket that it cannot use, in nanoseconds of virtual time, because it comes from a client that
     /// has had more than its share.
     public var closed: Int64 = 0

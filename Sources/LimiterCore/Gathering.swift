@@ -4,7 +4,7 @@
 /// an allowance or from its owner. When all have been decided, they are all spent, or all go back.
 ///
 ///     var gathering = Gathering(permits, from: store, drift: drift, now: now)
-///     for index in gathering.missing { submit(gathering.request(for: index, token: …)) }
+///     for index in gathering.missing { submit(gathering.request(for: index, number: …)) }
 ///     …                                              // as the answers come:
 ///     gathering.answer(index, decision, span)
 ///     …                                              // once it is complete:
@@ -16,11 +16,21 @@ public struct Gathering: Sendable {
         /// The key's own bytes.
         public var key: [UInt8]
         public var cost: Int64
+        /// Whether the tokens will be reserved. Most of them usually come back, so they do not count as demand. An
+        /// allowance for them would stay unused at this holder, where no other node can spend it.
+        fileprivate var isForReservation = false
 
         public init(bucket: RequestedBucket, key: [UInt8], cost: Int64) {
             self.bucket = bucket
             self.key = key
             self.cost = cost
+        }
+
+        /// The same permit for a reservation.
+        public var forReservation: Permit {
+            var permit = self
+            permit.isForReservation = true
+            return permit
         }
     }
 
@@ -48,7 +58,7 @@ public struct Gathering: Sendable {
         self.drift = drift
         decidesAll = failsWith != nil
         decisions = Array(repeating: nil, count: permits.count)
-        // If the owner of the only permit is asked in any case, it knows better than the table.
+        // With a single permit that goes to its owner anyway, skip the table: the owner's answer is more recent.
         let known =
             decidesAll && permits.count == 1
             ? decisions : permits.map { store.refusal(of: $0.cost, by: $0.bucket, drift: drift, now: now) }
@@ -86,6 +96,7 @@ public struct Gathering: Sendable {
         let permit = permits[index]
         var request = PendingRequest(bucket: permit.bucket, key: permit.key, cost: permit.cost, number: number)
         request.gathers = true
+        request.isDemand = !permit.isForReservation
         return request
     }
 

@@ -114,8 +114,9 @@ extension ByteReader {
         do {
             return try Rule(
                 name: name, limit: limit, onLimit: wait == 0 ? .reject : .delay(wait), onIsolation: isolation,
-                exact: exact, shadow: kind != 0, reserveForCritical: Int(reserve & 0x7F), overrides: overrides,
-                concurrency: concurrency, tries: tries)
+                exact: exact, shadow: kind != 0
+            ).reserving(percentForCritical: Int(reserve & 0x7F)).overriding(overrides).limiting(to: concurrency).trying(
+                beside: tries)
         } catch {
             throw DecodingFailure("\(error)")
         }

@@ -42,14 +42,14 @@ public struct Rule: Hashable, Sendable {
     /// Whether requests are counted, but never refused.
     public var shadow: Bool
     /// Percent of the burst that only critical requests may use: 0 to ``maximumReserve``.
-    public let reserveForCritical: Int
+    public private(set) var reserveForCritical = 0
     /// How many requests for a key may be in progress; nil for any number.
     public package(set) var concurrency: Concurrency?
     /// The active rule that this trial rule runs alongside; nil if this is not a trial. A trial counts the same
     /// requests and refuses none.
-    public let tries: String?
+    public private(set) var tries: String?
     /// Limits for individual keys, sorted by key.
-    public private(set) var overrides: [Override]
+    public private(set) var overrides: [Override] = []
 
     public struct Override: Hashable, Sendable {
         public var key: String
@@ -72,10 +72,12 @@ public struct Rule: Hashable, Sendable {
     /// The longest `delay`: an hour.
     public static let maximumDelay: Int64 = 3_600_000_000_000
 
+    /// A rule with one limit for all keys. The methods below add the other parts, and check them:
+    ///
+    ///     try Rule(name: "api", limit: limit).reserving(percentForCritical: 20).overriding([vip])
     public init(
         name: String, limit: Limit, onLimit: OnLimit = .reject, onIsolation: OnIsolation = .deny, exact: Bool = false,
-        shadow: Bool = false, reserveForCritical: Int = 0, overrides: [Override] = [],
-        concurrency: Concurrency? = nil, tries: String? = nil
+        shadow: Bool = false
     ) throws(RuleError) {
         guard Rule.isName(name) else {
             throw RuleError(
@@ -84,32 +86,26 @@ public struct Rule: Hashable, Sendable {
         if case .delay(let ns) = onLimit, !(1...Rule.maximumDelay).contains(ns) {
             throw RuleError("rule '\(name)': a delay must be longer than 0 and at most an hour")
         }
-        if let tries {
-            guard Rule.isName(tries), tries != name else {
-                throw RuleError("rule '\(name)': it must be tried beside another rule, not '\(tries.prefix(80))'")
-            }
-            guard concurrency == nil else {
-                throw RuleError("rule '\(name)': a trial rule can limit only the rate: omit 'concurrency'")
-            }
-        }
-        guard (0...Rule.maximumReserve).contains(reserveForCritical) else {
+        self.name = name
+        self.limit = limit
+        self.onLimit = onLimit
+        self.onIsolation = onIsolation
+        self.exact = exact
+        self.shadow = shadow
+    }
+
+    /// The same rule, with a part of each burst kept for critical requests.
+    public func reserving(percentForCritical percent: Int) throws(RuleError) -> Rule {
+        guard (0...Rule.maximumReserve).contains(percent) else {
             throw RuleError(
-                "rule '\(name)': only 0 to \(Rule.maximumReserve) % can be kept for critical requests, not \(reserveForCritical) %"
+                "rule '\(name)': only 0 to \(Rule.maximumReserve) % can be kept for critical requests, not \(percent) %"
             )
         }
-        if reserveForCritical > 0 {
-            if case .delay = onLimit {
-                // A waiting request uses future tokens, so none would be left for critical requests.
-                throw RuleError(
-                    "rule '\(name)': waiting requests would use what is kept for critical ones: use onLimit: reject, or keep "
-                        + "nothing")
-            }
-            for limit in [limit] + overrides.map(\.limit) where limit.part(percent: reserveForCritical) == nil {
-                throw RuleError(
-                    "rule '\(name)': a burst of \(limit.burst) is too small to keep a part for critical requests: raise it to "
-                        + "at least \(2 * limit.unit)")
-            }
-        }
+        return try changed { $0.reserveForCritical = percent }
+    }
+
+    /// The same rule, with these limits for individual keys.
+    public func overriding(_ overrides: [Override]) throws(RuleError) -> Rule {
         guard overrides.count <= Rule.maximumOverrides else {
             throw RuleError(
                 "rule '\(name)': \(overrides.count) overrides, and the maximum is \(Rule.maximumOverrides)")
@@ -124,16 +120,46 @@ public struct Rule: Hashable, Sendable {
                 throw RuleError("rule '\(name)': the key '\(override.key)' has two overrides: keep one")
             }
         }
-        self.name = name
-        self.limit = limit
-        self.onLimit = onLimit
-        self.onIsolation = onIsolation
-        self.exact = exact
-        self.shadow = shadow || tries != nil
-        self.tries = tries
-        self.reserveForCritical = reserveForCritical
-        self.overrides = sorted
-        self.concurrency = concurrency
+        return try changed { $0.overrides = sorted }
+    }
+
+    /// The same rule, with a limit on the requests in progress; nil for none.
+    public func limiting(to concurrency: Concurrency?) throws(RuleError) -> Rule {
+        try changed { $0.concurrency = concurrency }
+    }
+
+    /// The same rule as a trial alongside the rule called `other`; nil leaves it as it is. A trial is a shadow rule.
+    public func trying(beside other: String?) throws(RuleError) -> Rule {
+        guard let other else { return self }
+        guard Rule.isName(other), other != name else {
+            throw RuleError("rule '\(name)': it must be tried beside another rule, not '\(other.prefix(80))'")
+        }
+        return try changed { ($0.tries, $0.shadow) = (other, true) }
+    }
+
+    /// Returns a changed copy. Throws if its parts contradict each other.
+    private func changed(_ change: (inout Rule) -> Void) throws(RuleError) -> Rule {
+        var rule = self
+        change(&rule)
+        guard rule.tries == nil || rule.concurrency == nil else {
+            throw RuleError("rule '\(name)': a trial rule can limit only the rate: omit 'concurrency'")
+        }
+        if rule.reserveForCritical > 0 { try rule.validateReserve() }
+        return rule
+    }
+
+    private func validateReserve() throws(RuleError) {
+        if case .delay = onLimit {
+            // A waiting request uses future tokens, so none would be left for critical requests.
+            throw RuleError(
+                "rule '\(name)': waiting requests would use what is kept for critical ones: use onLimit: reject, or keep "
+                    + "nothing")
+        }
+        for limit in [limit] + overrides.map(\.limit) where limit.part(percent: reserveForCritical) == nil {
+            throw RuleError(
+                "rule '\(name)': a burst of \(limit.burst) is too small to keep a part for critical requests: raise it to "
+                    + "at least \(2 * limit.unit)")
+        }
     }
 
     /// Whether `name` is 1 to 64 characters of a-z, 0-9, '.', '_' and '-'.

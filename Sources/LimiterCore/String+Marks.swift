@@ -2,6 +2,12 @@ extension String {
     /// The maximum number of combining marks in a row. No language needs more: Unicode's annex 15, section 13.
     package static let maximumMarks = 30
 
+    /// The bytes as text; nil if they are not UTF-8, or have more than ``maximumMarks`` in a row.
+    package init?(plainText bytes: [UInt8]) {
+        guard let text = String(validating: bytes, as: UTF8.self), !text.hasTooManyMarks else { return nil }
+        self = text
+    }
+
     /// Whether it has more than ``maximumMarks`` in a row. Never compare or hash such a string: Swift sorts the marks
     /// first, which takes quadratic time.
     package var hasTooManyMarks: Bool {

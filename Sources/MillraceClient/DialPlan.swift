@@ -1,8 +1,8 @@
 /// Decides which node a client tries next, and how long it waits before that.
 ///
 /// The choice is random, so that clients spread over the nodes. Nodes that have failed come last. The waits grow until
-/// a node has *answered* a client's report: a welcome alone costs a busy node the sending of all rules and proves
-/// nothing.
+/// a node has *answered* a report. A welcome alone does not reset them: it proves nothing, and each one makes a busy
+/// node send all rules.
 struct DialPlan {
     /// Attempt `n` after the last answer (from 0) waits a random time of up to `firstPause * 2^n` milliseconds.
     static let firstPause: Int64 = 10

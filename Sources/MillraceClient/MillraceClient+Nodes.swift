@@ -45,7 +45,7 @@ extension MillraceClient.Configuration {
             }
         }
 
-        /// The configured names; nil if they are elsewhere. Throws if one cannot be valid.
+        /// The configured addresses; nil if they come from a file or from SRV records. Throws if one is invalid.
         func names() throws(MillraceClientError) -> [NodeAddress]? {
             var names: [NodeAddress] = []
             switch source {

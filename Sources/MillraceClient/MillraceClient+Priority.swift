@@ -1,7 +1,7 @@
 import LimiterCore
 
 extension MillraceClient {
-    /// How much a request matters. Only rules with `reserveForCritical` make a difference.
+    /// How important a request is. It matters only under rules with `reserveForCritical`.
     public enum Priority: Sendable, Hashable, CaseIterable {
         /// May use a bucket down to the part that its rule reserves for critical requests.
         case normal

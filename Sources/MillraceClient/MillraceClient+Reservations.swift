@@ -114,7 +114,7 @@ extension MillraceClient {
         let now = path.clock()
         let wanted = ClockTime(ns: now.ns.addingReportingOverflow(max(0, time.nanoseconds)).partialValue)
         let deadline = wanted < now ? ClockTime(ns: .max) : wanted
-        let (decision, reservation) = try await gather([permit], drift: drift).reserve(
+        let (decision, reservation) = try await gather([permit.forReservation], drift: drift).reserve(
             until: deadline, on: path, now: now)
         let answer = Decision(rule: rule, core: decision)
         guard let reservation else { return .refused(answer) }

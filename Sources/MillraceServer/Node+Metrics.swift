@@ -137,6 +137,12 @@ extension MetricsText {
                 "millrace_peer_messages_received_total", "Messages received.", statistics.messagesReceived, label)
             counter("millrace_peer_bytes_sent_total", "Bytes sent.", statistics.bytesSent, label)
             counter("millrace_peer_bytes_received_total", "Bytes received.", statistics.bytesReceived, label)
+            counter("millrace_peer_datagrams_sent_total", "Datagrams sent.", statistics.datagramsSent, label)
+            counter(
+                "millrace_peer_datagrams_received_total", "Datagrams received.", statistics.datagramsReceived, label)
         }
+        counter(
+            "millrace_datagrams_dropped_total", "Datagrams that were forged, repeated or late.",
+            transport.droppedDatagrams)
     }
 }

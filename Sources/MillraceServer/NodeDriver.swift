@@ -25,7 +25,7 @@ import WriteAheadLog
 final class NodeDriver: @unchecked Sendable {
     /// Requests and durable writes that other threads have left for the loop.
     private struct Inbox {
-        var batches: [(requests: [PendingRequest], sink: any DecisionSink)] = []
+        var batches: [(requests: [PendingRequest], sink: any DecisionSink, since: ClockTime)] = []
         var durable: UInt64 = 0
         var slotRequests: [(request: SlotRequest, reply: @Sendable (SlotAnswer) -> Void)] = []
         var withdrawnSlots: [SlotID] = []
@@ -38,7 +38,7 @@ final class NodeDriver: @unchecked Sendable {
     private let logger: Logger
     private let inbox = Mutex(Inbox())
     private let decisionLog: DecisionLog?
-    /// Where this node has looked for others, and what was there, for an operator.
+    /// The result of the last search for other nodes, as text for an operator.
     private var searchResult: String?
     private let readinessBox = Mutex<String?>("the node is starting")
     /// Receives the demand of other nodes' data planes.
@@ -273,9 +273,9 @@ final class NodeDriver: @unchecked Sendable {
         let now = SystemClock.now()
         watchdog.finish(durable)
         runtime.written(durable, now: now)
-        for (requests, sink) in batches {
+        for (requests, sink, since) in batches {
             nextSink &+= 1
-            sinks[nextSink] = (sink, requests.count, now)
+            sinks[nextSink] = (sink, requests.count, since)
             runtime.submit(requests, sink: nextSink, now: now)
         }
         for (request, reply) in slotRequests {
@@ -313,7 +313,7 @@ final class NodeDriver: @unchecked Sendable {
         }
         sendToClients(outputs)
         if let directory = outputs.directory { path.setDirectory(directory) }
-        deliver(outputs.decided, now: now)
+        if !outputs.decided.isEmpty { deliver(outputs.decided) }
         for completion in outputs.completions {
             // There is no promise if the caller has stopped waiting.
             changes.removeValue(forKey: completion.number)?.succeed(completion.result)
@@ -361,7 +361,9 @@ final class NodeDriver: @unchecked Sendable {
         }
     }
 
-    private func deliver(_ decided: [Holder.Decided], now: ClockTime) {
+    private func deliver(_ decided: [Holder.Decided]) {
+        // A new reading, so that the latency includes the time that this event has taken.
+        let now = SystemClock.now()
         var start = 0
         while start < decided.count {
             let id = decided[start].sink
@@ -393,6 +395,8 @@ final class NodeDriver: @unchecked Sendable {
                 logger.warning("no leader is known", metadata: ["term": "\(term)"])
             }
         case .formed(let cluster):
+            // A node that restarts replays the entry that formed its cluster.
+            guard clusterAtStart == nil else { return }
             logger.info("the cluster was formed", metadata: ["cluster": "\(String(cluster, radix: 16))"])
         case .rulesChanged(let count, let index):
             logger.info("rules in force", metadata: ["rules": "\(count)", "index": "\(index)"])
@@ -487,7 +491,7 @@ final class NodeDriver: @unchecked Sendable {
         try await loop.submit { [self] in observer.look(following: key, runtime, now: SystemClock.now()) }.get()
     }
 
-    /// What all nodes and clients have decided since the last call, because somebody records it.
+    /// Collects the decisions of all nodes and clients since the last call, for a recording.
     func record(_ request: RecordingRequest) async throws -> [RecordingDesk.Part] {
         try await loop.submit { [self] in recorder.collect(request, now: SystemClock.now()) }.get()
     }
@@ -526,7 +530,8 @@ final class NodeDriver: @unchecked Sendable {
 
 extension NodeDriver: PendingRequestHandler {
     func submit(_ requests: [PendingRequest], to sink: any DecisionSink) {
-        schedule { $0.batches.append((requests, sink)) }
+        let since = SystemClock.now()
+        schedule { $0.batches.append((requests, sink, since)) }
     }
 }
 

@@ -4,7 +4,7 @@ import LimiterCore
 import Observations
 import PeerTransport
 
-/// Records the requests of this node and its clients for those who want them. It is used only on the driver's loop.
+/// Records the requests of this node and its clients during a recording. It is used only on the driver's loop.
 struct NodeRecorder {
     private let node: NodeID
     private let recorder: TrafficRecorder

@@ -1,9 +1,11 @@
+import LimiterCore
+
 /// Keys as text for operators. A key may be any bytes, and no two keys have the same text.
 ///
-/// `\xff` stands for one byte. A key that is UTF-8 stays as it is, except for a backslash that would be read that way.
+/// `\xff` stands for one byte. Plain text stays as it is, except for a backslash that would be read that way.
 enum KeyText {
     static func text(of key: [UInt8]) -> String {
-        let isText = String(validating: key, as: UTF8.self) != nil
+        let isText = String(plainText: key) != nil
         var text: [UInt8] = []
         for (i, byte) in key.enumerated() {
             if isText || (0x20...0x7E).contains(byte), escapedByte(in: key, at: i) == nil {

@@ -24,6 +24,7 @@ extension NodeRuntime {
             formIfPossible()
             forgetFormerMembers()
             holder.tick(store: store, now: now)
+            lender.tick()
             slotDesk.tick(table: state.slots, now: now)
             expireChanges()
             confirmDue(now: now)
@@ -40,7 +41,7 @@ extension NodeRuntime {
             didSomething = proposeSlots(now: now) || didSomething
             if !didSomething { break }
         }
-        reportToLeader()
+        updateStatus()
         noteChanges()
         if isTick {
             noteProgress()

@@ -4,7 +4,7 @@ import Owners
 public import Raft
 import Slots
 
-// The work of the leader, and the reports that it needs from each node.
+// The work of the leader, and the status that it needs from each node.
 
 extension NodeRuntime {
     /// Does the leader's work. Returns whether it has proposed something.
@@ -15,7 +15,7 @@ extension NodeRuntime {
         }
         let plan = assigner.tick(
             term: raft.term, commit: raft.commitIndex, voters: raft.voters, state: state)
-        assigner.heard(ownReport, from: configuration.node)
+        assigner.heard(ownStatus, from: configuration.node)
         hearFollowers()
         var hasProposed = leadMembers()
         if state.slots.count > 0 { slotDesk.lead(processes: assigner.processes, table: state.slots, now: now) }
@@ -39,7 +39,7 @@ extension NodeRuntime {
 
     private mutating func hearFollowers() {
         for (peer, context) in raft.takePeerContexts() {
-            if let report = NodeReport(decoding: context) { assigner.heard(report, from: peer) }
+            if let status = NodeStatus(decoding: context) { assigner.heard(status, from: peer) }
         }
     }
 
@@ -52,16 +52,16 @@ extension NodeRuntime {
         raft.processEnded(of: peer)
     }
 
-    private var ownReport: NodeReport {
-        NodeReport(
+    private var ownStatus: NodeStatus {
+        NodeStatus(
             incarnation: configuration.incarnation, applied: state.applied, served: owner.held, isDraining: isDraining,
             address: configuration.address)
     }
 
-    mutating func reportToLeader() {
+    mutating func updateStatus() {
         let changing = (state.applied, owner.held, isDraining)
-        if let lastReport, lastReport == changing { return }
-        lastReport = changing
-        raft.heartbeatContext = ownReport.encoded()
+        if let lastStatus, lastStatus == changing { return }
+        lastStatus = changing
+        raft.heartbeatContext = ownStatus.encoded()
     }
 }

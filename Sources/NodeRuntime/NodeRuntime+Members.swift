@@ -103,18 +103,19 @@ extension NodeRuntime {
 
     private var nextMembersCommand: Command? {
         let voters = raft.voters
-        let reports = voters.compactMap { node in assigner.report(of: node).map { (node: node, report: $0) } }
+        let statuses = voters.compactMap { node in assigner.status(of: node).map { (node: node, status: $0) } }
         // A cluster of the old version may have been upgraded before its first leader proposed the genesis.
         if state.genesis == nil { return .genesis(configuration.genesis) }
         if state.format < .newest {
             // A node that does not answer now may be of an older version.
-            let allKnowIt = reports.count == voters.count && reports.allSatisfy { $0.report.newestFormat >= .newest }
-            // So may one that is joining or leaving, since only voters report.
+            let allKnowIt = statuses.count == voters.count && statuses.allSatisfy { $0.status.newestFormat >= .newest }
+            // So may one that is joining or leaving, since only voters send their status.
             let hasOnlyVoters = raft.membership.learners.isEmpty && !raft.membership.isJoint
             return allKnowIt && hasOnlyVoters ? .upgrade(to: .newest) : nil
         }
         let request = RequestID(incarnation: configuration.incarnation, number: 0)
-        let known = reports.compactMap { node, report in report.address.map { ClusterMember(node: node, address: $0) } }
+        let known = statuses.compactMap { node, status in status.address.map { ClusterMember(node: node, address: $0) }
+        }
         if state.members.all.isEmpty {
             // The cluster was formed by a version that did not note its members.
             return known.count == voters.count ? .members(known.map { .add($0) }, request) : nil

@@ -62,8 +62,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var membersAskedAt: UInt64 = 0
     var isRemoved = false
     var contacts = Contacts()
-    /// The parts of the last report to the leader that can change.
-    var lastReport: (applied: LogIndex, served: UInt64, isDraining: Bool)?
+    /// The parts of the last status for the leader that can change.
+    var lastStatus: (applied: LogIndex, served: UInt64, isDraining: Bool)?
     /// The numbers of the newest write that was handed out, and of the newest one that is durable.
     var lastWrite: UInt64 = 0
     var lastDurable: UInt64 = 0
@@ -107,8 +107,6 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
                 throw RestoreFailure("the snapshot at entry \(snapshot.index) cannot be read: \(error)")
             }
             adopted(now: now)
-            // The configuration may know newer addresses (`membersAtStart`).
-            outputs.peers = nil
         }
         membersAtStart = state.members
         for entry in restored.entries where entry.kind == .command {
@@ -214,6 +212,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// Records that a client is gone. Its callers no longer wait for slots.
     public mutating func clientDisconnected(_ client: ClientID) {
         for slot in slotClients.disconnected(client) { slotDesk.withdraw(slot) }
+        lender.disconnected(client)
     }
 
     /// Takes a client's message. Throws if no correct client can have sent it. Then close the connection.

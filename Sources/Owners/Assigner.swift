@@ -2,8 +2,8 @@ public import Basics
 public import ClusterState
 public import LimiterCore
 
-/// What a node reports about itself with every answer to a heartbeat.
-public struct NodeReport: Hashable, Sendable {
+/// What a node says about itself with every answer to a heartbeat.
+public struct NodeStatus: Hashable, Sendable {
     public var incarnation: UInt64
     public var applied: LogIndex
     /// The ranges that it serves or is giving back, one bit each.
@@ -12,7 +12,7 @@ public struct NodeReport: Hashable, Sendable {
     public var isDraining: Bool
     /// The newest format of the log that it knows.
     public var newestFormat: Format
-    /// Where the other nodes reach it; nil if an older version does not report it.
+    /// Where the other nodes reach it; nil if an older version does not send it.
     public var address: Address?
 
     public init(
@@ -34,7 +34,7 @@ public struct NodeReport: Hashable, Sendable {
 /// Time is counted in the leader's own ticks. So a leader that is new, or was paused, does not suspect anybody yet.
 public struct Assigner: Sendable {
     struct Member: Sendable {
-        var report: NodeReport?
+        var status: NodeStatus?
         var lastHeard: UInt64
         /// The tick at which it was last up to date.
         var caughtUpAt: UInt64
@@ -42,7 +42,7 @@ public struct Assigner: Sendable {
         var returnedAt: UInt64?
     }
 
-    /// Which node serves which ranges, as far as the leader can see. It stays valid until a log entry or a report
+    /// Which node serves which ranges, as far as the leader can see. It stays valid until a log entry or a status
     /// changes it.
     private struct Division: Sendable {
         var applied: LogIndex
@@ -96,20 +96,20 @@ public struct Assigner: Sendable {
         public var handOvers: [(to: NodeID, range: RangeID, epoch: UInt64)] = []
     }
 
-    /// Takes the report of a follower, or of this node itself.
-    public mutating func heard(_ report: NodeReport, from node: NodeID) {
+    /// Takes the status of a follower, or of this node itself.
+    public mutating func heard(_ status: NodeStatus, from node: NodeID) {
         guard var member = members[node] else { return }
         ended.removeAll { $0.node == node }
         if member.lastHeard + detection <= tick { member.returnedAt = tick }
-        // This is its first report, or the first after a silence: its lag is measured from now on.
-        if member.report == nil || member.lastHeard + detection <= tick { member.caughtUpAt = tick }
-        // A process that is about to stop does not change its mind. An older report that arrives late changes nothing.
-        let wasDraining = member.report.map { $0.isDraining && $0.incarnation == report.incarnation } ?? false
-        member.report = report
-        if wasDraining { member.report?.isDraining = true }
+        // This is its first status, or the first after a silence: its lag is measured from now on.
+        if member.status == nil || member.lastHeard + detection <= tick { member.caughtUpAt = tick }
+        // A process that is about to stop does not change its mind. An older status that arrives late changes nothing.
+        let wasDraining = member.status.map { $0.isDraining && $0.incarnation == status.incarnation } ?? false
+        member.status = status
+        if wasDraining { member.status?.isDraining = true }
         member.lastHeard = tick
         // A node is up to date if it has applied what was known to be committed one detection time ago.
-        if report.applied >= (commits.first?.commit ?? 0) { member.caughtUpAt = tick }
+        if status.applied >= (commits.first?.commit ?? 0) { member.caughtUpAt = tick }
         members[node] = member
     }
 
@@ -140,7 +140,7 @@ public struct Assigner: Sendable {
             members = VoterMap()
         }
         for voter in voters where members[voter] == nil {
-            members[voter] = Member(report: nil, lastHeard: tick, caughtUpAt: tick)
+            members[voter] = Member(status: nil, lastHeard: tick, caughtUpAt: tick)
         }
         noteLeaving(wanted: state.members)
         commits.append((tick, commit))
@@ -162,12 +162,12 @@ public struct Assigner: Sendable {
         leaving = hasHeir ? voters.filter { wanted[$0] == nil } : []
     }
 
-    /// The last report of a voter to this leader.
-    public func report(of node: NodeID) -> NodeReport? { members[node]?.report }
+    /// The last status of a voter to this leader.
+    public func status(of node: NodeID) -> NodeStatus? { members[node]?.status }
 
     /// Whether all nodes that are leaving the cluster have given their ranges away, or are dead.
     public var canDismiss: Bool {
-        leaving.allSatisfy { !isAlive($0) || members[$0]?.report?.served == 0 }
+        leaving.allSatisfy { !isAlive($0) || members[$0]?.status?.served == 0 }
     }
 
     /// Counts a tick on a node that is not the leader, and clears the leader's state.
@@ -186,19 +186,19 @@ public struct Assigner: Sendable {
 
     private func hasEnded(_ node: NodeID) -> Bool { ended.contains { $0.node == node } }
 
-    /// The incarnations of all voters that are alive; nil if some of them have not reported to this leader yet.
+    /// The incarnations of all voters that are alive; nil if some of them have not answered this leader yet.
     public var processes: Set<UInt64>? {
         let living = voters.filter { isAlive($0) }
-        let reports = living.compactMap { members[$0]?.report }
-        return reports.count == living.count ? Set(reports.map(\.incarnation)) : nil
+        let statuses = living.compactMap { members[$0]?.status }
+        return statuses.count == living.count ? Set(statuses.map(\.incarnation)) : nil
     }
 
     /// Whether there is a node that ranges can be given to.
     public var hasEligibleNode: Bool { voters.contains { isEligible($0) } }
 
     private func isEligible(_ node: NodeID) -> Bool {
-        guard let report = members[node]?.report else { return false }
-        return isAlive(node) && !report.isDraining && !leaving.contains(node)
+        guard let status = members[node]?.status else { return false }
+        return isAlive(node) && !status.isDraining && !leaving.contains(node)
     }
 
     /// Whether a node has had no recent outage. A node that keeps dropping out would pause its keys each time.
@@ -213,12 +213,12 @@ public struct Assigner: Sendable {
         var load = VoterMap<Int>()
         for voter in voters where isEligible(voter) { load[voter] = 0 }
         guard !load.entries.isEmpty else { return plan }
-        // If ranges were first assigned before all nodes had reported, they would move again at once. So wait for the
-        // reports, up to the detection time.
-        let everybody = voters.allSatisfy { members[$0]?.report != nil || hasEnded($0) }
+        // If ranges were first assigned before all nodes had answered, they would move again at once. So wait for the
+        // answers, up to the detection time.
+        let everybody = voters.allSatisfy { members[$0]?.status != nil || hasEnded($0) }
         guard everybody || tick >= leaderSince + detection else { return plan }
         let standings = members.entries.map {
-            Standing(node: $0.key, isAlive: isAlive($0.key), report: $0.value.report)
+            Standing(node: $0.key, isAlive: isAlive($0.key), status: $0.value.status)
         }
         if lastDivision?.applied != state.applied || lastDivision?.standings != standings {
             lastDivision = division(standings, state: state)
@@ -258,7 +258,7 @@ public struct Assigner: Sendable {
         var witnesses = load
         for range in orphans {
             guard let owner = state.owner(of: range) else { continue }
-            if members[owner.node]?.report?.incarnation != owner.incarnation { witnesses[owner.node] = nil }
+            if members[owner.node]?.status?.incarnation != owner.incarnation { witnesses[owner.node] = nil }
         }
         var loads = witnesses.entries.isEmpty ? load : witnesses
         pending = pending.filter { tick < $0.value.since + detection && state.epoch(of: $0.key) == $0.value.replaces }
@@ -268,7 +268,7 @@ public struct Assigner: Sendable {
             guard
                 let target = loads.entries.min(by: { a, b in
                     (a.value, a.key == last ? 0 : 1, a.key) < (b.value, b.key == last ? 0 : 1, b.key)
-                })?.key, let incarnation = members[target]?.report?.incarnation
+                })?.key, let incarnation = members[target]?.status?.incarnation
             else { continue }
             loads[target]! += 1
             load[target]! += 1
@@ -283,15 +283,15 @@ public struct Assigner: Sendable {
     private struct Standing: Equatable {
         var node: NodeID
         var isAlive: Bool
-        var report: NodeReport?
+        var status: NodeStatus?
 
         /// Whether it serves a range that was assigned to `owner`, as far as the leader can see.
         func serves(_ range: RangeID, of owner: Tenant, epoch: UInt64) -> Bool {
             guard isAlive else { return false }
-            guard let report else { return true }
-            if report.incarnation != owner.incarnation { return false }
+            guard let status else { return true }
+            if status.incarnation != owner.incarnation { return false }
             // A node that has applied the assignment and does not serve the range has given it up.
-            return report.applied < epoch || report.served & range.bit != 0
+            return status.applied < epoch || status.served & range.bit != 0
         }
     }
 
@@ -300,8 +300,8 @@ public struct Assigner: Sendable {
     private func askDraining(state: borrowing ReplicatedState, into plan: inout Plan) {
         for member in members.entries {
             let node = member.key
-            guard let report = member.value.report, report.isDraining || leaving.contains(node) else { continue }
-            for range in RangeMask(report.served) where state.owner(of: range)?.node == node {
+            guard let status = member.value.status, status.isDraining || leaving.contains(node) else { continue }
+            for range in RangeMask(status.served) where state.owner(of: range)?.node == node {
                 plan.handOvers.append((node, range, state.epoch(of: range)))
             }
         }

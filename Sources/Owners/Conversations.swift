@@ -88,6 +88,8 @@ struct Conversations<Recipient: Sendable> {
             verdicts: repeats ? records[at].takeUnseen() : records[at].takeUnsent())
         records[at].lastNumber = report.number
         records[at].lastAnswer = answer
+        // A repeated answer gets the verdicts that are unseen by then.
+        records[at].lastAnswer?.verdicts.verdicts = []
         return answer
     }
 
@@ -111,6 +113,30 @@ struct Conversations<Recipient: Sendable> {
         return batches
     }
 
+    /// The number of verdicts and buckets that are kept to be repeated.
+    var keptCount: Int { records.reduce(0) { $0 + $1.keptCount } }
+
+    /// Stops repeating things to the holders for which the most is kept, until the rest fits. If they have missed
+    /// something, their requests time out.
+    mutating func keep(atMost limit: Int) {
+        var excess = keptCount - limit
+        guard excess > 0 else { return }
+        for at in records.indices.sorted(by: { (records[$1].keptCount, $0) < (records[$0].keptCount, $1) })
+        where excess > 0 {
+            excess -= records[at].keptCount
+            records[at].drop(records[at].sent)
+            records[at].lastAnswer = nil
+        }
+    }
+
+    /// Ends a conversation.
+    mutating func remove(_ id: UInt64) {
+        guard let at = places.removeValue(forKey: id) else { return }
+        records.swapAt(at, records.count - 1)
+        records.removeLast()
+        if at < records.count { places[records[at].id] = at }
+    }
+
     private mutating func place(of id: UInt64, _ holder: Recipient, now: ClockTime) -> Int {
         if let known = places[id] { return known }
         if records.count >= maximumCount {
@@ -118,10 +144,7 @@ struct Conversations<Recipient: Sendable> {
             let oldest = records.indices.min {
                 (records[$0].lastHeard, records[$0].id) < (records[$1].lastHeard, records[$1].id)
             }!
-            places[records[oldest].id] = nil
-            records.swapAt(oldest, records.count - 1)
-            records.removeLast()
-            if oldest < records.count { places[records[oldest].id] = oldest }
+            remove(records[oldest].id)
         }
         records.append(Record(id: id, holder: holder, lastHeard: now))
         places[id] = records.count - 1
@@ -130,6 +153,8 @@ struct Conversations<Recipient: Sendable> {
 }
 
 extension Conversations.Record {
+    fileprivate var keptCount: Int { sent + (lastAnswer?.items.count ?? 0) }
+
     /// Forgets the verdicts up to this number, which the holder has seen.
     fileprivate mutating func acknowledge(through number: UInt64) {
         guard number >= firstUnseen else { return }
@@ -139,6 +164,8 @@ extension Conversations.Record {
     /// Forgets the first verdicts.
     fileprivate mutating func drop(_ count: Int) {
         unseen.removeFirst(count)
+        // One burst must not keep its memory for ever.
+        if unseen.capacity > 4 * unseen.count + 256 { unseen = unseen.map { $0 } }
         firstUnseen += UInt64(count)
         sent = max(0, sent - count)
     }

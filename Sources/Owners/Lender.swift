@@ -36,6 +36,10 @@ public struct Lender: ~Copyable {
     private var waiting: [UInt64: Int] = [:]
     /// What each conversation's client may give back.
     private var lent: [UInt64: LentSpans] = [:]
+    /// The conversation on each connection.
+    private var current: [ClientID: UInt64] = [:]
+    /// The number of requests in new reports since the last tick: of each client, and of all.
+    private var recent: (byClient: [ClientID: Int], total: Int) = ([:], 0)
     private var contention = ContentionTable()
     /// A cache of the buckets' indexes in ``contention``. It is cleared when it grows too large.
     private var places: [BucketID: Int32] = [:]
@@ -65,6 +69,12 @@ public struct Lender: ~Copyable {
     /// The maximum number of waiting requests from all clients combined. The remaining capacity is for the node's own
     /// callers.
     public static let maximumWaiting = Holder.maximumWaiting / 2
+    /// The maximum number of requests from all clients between two ticks. Each client must leave as many as it uses.
+    public static let maximumRequestsPerTick = 32_768
+    /// A client may always have this many requests between two ticks.
+    static let freeRequestsPerTick = 64
+    /// The maximum number of verdicts and buckets that are kept to be repeated, for all clients together.
+    public static let maximumKept = 262_144
     /// A span that the axis reaches sooner than this is not lent, since a client's bracket is wider than the node's.
     static let minimumLife: Int64 = 5_000_000
     /// The minimum length of an allowance that lies just ahead of the axis, where it expires soon.
@@ -77,17 +87,53 @@ public struct Lender: ~Copyable {
     /// Clients' requests that wait for the owner.
     public var waitingCount: Int { asked.count }
 
+    /// The number of verdicts and buckets that are kept to be repeated.
+    public var keptCount: Int { conversations.keptCount }
+
+    // MARK: Budgets
+
+    /// Renews the budget for requests, and frees memory if clients make the node keep too much.
+    public mutating func tick() {
+        if recent.total > 0 { recent = ([:], 0) }
+        conversations.keep(atMost: Lender.maximumKept)
+    }
+
+    /// Forgets what a client could have given back. It cannot do that on another connection.
+    public mutating func disconnected(_ client: ClientID) {
+        guard let conversation = current.removeValue(forKey: client) else { return }
+        lent[conversation] = nil
+    }
+
+    /// A correct client has one conversation on a connection. So a new one ends the one before, and a single
+    /// connection cannot take the places of all others.
+    private mutating func begin(_ conversation: UInt64, of client: ClientID) {
+        guard let earlier = current.updateValue(conversation, forKey: client), earlier != conversation else { return }
+        conversations.remove(earlier)
+        lent[earlier] = nil
+    }
+
+    /// Counts the requests of a new report. Returns false if its client has had enough until the next tick.
+    private mutating func hasTime(for requests: Int, of client: ClientID) -> Bool {
+        guard requests > 0 else { return true }
+        let (mine, total) = (recent.byClient[client, default: 0] + requests, recent.total + requests)
+        guard mine <= max(Lender.freeRequestsPerTick, Lender.maximumRequestsPerTick - total) else { return false }
+        (recent.byClient[client], recent.total) = (mine, total)
+        return true
+    }
+
     // MARK: Reports
 
-    /// Answers a client's report, or repeats the answer; nil if it is older than the newest one.
+    /// Answers a client's report, or repeats the answer; nil if it is older than the newest one, or if the node is too
+    /// busy for it. The client repeats it then.
     ///
     /// `applied` is the last log index that this node has applied. It does not know later rule versions yet.
     public mutating func receive(
         _ report: Report, from client: ClientID, holder: inout Holder, store: some AllowanceStore,
         applied: UInt64, now: ClockTime
     ) -> Answer? {
+        begin(report.conversation, of: client)
         switch conversations.heard(report, from: client, now: now) {
-        case .new: break
+        case .new: guard hasTime(for: report.requestCount, of: client) else { return nil }
         case .repeated(let answer):
             counters.repeatedReports += 1
             return answer
@@ -192,7 +238,7 @@ public struct Lender: ~Copyable {
             rest.count -= ruling.admitted + ruling.refused
             rest.closed = share.closed
             if rest.count > 0 {
-                forward(rest, to: bucket, key: key, conversation: conversation, holder: &holder, now: now)
+                forward(rest, of: item, to: bucket, conversation: conversation, holder: &holder, now: now)
             }
             granted += (Amount(group.time) * Int64(ruling.admitted)).value
             isHungry = isHungry || ruling.admitted < group.count
@@ -315,13 +361,14 @@ public struct Lender: ~Copyable {
 
     /// Forwards a group of a client's requests as this node's own.
     private mutating func forward(
-        _ group: WaitingGroup, to bucket: RequestedBucket, key: [UInt8], conversation: UInt64, holder: inout Holder,
+        _ group: WaitingGroup, of item: ReportItem, to bucket: RequestedBucket, conversation: UInt64,
+        holder: inout Holder,
         now: ClockTime
     ) {
         let count = Int(group.count)
         let mine = waiting[conversation, default: 0] + count
-        // A client may use as much of the queue as it leaves free. So the greediest clients are refused first, and
-        // there is always room for one more.
+        // A client may not queue more requests than there are places left afterwards. So the greediest clients are
+        // refused first, and there is always room for another client.
         guard mine <= min(Lender.maximumWaitingPerClient, Lender.maximumWaiting - asked.count - count) else {
             return conversations.give(Verdict(.overloaded, for: group), to: conversation)
         }
@@ -335,9 +382,12 @@ public struct Lender: ~Copyable {
                 conversation: conversation, ticket: group.firstTicket + k, id: bucket.id, time: group.time,
                 tolerance: bucket.room, range: bucket.range)
             var request = PendingRequest(
-                bucket: bucket, key: key, cost: cost, purpose: group.purpose, maximumWait: group.maximumWait,
+                bucket: bucket, key: item.name?.key ?? [], cost: cost, purpose: group.purpose,
+                maximumWait: group.maximumWait,
                 number: number)
             request.gathers = group.gathers
+            // A client that only makes reservations asks for no allowance.
+            request.isDemand = !group.gathers || item.want > 0
             request.closed = group.closed
             holder.submit(request, sink: Holder.clientSink, now: now)
         }

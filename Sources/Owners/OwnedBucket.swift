@@ -8,7 +8,7 @@ struct BucketRecord: BitwiseCopyable, Sendable {
     var proposed: AxisTime = .never
     /// The virtual time up to which usage was carried over from earlier versions of the rule; `.never` if none was. The
     /// record must stay until the axis reaches this time, or the same tokens would be carried over again.
-    var takenOver: AxisTime = .never
+    var carriedOver: AxisTime = .never
     /// The virtual time of one of the larger recent requests, in nanoseconds: a smaller allowance would be of no use.
     var request: Int64 = 0
     /// A span that this owner has spent directly on requests, so no holder has any of it.

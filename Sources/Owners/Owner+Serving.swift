@@ -141,7 +141,8 @@ extension Owner {
         let (group, axis) = (waiter.group, tenures[range].axis(at: now))
         guard group.count > 0 else { return false }
         let ruling = tenures[range].admit(group, to: &bucket, closed: closed, log: state[range], axis: axis)
-        // Such spans end at the bucket's own `tat`. It also tells a request that waits when it is due.
+        // Requests that need their own spans get the bucket's real `tat`, where those spans end. A waiting request
+        // computes its due time from it. Other requests get the `tat` less the returned time.
         let shown = tenures[range].shownTat(of: bucket, axis: axis)
         let tat = group.needsOwnSpans && (ruling.admitted > 0 || !group.gathers) ? bucket.tat : shown
         let standing = group.gathers ? shown : tat

@@ -130,7 +130,7 @@ public struct Owner: ~Copyable {
     /// The longest time that counts as the duration of a commit. A longer one was an outage, which says nothing about
     /// the next commit.
     static let maximumCommitTime: Int64 = 250_000_000
-    /// How long the log may apply none of this owner's proposals before the owner counts as cut off from it.
+    /// The owner counts as cut off from the log if none of its proposals is applied for this long.
     static let logTimeout: Int64 = 1_000_000_000
 
     public init(tenant: Tenant) {

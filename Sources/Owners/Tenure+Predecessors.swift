@@ -7,11 +7,11 @@ extension Tenure {
     ///
     /// The earlier version with the highest usage counts, even if it is not the last one. The last one may have been
     /// too small to hold what was used before it.
-    func takeOver(
+    func carryOver(
         from predecessors: [RuleDirectory.Predecessor], to bucket: inout OwnedBucket, log: borrowing RangeState,
         axis: AxisTime
     ) {
-        guard bucket.record.takenOver == .never else { return }
+        guard bucket.record.carriedOver == .never else { return }
         var (end, isFinal) = (axis, true)
         for old in predecessors {
             let tat =
@@ -22,6 +22,6 @@ extension Tenure {
             // If requests for that version are still waiting for the log, they are served first.
             if waiting.contains(where: { $0.id == old.id }) { isFinal = false }
         }
-        if isFinal { bucket.record.takenOver = end }
+        if isFinal { bucket.record.carriedOver = end }
     }
 }

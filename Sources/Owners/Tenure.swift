@@ -79,7 +79,7 @@ struct Tenure: ~Copyable {
 
     // MARK: Buckets
 
-    /// Returns a bucket and creates its record if there is none. A new record takes over what was used under earlier
+    /// Returns a bucket and creates its record if there is none. A new record carries over what was used under earlier
     /// versions of the rule.
     mutating func bucket(
         _ id: BucketID, _ terms: BucketTerms, after predecessors: [RuleDirectory.Predecessor],
@@ -88,7 +88,7 @@ struct Tenure: ~Copyable {
         let known = buckets.find(id).map { buckets[$0] }
         var bucket = OwnedBucket(
             id: id, terms: terms, record: known ?? BucketRecord(tat: start(of: id, terms, log: log)))
-        if !predecessors.isEmpty { takeOver(from: predecessors, to: &bucket, log: log, axis: axis) }
+        if !predecessors.isEmpty { carryOver(from: predecessors, to: &bucket, log: log, axis: axis) }
         guard known == nil else { return bucket }
         if buckets.isFull { makeRoom(log: log, axis: axis) }
         guard buckets.insert(id, bucket.record) != nil else {
@@ -145,7 +145,7 @@ struct Tenure: ~Copyable {
             // While a bound lies ahead or has been proposed, a bucket without a record would start at the bound. So
             // keep the record, which is more exact.
             record.tat <= axis && log.bounds.bound(id) <= passed
-                && (max(record.proposed, record.takenOver) <= axis || isFull)
+                && (max(record.proposed, record.carriedOver) <= axis || isFull)
                 // Returns keep a bucket full, so keep its record while lending is paused.
                 && (record.lendingPause == 0 || record.tat <= quiet || isFull)
         }

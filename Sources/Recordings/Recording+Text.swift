@@ -102,7 +102,8 @@ extension Recording {
         else { preconditionFailure("a key that no process has seen") }
         let terms = first.terms
         var text = "{\"key\":\(number)"
-        if name.terms == nil { text += ",\"rule\":\(RuleFile.quoted(name.rule))" }
+        // A rule that came and went during the recording is not known. Its keys have limits of their own.
+        if name.terms == nil, limits[name.rule] != nil { text += ",\"rule\":\(RuleFile.quoted(name.rule))" }
         let hasRuleLimit = limits[name.rule].map { BucketTerms($0).hasSameArithmetic(as: terms) } ?? false
         if !hasRuleLimit { text += ",\"limit\":\(Recording.limit(terms))" }
         // Allowances make a bucket look used. Under a generous limit they are thousands of tokens, which would empty
@@ -125,7 +126,7 @@ extension Recording {
 
     private static func name(_ bytes: [UInt8], number: Int) -> String {
         let name =
-            String(validating: bytes, as: UTF8.self).map { "\"name\":\(RuleFile.quoted($0))" }
+            String(plainText: bytes).map { "\"name\":\(RuleFile.quoted($0))" }
             ?? "\"base64\":\"\(Data(bytes).base64EncodedString())\""
         return "{\"key\":\(number),\(name)}"
     }

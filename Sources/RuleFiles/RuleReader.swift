@@ -92,8 +92,9 @@ package struct RuleReader {
         }
         do {
             return try Rule(
-                name: name, limit: limit, onLimit: onLimit, onIsolation: onIsolation, exact: exact, shadow: shadow,
-                reserveForCritical: reserve, overrides: overrides, concurrency: concurrency, tries: tries ?? nil)
+                name: name, limit: limit, onLimit: onLimit, onIsolation: onIsolation, exact: exact, shadow: shadow
+            ).reserving(percentForCritical: reserve).overriding(overrides).limiting(to: concurrency).trying(
+                beside: tries ?? nil)
         } catch {
             report(node.position, error.description)
             return nil

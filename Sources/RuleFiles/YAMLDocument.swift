@@ -7,10 +7,10 @@ package struct YAMLDocument: ~Copyable {
     static let maximumNodes = 1_000_000
     /// The maximum depth of nested lists and mappings. Each level of Envoy's descriptors needs two.
     static let maximumDepth = 128
-    /// The maximum number of bytes that all aliases of a file stand for, and the same for all that `<<` merges. Each
-    /// value counts four more than its text.
+    /// The maximum total size of a file's expanded aliases, in bytes. The same limit applies to `<<` merges. Each value
+    /// counts as its text plus four bytes.
     static let maximumAliasBytes = 4 << 20
-    /// The maximum number of levels of what an alias refers to.
+    /// The maximum nesting depth of the value that an alias refers to.
     static let maximumAliasDepth = 64
     /// The maximum number of lines that begin with `%TAG`. libYAML compares each with all others.
     static let maximumDirectives = 16

@@ -45,7 +45,7 @@ package struct SlotShelf: Sendable {
 
     /// Oldest first.
     private var idle: [(lease: Lease, until: ClockTime)] = []
-    /// The slots that callers have or wait for, unless somebody else wants them.
+    /// The slots that may be kept when their callers finish. A slot that another caller wants is removed.
     private var keepable: Set<SlotID> = []
 
     package init() {}

@@ -15,8 +15,8 @@ struct RestoreCommand: AsyncParsableCommand {
             Makes the data folder of the new cluster's first node. Start this node with 'millrace serve', and add the \
             others with 'millrace member add'.
 
-            The new cluster does not know what was admitted after the backup. So a key may get once more what it has got \
-            since then. Stop the old cluster first.
+            The new cluster does not know what was admitted after the backup. So a key may be granted those tokens \
+            a second time. Stop the old cluster first.
             """)
 
     @Argument(help: ArgumentHelp("The file of 'millrace backup'.", valueName: "file"))

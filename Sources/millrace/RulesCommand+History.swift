@@ -11,8 +11,8 @@ extension RulesCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show who changed which rule and when, newest first.",
             discussion: """
-                The cluster remembers the last \(RuleDirectory.maximumRules) changes. 'user:NAME' is what somebody has said who \
-                needed no token.
+                The cluster remembers the last \(RuleDirectory.maximumRules) changes. 'user:NAME' is an unverified name from a \
+                caller without a token.
                 """)
 
         @Argument(help: "Only changes of this rule.")
@@ -44,14 +44,14 @@ extension RulesCommand {
         static let configuration = CommandConfiguration(
             commandName: "rollback", abstract: "Roll all rules back to an earlier version.",
             discussion: """
-                'millrace rules history' shows the versions. The way back is a change like any other: it is in the history, too, \
-                and refills no bucket. So you can also take it back.
+                'millrace rules history' shows the versions. A rollback is a change like any other: it appears in the \
+                history, refills no bucket, and can be undone.
                 """)
 
         @Argument(help: "The version. Later changes are undone.")
         var version: UInt64
 
-        @Option(help: "Only take back the rules whose names begin like this.")
+        @Option(help: "Roll back only the rules with this name prefix.")
         var prefix: String?
 
         @OptionGroup var target: Target

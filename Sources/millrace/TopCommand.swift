@@ -15,7 +15,7 @@ struct TopCommand: AsyncParsableCommand {
         abstract: "Show the traffic of the whole cluster, live.",
         discussion: """
             Every node shows the whole cluster. The keys 's' and '/' sort and filter, 'f' follows one key, 'q' ends. \
-            If the output is no terminal, there is one line a second.
+            If the output is not a terminal, it prints one line a second.
             """)
 
     @Option(help: ArgumentHelp("The HTTP address of any node.", valueName: "host:port"))

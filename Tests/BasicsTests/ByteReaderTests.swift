@@ -62,7 +62,7 @@ import Testing
         for count in bytes.indices {
             #expect(throws: DecodingFailure.self) { try Self.readSample(Array(bytes[..<count])) }
         }
-        #expect(throws: DecodingFailure("1 bytes too many at offset \(bytes.count)")) {
+        #expect(throws: DecodingFailure("1 extra bytes at offset \(bytes.count)")) {
             try Self.readSample(bytes + [0])
         }
     }

@@ -140,10 +140,10 @@ extension SplitMix64 {
         let isTried = concurrency == nil && name != "api" && chance(oneIn: 6)
         return try! Rule(
             name: name, limit: limit, onLimit: isDelayed ? .delay(1 + Int64(below(1_000_000))) : .reject,
-            onIsolation: pick(OnIsolation.allCases), exact: chance(oneIn: 2), shadow: chance(oneIn: 2),
-            reserveForCritical: canBeDivided ? below(100) : 0,
-            overrides: zip(keys, limits).map { Rule.Override(key: $0, limit: $1) },
-            concurrency: concurrency, tries: isTried ? "api" : nil)
+            onIsolation: pick(OnIsolation.allCases), exact: chance(oneIn: 2), shadow: chance(oneIn: 2)
+        ).reserving(percentForCritical: canBeDivided ? below(100) : 0).overriding(
+            zip(keys, limits).map { Rule.Override(key: $0, limit: $1) }
+        ).limiting(to: concurrency).trying(beside: isTried ? "api" : nil)
     }
 
     private mutating func concurrency() -> Concurrency {

@@ -6,7 +6,7 @@ import Testing
 /// Who changed which rule, and the way back.
 struct RuleHistoryTests {
     private static func rule(_ name: String, _ burst: Int64, overrides: [Rule.Override] = []) -> Rule {
-        try! Rule(name: name, limit: Limit(tokens: 1, per: 1_000_000_000, burst: burst), overrides: overrides)
+        try! Rule(name: name, limit: Limit(tokens: 1, per: 1_000_000_000, burst: burst)).overriding(overrides)
     }
 
     private static func origin(_ author: String) -> ChangeOrigin { ChangeOrigin(author: author, wallTimeMs: 5) }

@@ -35,7 +35,7 @@ struct RuleVersionTests {
         let override = Rule.Override(key: "vip", limit: limit(99))
         for changed in [
             rule(burst: 11), try Rule(name: "api", limit: limit(10), exact: true),
-            try Rule(name: "api", limit: limit(10), overrides: [override]),
+            try Rule(name: "api", limit: limit(10)).overriding([override]),
         ] {
             #expect(
                 before.changed(to: changed, version: 9, axis: axis, format: .newest)

@@ -5,7 +5,7 @@ import Testing
 /// Rules that are tried beside others, in the log.
 @Suite struct TrialTests {
     private func rule(_ name: String, tries: String? = nil) throws -> Rule {
-        try Rule(name: name, limit: Limit(tokens: 1, per: 1_000_000_000, burst: 5), tries: tries)
+        try Rule(name: name, limit: Limit(tokens: 1, per: 1_000_000_000, burst: 5)).trying(beside: tries)
     }
 
     /// Applies changes, and returns why they were refused.
@@ -67,8 +67,8 @@ import Testing
             IneffectiveRules.refusal(of: changes, to: rules) ?? ""
         }
         let (rate, trial) = (try rule("api"), try rule("next", tries: "api"))
-        let slots = try Rule(name: "api", limit: .unlimited, concurrency: Concurrency(slots: 1))
-        let shadow = try Rule(name: "dry", limit: rate.limit, shadow: true, concurrency: Concurrency(slots: 1))
+        let slots = try Rule(name: "api", limit: .unlimited).limiting(to: Concurrency(slots: 1))
+        let shadow = try Rule(name: "dry", limit: rate.limit, shadow: true).limiting(to: Concurrency(slots: 1))
         #expect(refusal(.put(shadow)).contains("omit 'shadow' or 'concurrency'"))
         #expect(refusal(.put(trial), to: slots).contains("which has no rate"))
         #expect(refusal(.put(slots), to: rate, trial).contains("which has no rate"))

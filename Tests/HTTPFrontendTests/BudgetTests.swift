@@ -34,7 +34,7 @@ import Testing
         try await Bench.run(.init(port: 0, budget: FrontendBudget(maximumBytes: 20 << 10))) { bench in
             let limit = try Limit(tokens: 1, per: 1_000_000_000, burst: 1)
             let overrides = (0..<1000).map { Rule.Override(key: "key:\($0)", limit: limit) }
-            _ = try await bench.control.apply([Rule(name: "many", limit: limit, overrides: overrides)], by: "test")
+            _ = try await bench.control.apply([Rule(name: "many", limit: limit).overriding(overrides)], by: "test")
             let answer = try await bench.call("GET", "/v1/rules")
             #expect(answer.status == 503)
             #expect(answer.body.contains("short of memory"))
@@ -51,7 +51,7 @@ import Testing
         try await Bench.run(.init(port: 0, budget: budget)) { bench in
             let limit = try Limit(tokens: 1, per: 1_000_000_000, burst: 1)
             let overrides = (0..<50).map { Rule.Override(key: String(repeating: "\($0) ", count: 1_000), limit: limit) }
-            _ = try await bench.control.apply([Rule(name: "many", limit: limit, overrides: overrides)], by: "test")
+            _ = try await bench.control.apply([Rule(name: "many", limit: limit).overriding(overrides)], by: "test")
             let text =
                 switch hoard {
                 case .requests: String(repeating: "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", count: 4_000)

@@ -9,7 +9,8 @@ import Testing
     private func run(_ body: (Bench) async throws -> Void) async throws {
         try await Bench.run { (bench: Bench) async throws in
             let limit = try Limit(tokens: 1, per: 1_000_000_000, burst: 10)
-            _ = try await bench.control.apply([Rule(name: "kept", limit: limit, reserveForCritical: 50)], by: "test")
+            _ = try await bench.control.apply(
+                [Rule(name: "kept", limit: limit).reserving(percentForCritical: 50)], by: "test")
             try await body(bench)
         }
     }

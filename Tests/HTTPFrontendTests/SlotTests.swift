@@ -11,7 +11,7 @@ import Testing
     private func run(_ body: (Bench) async throws -> Void) async throws {
         try await Bench.run { bench in
             _ = try await bench.control.apply(
-                [Rule(name: "render", limit: .unlimited, concurrency: Concurrency(slots: 2))], by: "test")
+                [Rule(name: "render", limit: .unlimited).limiting(to: Concurrency(slots: 2))], by: "test")
             try await body(bench)
         }
     }

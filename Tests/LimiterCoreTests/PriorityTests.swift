@@ -7,9 +7,9 @@ struct PriorityTests {
     private static let second: Int64 = 1_000_000_000
 
     private func rule(_ burst: Int64, _ percent: Int, tokens: Int64 = 10) throws -> Rule {
-        try Rule(
-            name: "r", limit: Limit(tokens: tokens, per: Self.second, burst: burst), reserveForCritical: percent,
-            overrides: [Rule.Override(key: "vip", limit: Limit(tokens: 100, per: Self.second, burst: 1_000))])
+        try Rule(name: "r", limit: Limit(tokens: tokens, per: Self.second, burst: burst)).reserving(
+            percentForCritical: percent
+        ).overriding([Rule.Override(key: "vip", limit: Limit(tokens: 100, per: Self.second, burst: 1_000))])
     }
 
     private func bucket(_ rule: Rule, _ key: String = "k") -> RequestedBucket {
@@ -65,9 +65,8 @@ struct PriorityTests {
         #expect(throws: RuleError.self) { try rule(1, 20) }
         #expect(throws: Never.self) { try rule(1, 0) }
         #expect(throws: RuleError.self) {
-            try Rule(
-                name: "r", limit: Limit(tokens: 10, per: Self.second, burst: 10), onLimit: .delay(1),
-                reserveForCritical: 1)
+            try Rule(name: "r", limit: Limit(tokens: 10, per: Self.second, burst: 10), onLimit: .delay(1)).reserving(
+                percentForCritical: 1)
         }
     }
 

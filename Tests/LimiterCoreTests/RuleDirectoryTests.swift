@@ -78,12 +78,10 @@ struct RuleDirectoryTests {
         let composed = "caf\u{e9}"
         let decomposed = "cafe\u{301}"
         #expect(composed == decomposed, "equal strings of different bytes")
-        let rule = try Rule(
-            name: "api", limit: limit(10),
-            overrides: [
-                .init(key: "vip", limit: limit(1000)), .init(key: composed, limit: limit(20)),
-                .init(key: decomposed, limit: limit(30)),
-            ])
+        let rule = try Rule(name: "api", limit: limit(10)).overriding([
+            .init(key: "vip", limit: limit(1000)), .init(key: composed, limit: limit(20)),
+            .init(key: decomposed, limit: limit(30)),
+        ])
         let directory = makeDirectory([VersionedRule(rule: rule, version: 1)])
         #expect(try directory.bucket("api", "vip")?.terms == BucketTerms(limit(1000)))
         #expect(try directory.bucket("api", composed)?.terms == BucketTerms(limit(20)))
@@ -116,7 +114,7 @@ struct RuleDirectoryTests {
     @Test("the buckets of earlier versions are known, with their limits, newest first")
     func predecessors() throws {
         let override = Rule.Override(key: "vip", limit: try limit(500))
-        let first = try Rule(name: "api", limit: limit(10), overrides: [override])
+        let first = try Rule(name: "api", limit: limit(10)).overriding([override])
         let second = try Rule(name: "api", limit: limit(20))
         let third = try Rule(name: "api", limit: limit(30))
         let directory1 = makeDirectory([VersionedRule(rule: first, version: 1)])
@@ -224,7 +222,7 @@ struct RuleTests {
     @Test("the maximum number of overrides and one more, each key once, no empty or too long keys")
     func overrides() throws {
         func rule(_ keys: [String]) throws -> Rule {
-            try Rule(name: "a", limit: limit(1), overrides: keys.map { .init(key: $0, limit: try limit(2)) })
+            try Rule(name: "a", limit: limit(1)).overriding(keys.map { .init(key: $0, limit: try limit(2)) })
         }
         #expect(try rule(["b", "a", "c"]).overrides.map(\.key) == ["a", "b", "c"])
         #expect(try rule((0..<Rule.maximumOverrides).map { "k\($0)" }).overrides.count == Rule.maximumOverrides)

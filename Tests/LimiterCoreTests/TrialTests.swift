@@ -20,7 +20,7 @@ import Testing
         func limit(_ burst: Int64) throws -> Limit { try Limit(tokens: 10, per: 1_000_000_000, burst: burst) }
         let rules = [
             try Rule(name: "api", limit: limit(10)), try Rule(name: "other", limit: limit(10)),
-            try Rule(name: "next", limit: limit(4), onLimit: .delay(5), tries: "api"),
+            try Rule(name: "next", limit: limit(4), onLimit: .delay(5)).trying(beside: "api"),
         ]
         path.setDirectory(
             RuleDirectory(

@@ -43,8 +43,8 @@ struct MillraceClientTests {
 
     @Test func criticalRequestsHaveAReserve() async throws {
         let rules = [
-            try Rule(
-                name: "kept", limit: Limit(tokens: 1, per: 3_600 * second, burst: 10), reserveForCritical: 50)
+            try Rule(name: "kept", limit: Limit(tokens: 1, per: 3_600 * second, burst: 10)).reserving(
+                percentForCritical: 50)
         ]
         try await TestCluster.with(rules) { cluster in
             try await withClient(of: cluster) { client in
@@ -274,8 +274,8 @@ struct MillraceClientTests {
         let slow = try Limit(tokens: 1, per: second, burst: 1)
         let large = try (0..<40).map { i in
             let keys = (0..<20).map { "\($0)-" + String(repeating: "k", count: 400) }
-            return try Rule(
-                name: "large-\(i)", limit: slow, overrides: keys.map { Rule.Override(key: $0, limit: slow) })
+            return try Rule(name: "large-\(i)", limit: slow).overriding(
+                keys.map { Rule.Override(key: $0, limit: slow) })
         }
         #expect(large.flatMap(\.overrides).reduce(0) { $0 + $1.key.utf8.count } > 3 * maximum)
         let rules = large + [try rule("api", 1, per: 3_600 * second, burst: 3)]

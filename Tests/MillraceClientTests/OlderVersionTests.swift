@@ -21,7 +21,7 @@ import Testing
             let old = try await OldClient.connect(to: cluster.addresses[0])
             #expect(try await eventually { try old.rules() == ["api"] })
             try await withClient(of: cluster) { client in
-                let next = try Rule(name: "next", limit: api.limit, tries: "api")
+                let next = try Rule(name: "next", limit: api.limit).trying(beside: "api")
                 try await cluster.put([api, next])
                 let isTold = try await eventually {
                     _ = await cluster.nodes[0].record(.init(id: 1, sampled: .max))

@@ -30,7 +30,7 @@ import Testing
     }
 
     private func rule(_ slots: Int, lease: Int64 = 30 * second) throws -> Rule {
-        try Rule(name: "render", limit: .unlimited, concurrency: Concurrency(slots: slots, lease: lease))
+        try Rule(name: "render", limit: .unlimited).limiting(to: Concurrency(slots: slots, lease: lease))
     }
 
     @Test("Twelve callers in two processes share three slots")

@@ -13,7 +13,7 @@ extension MillraceClientTests {
         let limit = try Limit(tokens: 1, per: 24 * 3_600 * second, burst: 30)
         let rules = [
             try rule("api", 1, per: 24 * 3_600 * second, burst: 100),
-            try Rule(name: "next", limit: limit, tries: "api"),
+            try Rule(name: "next", limit: limit).trying(beside: "api"),
         ]
         try await TestCluster.with(nodes: 1, rules) { cluster in
             try await withClient(of: cluster) { client in

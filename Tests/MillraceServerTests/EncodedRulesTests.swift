@@ -33,7 +33,7 @@ import Testing
         let known = try message(version: 7, tokens: 10)
         #expect(encoded.bytes(of: known, forOlderClient: true) == encoded.bytes(of: known))
         var tried = known
-        let rule = try Rule(name: "next", limit: known.rules[0].rule.limit, tries: "api")
+        let rule = try Rule(name: "next", limit: known.rules[0].rule.limit).trying(beside: "api")
         tried.rules.append(VersionedRule(rule: rule, version: 8))
         #expect(encoded.bytes(of: tried, forOlderClient: true) == ByteBuffer(bytes: ClientCodec.encode(known.rules)))
         #expect(encoded.bytes(of: tried) == ByteBuffer(bytes: ClientCodec.encode(tried.rules)))

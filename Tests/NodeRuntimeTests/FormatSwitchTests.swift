@@ -85,11 +85,11 @@ struct FormatSwitchTests {
         case .vote: return .voteResponse(granted: true)
         case .append(let previous, _, _, let entries): return .appendResponse(match: previous + UInt64(entries.count))
         case .heartbeat(let commit, let sequence):
-            var report = NodeReport(
+            var status = NodeStatus(
                 incarnation: 1, applied: commit, served: 0, isDraining: false,
                 address: Address(host: "host-\(message.to)", port: 1))
-            report.newestFormat = format
-            return .heartbeatResponse(sequence: sequence, context: report.encoded())
+            status.newestFormat = format
+            return .heartbeatResponse(sequence: sequence, context: status.encoded())
         default: return nil
         }
     }

@@ -17,6 +17,17 @@ import Testing
         for shown in [listed, followed] { #expect(shown?.range == range && shown?.owner == 2) }
     }
 
+    @Test func requestsThatWaitForTheirTurnAreNotShownAsRefused() throws {
+        let cluster = cluster(seed: 1, [try Rule(name: "r", limit: limit(20, burst: 1), onLimit: .delay(10 * second))])
+        let key = cluster.key("k", rule: "r", ownedBy: 1)
+        for _ in 0..<60 {
+            cluster.request(0, rule: "r", key: key, wait: 10 * second)
+            cluster.run(for: 25 * millisecond)
+        }
+        let listed = try #require(cluster.act(0) { runtime, now in runtime.hotKeys(1, rule: "r", now: now).first })
+        #expect(listed.admittedPerSecond > 0 && listed.refusedPerSecond == 0)
+    }
+
     @Test func theShareLeftFollowsTheRefillAfterTheLastRequest() throws {
         let cluster = cluster(seed: 1, [try Rule(name: "r", limit: limit(1, per: 10 * second, burst: 4))])
         _ = cluster.decide(0, rule: "r", key: cluster.key("k", rule: "r", ownedBy: 1), cost: 4)
@@ -28,7 +39,7 @@ import Testing
 
     @Test(arguments: [true, false]) func keysWithSlotsAreListed(hasRate: Bool) throws {
         let rate = try Limit(tokens: 10, per: second, burst: 10)
-        let rule = try Rule(name: "r", limit: hasRate ? rate : .unlimited, concurrency: Concurrency(slots: 2))
+        let rule = try Rule(name: "r", limit: hasRate ? rate : .unlimited).limiting(to: Concurrency(slots: 2))
         let cluster = cluster(seed: 1, [rule])
         for _ in 0..<3 { cluster.takeSlot(0, rule: "r", key: "gpu", .init(duration: 5 * second)) }
         cluster.run(for: 1_200 * millisecond)

@@ -5,6 +5,8 @@ import Testing
 @Suite struct KeyTextTests {
     @Test func textStaysAndOtherBytesAreEscaped() {
         for text in ["", "user:42", #"CORP\ann"#, "日本\n"] { #expect(KeyText.text(of: Array(text.utf8)) == text) }
+        let marks = String(repeating: "\u{301}", count: 31)
+        #expect(KeyText.text(of: Array(marks.utf8)) == String(repeating: #"\xcc\x81"#, count: 31))
         #expect(KeyText.text(of: [0x61, 0xFF, 1]) == #"a\xff\x01"#)
         #expect(KeyText.text(of: Array(#"\xff"#.utf8)) == #"\x5cxff"#)
     }

@@ -31,7 +31,7 @@ import TestSupport
             random = SplitMix64(seed: seed)
             let rules = try [
                 Rule(name: "r", limit: limit(100, burst: 20), onLimit: .delay(second)),
-                Rule(name: "slots", limit: .unlimited, concurrency: Concurrency(slots: 2, lease: second)),
+                Rule(name: "slots", limit: .unlimited).limiting(to: Concurrency(slots: 2, lease: second)),
             ]
             cluster = NodeRuntimeTests.cluster(seed: seed, rules)
             cluster.toleratesRefusals = true

@@ -33,7 +33,7 @@ import Testing
         arguments: [1] as [UInt64])
     func criticalOnesPass(seed: UInt64) throws {
         let cluster = judged(
-            seed, try Rule(name: "r", limit: limit(300, burst: 100), reserveForCritical: 20))
+            seed, try Rule(name: "r", limit: limit(300, burst: 100)).reserving(percentForCritical: 20))
         let start = cluster.time + second
         let end = start + 8 * second
         for node in 0..<3 {
@@ -52,7 +52,7 @@ import Testing
 
     @Test("Critical requests for more than the limit get the whole limit and no more")
     func criticalOnesAlone() throws {
-        let cluster = judged(4, try Rule(name: "r", limit: limit(200, burst: 100), reserveForCritical: 50))
+        let cluster = judged(4, try Rule(name: "r", limit: limit(200, burst: 100)).reserving(percentForCritical: 50))
         let start = cluster.time + second
         let end = start + 6 * second
         for node in 0..<3 {

@@ -29,6 +29,18 @@ import Testing
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
 
+    @Test("Small reservations that are cancelled at once leave no allowance at their node", arguments: [3, 12, 25])
+    func quickReservations(millisecondsApart: Int64) throws {
+        let cluster = try cluster(seed: 9, 1_000)
+        cluster.keepsDecisions = true
+        for _ in 0..<6 {
+            cluster.gather(node: 0, [(rule: "llm", key: "k", cost: 50)], .reserve(actual: 0, after: millisecond))
+            cluster.run(for: millisecondsApart * millisecond)
+        }
+        cluster.run(for: second)
+        #expect(cluster.decide(2, rule: "llm", key: "k", cost: 1_000)?.isAllowed == true)
+    }
+
     @Test("Reservations that use a tenth use the whole bucket in the end")
     func reservationsInTurn() throws {
         let cluster = try cluster(seed: 8, 1_000)

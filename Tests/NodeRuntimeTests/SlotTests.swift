@@ -15,9 +15,8 @@ import Testing
         let cluster = NodeRuntimeTests.cluster(
             seed: seed,
             [
-                try Rule(
-                    name: "slots", limit: .unlimited,
-                    concurrency: Concurrency(slots: slots, lease: lease, weights: weights))
+                try Rule(name: "slots", limit: .unlimited).limiting(
+                    to: Concurrency(slots: slots, lease: lease, weights: weights))
             ])
         cluster.invariants = Invariant.all(rho: cluster.parameters.rho)
         return cluster
@@ -183,7 +182,7 @@ import Testing
             cluster.run(for: 30 * millisecond)
         }
         cluster.nodes[follower].isCutFromLog = true
-        let lower = try Rule(name: "slots", limit: .unlimited, concurrency: Concurrency(slots: 1, lease: 2 * second))
+        let lower = try Rule(name: "slots", limit: .unlimited).limiting(to: Concurrency(slots: 1, lease: 2 * second))
         var number: UInt64 = 0
         cluster.act(leader) { runtime, _ in number = runtime.change(rules: [.put(lower)]) }
         #expect(cluster.run(atMost: second) { $0.completions[number] != nil })

@@ -6,13 +6,13 @@ import Testing
 
 /// Which nodes the leader gives ranges to, and which it asks for them.
 struct AssignerTests {
-    /// Node 1 of three. It leads and has formed the cluster. All nodes report at every tick.
+    /// Node 1 of three. It leads and has formed the cluster. All nodes answer at every tick.
     private struct Leader: ~Copyable {
         var assigner = Assigner(node: NodeID(1), detectionTicks: 8)
         var state = ReplicatedState()
         var index: LogIndex = 1
-        /// The report of each node; nil for those that are silent.
-        var reports: [NodeID: NodeReport] = [:]
+        /// The status of each node; nil for those that are silent.
+        var statuses: [NodeID: NodeStatus] = [:]
         var silent: Set<NodeID> = []
         var term: Term = 1
 
@@ -20,7 +20,7 @@ struct AssignerTests {
             let genesis = Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters())
             _ = state.apply(.genesis(genesis), at: index)
             for node in 1...3 {
-                reports[NodeID(UInt32(node))] = NodeReport(
+                statuses[NodeID(UInt32(node))] = NodeStatus(
                     incarnation: 7, applied: index, served: 0, isDraining: false)
             }
             while !tick().assignments.isEmpty || state.owner(of: RangeID(63)) == nil {}
@@ -36,11 +36,11 @@ struct AssignerTests {
             if !plan.assignments.isEmpty {
                 index += 1
                 _ = state.apply(.assign(plan.assignments), at: index)
-                for assignment in plan.assignments { reports[assignment.node]!.served |= assignment.range.bit }
+                for assignment in plan.assignments { statuses[assignment.node]!.served |= assignment.range.bit }
             }
-            for node in reports.keys.sorted() where !silent.contains(node) {
-                reports[node]!.applied = index
-                assigner.heard(reports[node]!, from: node)
+            for node in statuses.keys.sorted() where !silent.contains(node) {
+                statuses[node]!.applied = index
+                assigner.heard(statuses[node]!, from: node)
             }
             return plan
         }
@@ -62,13 +62,13 @@ struct AssignerTests {
     }
 
     /// A draining node is asked for all its ranges at each tick until it has returned them. None goes back to it:
-    /// neither while it still serves others, nor when an old report arrives late.
+    /// neither while it still serves others, nor when an old status arrives late.
     @Test func aDrainingNodeIsAskedForItsRangesAndGetsNone() {
         var leader = Leader()
         let node = NodeID(2)
-        let before = leader.reports[node]!
+        let before = leader.statuses[node]!
         let mine = leader.served(by: node)
-        leader.reports[node]!.isDraining = true
+        leader.statuses[node]!.isDraining = true
         _ = leader.tick()  // hears it
         for range in RangeMask(mine) {
             let plan = leader.tick()
@@ -78,14 +78,14 @@ struct AssignerTests {
             let assignments = leader.tick().assignments
             #expect(assignments.map(\.range) == [range])
             #expect(assignments.allSatisfy { $0.node != node })
-            leader.reports[node]!.served &= ~range.bit
+            leader.statuses[node]!.served &= ~range.bit
         }
         _ = leader.tick()
         #expect(leader.tick().handOvers.isEmpty)
         #expect(leader.served(by: node) == 0)
         for other: UInt32 in [1, 3] { #expect(leader.served(by: NodeID(other)).nonzeroBitCount == 32) }
         // A new process of the same node gets its part.
-        leader.reports[node] = NodeReport(incarnation: 8, applied: leader.index, served: 0, isDraining: false)
+        leader.statuses[node] = NodeStatus(incarnation: 8, applied: leader.index, served: 0, isDraining: false)
         for _ in 0..<30 { for handOver in leader.tick().handOvers { leader.release(handOver.range) } }
         #expect(leader.served(by: node).nonzeroBitCount >= 4)
     }
@@ -94,7 +94,7 @@ struct AssignerTests {
     /// exact state.
     @Test func allMayDrainTogether() {
         var leader = Leader()
-        for node: UInt32 in 1...3 { leader.reports[NodeID(node)]!.isDraining = true }
+        for node: UInt32 in 1...3 { leader.statuses[NodeID(node)]!.isDraining = true }
         _ = leader.tick()
         let plan = leader.tick()
         #expect(Set(plan.handOvers.map(\.range)) == Set(RangeID.all))
@@ -109,7 +109,7 @@ struct AssignerTests {
         let node = NodeID(3)
         let range = RangeMask(leader.served(by: node)).first { _ in true }!
         for _ in 0..<20 { #expect(leader.tick().assignments.isEmpty) }
-        leader.reports[node]!.served &= ~range.bit
+        leader.statuses[node]!.served &= ~range.bit
         _ = leader.tick()
         #expect(leader.tick().assignments.map(\.range) == [range])
     }
@@ -133,7 +133,7 @@ struct AssignerTests {
             leader.assigner.processEnded(of: node)
             if hasNewLeader {
                 leader.term = 2
-                #expect(leader.tick().assignments.isEmpty, "nobody has reported yet")
+                #expect(leader.tick().assignments.isEmpty, "nobody has answered yet")
             }
             #expect(Set(leader.tick().assignments.map(\.range)) == Set(RangeMask(mine)))
         }
@@ -144,7 +144,7 @@ struct AssignerTests {
         var leader = Leader()
         let node = NodeID(3)
         leader.assigner.processEnded(of: node)
-        leader.assigner.heard(leader.reports[node]!, from: node)
+        leader.assigner.heard(leader.statuses[node]!, from: node)
         for _ in 0..<20 { #expect(leader.tick().assignments.isEmpty) }
     }
 }

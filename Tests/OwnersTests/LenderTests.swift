@@ -70,7 +70,8 @@ struct LenderTests {
 
         func report(_ number: UInt64, _ items: [ReportItem], conversation: UInt64 = 9) -> Answer? {
             lender.receive(
-                Report(conversation: conversation, number: number, verdictsSeen: 0, items: items), from: ClientID(4),
+                Report(conversation: conversation, number: number, verdictsSeen: 0, items: items),
+                from: ClientID(conversation),
                 holder: &holder, store: store, applied: 20, now: ClockTime(ns: 10))
         }
 
@@ -221,6 +222,7 @@ struct LenderTests {
         let node = try Node()
         node.store.table.discardAll()
         func isRefused(_ conversation: UInt64, _ count: UInt32) throws -> Bool {
+            node.lender.tick()
             let answer = try #require(node.report(1, [node.item([group(1, count)])], conversation: conversation))
             return answer.verdicts.verdicts.map(\.outcome) == [.overloaded]
         }

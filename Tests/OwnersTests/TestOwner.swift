@@ -16,9 +16,8 @@ final class TestOwner {
     var reportsSpent = false
 
     init(tokens: Int64, burst: Int64, reserveForCritical: Int = 0) throws {
-        let rule = try Rule(
-            name: "r", limit: Limit(tokens: tokens, per: 1_000_000_000, burst: burst),
-            reserveForCritical: reserveForCritical)
+        let rule = try Rule(name: "r", limit: Limit(tokens: tokens, per: 1_000_000_000, burst: burst)).reserving(
+            percentForCritical: reserveForCritical)
         let directory = RuleDirectory(
             rules: [VersionedRule(rule: rule, version: 1)], hash: KeyedHash(secret: (1, 2)),
             drift: DriftBound(partsPerBillion: 500_000))

@@ -29,7 +29,7 @@ final class PlainLimiter: PendingRequestHandler, SlotHandler {
     init(clock: TestClock) { self.clock = clock }
 
     func submit(_ request: SlotRequest, reply: @escaping @Sendable (SlotAnswer) -> Void) {
-        let render = try! Rule(name: "render", limit: .unlimited, concurrency: Concurrency(slots: 2))
+        let render = try! Rule(name: "render", limit: .unlimited).limiting(to: Concurrency(slots: 2))
         slots.submit(request, rules: [VersionedRule(rule: render, version: 1)], reply: reply)
     }
 
@@ -107,9 +107,9 @@ struct TestNode {
         let rules = [
             try Rule(name: "api", limit: Limit(tokens: 10, per: second, burst: 20)),
             try Rule(name: "slow", limit: Limit(tokens: 20, per: second, burst: 1), onLimit: .delay(second)),
-            try Rule(
-                name: "vip", limit: Limit(tokens: 1, per: second, burst: 1),
-                overrides: [.init(key: "boss", limit: Limit(tokens: 100, per: second, burst: 100))]),
+            try Rule(name: "vip", limit: Limit(tokens: 1, per: second, burst: 1)).overriding([
+                .init(key: "boss", limit: Limit(tokens: 100, per: second, burst: 100))
+            ]),
         ]
         directory = RuleDirectory(
             rules: rules.map { VersionedRule(rule: $0, version: 1) }, hash: KeyedHash(secret: (1, 2)), drift: Self.drift

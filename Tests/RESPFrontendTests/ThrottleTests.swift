@@ -181,7 +181,7 @@ import Testing
         let node = try TestNode()
         var conversation = Conversation(node)
         let limit = try Limit(tokens: 1, per: 1_000_000_000, burst: 10)
-        let rule = try Rule(name: "kept", limit: limit, reserveForCritical: 50)
+        let rule = try Rule(name: "kept", limit: limit).reserving(percentForCritical: 50)
         node.path.setDirectory(
             RuleDirectory(
                 rules: [VersionedRule(rule: rule, version: 2)], hash: node.directory.hash, drift: TestNode.drift))

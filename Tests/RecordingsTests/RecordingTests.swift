@@ -15,7 +15,7 @@ private let second: Int64 = 1_000_000_000
     init() throws {
         let limit = try Limit(tokens: 10, per: second, burst: 10)
         terms = BucketTerms(limit)
-        rule = try Rule(name: "api", limit: limit, overrides: [.init(key: "secret", limit: limit)])
+        rule = try Rule(name: "api", limit: limit).overriding([.init(key: "secret", limit: limit)])
     }
 
     private func key(_ name: String, sample: UInt32 = 0, left: Int64 = second, rule: String = "api")
@@ -135,6 +135,16 @@ private let second: Int64 = 1_000_000_000
                 #""keys":[{"key":0,"rule":"api","limit":{"tokens":1,"per":"333333334ns","burst":6},"tokens":6.0},"#
                     + #"{"key":1,"limit":{"tokens":1,"per":"100ms","burst":10},"tokens":10.0}]}"#), "\(text[0])")
         #expect(names == [#"{"key":0,"name":"own"}"#, #"{"key":1,"base64":"/wA="}"#])
+    }
+
+    @Test("Neither a rule that came and went nor a key full of combining marks makes the files unreadable")
+    func strangers() throws {
+        var recording = Recording()
+        let marked = key("a" + String(repeating: "\u{301}", count: 31), rule: "fleeting")
+        recording.add(batch(1, at: 0, [marked], [.init(key: 0, age: 0, cost: 1, outcome: .allowed)]), of: 1, at: 0)
+        let (text, names) = try lines(recording)
+        #expect(text[0].contains(#""keys":[{"key":0,"limit":"#), "\(text[0])")
+        #expect(names[0].hasPrefix(#"{"key":0,"base64":"#))
     }
 
     @Test("With a smaller part of the keys, all requests of the others are gone")

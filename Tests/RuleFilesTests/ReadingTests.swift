@@ -27,8 +27,8 @@ import TestSupport
             """, file: "limits.yaml")
         let first = try Rule(
             name: "api", limit: Limit(tokens: 100, per: Self.second, burst: 200), onLimit: .delay(2 * Self.second),
-            onIsolation: .share, exact: true, shadow: true,
-            overrides: [.init(key: "user:vip", limit: Limit(tokens: 1000, per: Self.second, burst: 1000))])
+            onIsolation: .share, exact: true, shadow: true
+        ).overriding([.init(key: "user:vip", limit: Limit(tokens: 1000, per: Self.second, burst: 1000))])
         let second = try Rule(name: "login", limit: Limit(tokens: 5, per: 60 * Self.second, burst: 5))
         #expect(rules == [first, second])
     }
@@ -39,11 +39,9 @@ import TestSupport
             \t"onLimit": "reject", "onIsolation": "deny", "exact": false,
               "overrides": {"\\u0075ser\\ud83d\\ude00": {"rate": {"tokens": 1, "per": "365d"}}}}]}
             """
-        let expected = try Rule(
-            name: "api", limit: Limit(tokens: 100, per: Self.second, burst: 100),
-            overrides: [
-                .init(key: "user😀", limit: Limit(tokens: 1, per: 365 * 86_400 * Self.second, burst: 1))
-            ])
+        let expected = try Rule(name: "api", limit: Limit(tokens: 100, per: Self.second, burst: 100)).overriding([
+            .init(key: "user😀", limit: Limit(tokens: 1, per: 365 * 86_400 * Self.second, burst: 1))
+        ])
         #expect(try RuleFile.parse(text, file: "a.json") == [expected])
         #expect(try RuleFile.parse(text, file: "stdin", format: .json) == [expected])
         // YAML also accepts JSON, except for surrogate pairs.
@@ -78,8 +76,8 @@ import TestSupport
     @Test func rendering() throws {
         let rule = try Rule(
             name: "no", limit: Limit(tokens: 90, per: 1_500_000_000, burst: 90), onLimit: .delay(1_000_000),
-            onIsolation: .allow, shadow: true,
-            overrides: [.init(key: "a\"\n", limit: Limit(tokens: 1, per: 7 * 86_400 * Self.second, burst: 2))])
+            onIsolation: .allow, shadow: true
+        ).overriding([.init(key: "a\"\n", limit: Limit(tokens: 1, per: 7 * 86_400 * Self.second, burst: 2))])
         #expect(
             RuleFile.yaml([rule]) == #"""
                 rules:

@@ -25,9 +25,9 @@ extension SplitMix64 {
         let canBeDivided = !isDelayed && ([limit] + overrides.map(\.limit)).allSatisfy { $0.burst / $0.unit > 1 }
         return try! Rule(
             name: name, limit: limit, onLimit: isDelayed ? .delay(1 + Int64(below(3_600_000)) * 1_000_000) : .reject,
-            onIsolation: pick(OnIsolation.allCases), exact: bool(), shadow: bool(),
-            reserveForCritical: canBeDivided ? below(100) : 0, overrides: overrides,
-            tries: bool() ? "null" + name.prefix(60) : nil)
+            onIsolation: pick(OnIsolation.allCases), exact: bool(), shadow: bool()
+        ).reserving(percentForCritical: canBeDivided ? below(100) : 0).overriding(overrides).trying(
+            beside: bool() ? "null" + name.prefix(60) : nil)
     }
 
     mutating func limit() -> Limit {

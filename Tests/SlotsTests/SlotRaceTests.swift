@@ -14,7 +14,7 @@ import Testing
 
     /// The first caller has the only slot.
     init() throws {
-        let rule = try Rule(name: "r", limit: .unlimited, concurrency: Concurrency(slots: 1, lease: 1_000_000_000))
+        let rule = try Rule(name: "r", limit: .unlimited).limiting(to: Concurrency(slots: 1, lease: 1_000_000_000))
         directory = RuleDirectory(
             rules: [VersionedRule(rule: rule, version: 1)], hash: KeyedHash(secret: (1, 2)), drift: .standard)
         take(first, 1)

@@ -14,7 +14,7 @@ import Testing
 
     /// Two callers have followed each other, so the node keeps one of the two slots.
     init() throws {
-        let rule = try Rule(name: "r", limit: .unlimited, concurrency: Concurrency(slots: 2, lease: 1_000_000_000))
+        let rule = try Rule(name: "r", limit: .unlimited).limiting(to: Concurrency(slots: 2, lease: 1_000_000_000))
         directory = RuleDirectory(
             rules: [VersionedRule(rule: rule, version: 1)], hash: KeyedHash(secret: (1, 2)), drift: .standard)
         for caller in 1...2 {

@@ -4,9 +4,6 @@ import Testing
 @Suite struct FunctionTests {
     static let maximumParameters = 6
 
-    /// A rule's initialiser validates all fields together. It mirrors the rules file, and only two fields are required.
-    static let exempt = (path: "Sources/LimiterCore/Rule.swift", name: "init")
-
     /// The functions and initialisers of a source text, each with the number of its parameters.
     static func functions(in text: String) -> [(name: Substring, parameters: Int)] {
         text.matches(of: #/(?:\bfunc ([^\s(<]+)| init\??)(?:<[^(]*>)?\(/#).map { match in
@@ -36,7 +33,6 @@ import Testing
     @Test func functionsTakeAtMostSixParameters() throws {
         for (path, text) in try DesignPageTests.sources() {
             for (name, count) in Self.functions(in: text) where count > Self.maximumParameters {
-                if path == Self.exempt.path, name == Self.exempt.name { continue }
                 Issue.record("\(path): \(name) takes \(count) parameters, and the maximum is \(Self.maximumParameters)")
             }
         }

@@ -79,7 +79,7 @@ extension ReplayTests {
             rules: [RecordedLoad.rule("api", 100, burst: 100)], parts: [.init(rule: "api", keys: 2, perSecond: 20)],
             seconds: 1)
         let recording = try load.recording()
-        let change = try Rule(name: "api", limit: .unlimited, concurrency: Concurrency(slots: 5, lease: 1_000_000_000))
+        let change = try Rule(name: "api", limit: .unlimited).limiting(to: Concurrency(slots: 5, lease: 1_000_000_000))
         #expect(throws: ReplayError.self) { try Replay(recording, KeyNames(numbersOf: recording), changes: [change]) }
     }
 
@@ -90,8 +90,9 @@ extension ReplayTests {
             seconds: 3)
         let recording = try load.recording()
         let limit = RecordedLoad.rule("api", 1, burst: 1).limit
-        let change = try Rule(
-            name: "api", limit: recording.rules[0].limit, overrides: [.init(key: "user:1", limit: limit)])
+        let change = try Rule(name: "api", limit: recording.rules[0].limit).overriding([
+            .init(key: "user:1", limit: limit)
+        ])
         let error = #expect(throws: ReplayError.self) {
             try Replay(recording, KeyNames(numbersOf: recording), changes: [change])
         }

@@ -87,10 +87,10 @@ extension DescriptorCheck {
         }
     }
 
-    /// The bytes of a key. If there are too many, a hash with the cluster's secret stands for the last ones.
+    /// The bytes of a key. The tail of an overlong key is replaced by a hash with the cluster's secret.
     ///
-    /// The values come from the requests of anybody, and by default Envoy lets a request pass if the call fails. So an
-    /// error would let a long path or header field get around all limits.
+    /// The values come from untrusted requests, and by default Envoy lets a request pass if the call fails. So an error
+    /// would let a long path or header field bypass all limits.
     private static func shortened(_ key: BucketKey, in directory: RuleDirectory) -> [UInt8] {
         let bytes = key.bytes
         guard bytes.count > Rule.maximumKeyBytes else { return bytes }
@@ -100,7 +100,7 @@ extension DescriptorCheck {
 }
 
 extension RequestedBucket {
-    /// Envoy waits for milliseconds, so no request may wait for its turn.
+    /// Envoy times out after a few milliseconds, so no request may wait for its turn.
     fileprivate var withoutWaiting: RequestedBucket {
         var bucket = self
         bucket.maximumWait = 0

@@ -58,7 +58,8 @@ struct RateLimitCheck {
             guard case .bucket(let bucket, let key) = descriptors[index].target else { return nil }
             let hits = descriptors[index].hits
             descriptors[index].asked = Question(of: hits, from: bucket) == .take ? hits : 0
-            return Gathering.Permit(bucket: bucket, key: key, cost: descriptors[index].asked)
+            let permit = Gathering.Permit(bucket: bucket, key: key, cost: descriptors[index].asked)
+            return reserving == nil ? permit : permit.forReservation
         }
         guard !permits.isEmpty else { return [] }
         guard permits.count > 1 || reserving != nil else { return decide(permits[0], on: path, now: now) }

@@ -123,6 +123,10 @@ extension ClientMessage {
             }
         }
         try report.validate()
+        // A node decides them one by one, so a few bytes must not stand for millions.
+        if report.requestCount > Report.maximumClientRequests {
+            throw InvalidValue("\(report.requestCount) requests in a client's report")
+        }
     }
 
     /// Throws if no correct node could have sent this to a client.

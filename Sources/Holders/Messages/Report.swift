@@ -136,6 +136,8 @@ public struct Report: Hashable, Sendable {
     public static let maximumItems = 4_096
     /// The maximum number of groups of waiting requests in one report.
     public static let maximumGroups = 8_192
+    /// The maximum number of requests in a client's report, whatever their groups. A correct client sends far fewer.
+    public static let maximumClientRequests = maximumGroups
     /// A client's report is full when its keys have this many bytes.
     public static let maximumKeyBytes = 1 << 20
     /// The maximum number of embedded clients of a node.
@@ -310,6 +312,9 @@ public struct Answer: Hashable, Sendable {
 }
 
 extension Report {
+    /// The number of waiting requests in all groups.
+    package var requestCount: Int { items.reduce(0) { $1.waiting.reduce($0) { $0 + Int($1.count) } } }
+
     package func validate() throws(InvalidValue) {
         if number == 0 { throw InvalidValue("a report's number counts from 1") }
         if verdictsSeen > .max / 2 { throw InvalidValue("verdict number \(verdictsSeen)") }

@@ -74,8 +74,8 @@ extension PeerCodec {
         case .heartbeatResponse(let sequence, let context):
             precondition(context.count <= RaftNode.maximumContextBytes, "a heartbeat context of \(context.count) bytes")
             writer.write(sequence)
-            // The leader reads a node's report here. An older leader reads only the first part.
-            writer.write(counted: version == .old ? Array(context.prefix(NodeReport.firstBytes)) : context)
+            // The leader reads a node's status here. An older leader reads only the first part.
+            writer.write(counted: version == .old ? Array(context.prefix(NodeStatus.firstBytes)) : context)
         case .snapshotChunk(let chunk):
             writer.write(chunk, as: version)
         case .snapshotResponse(let index, let snapshotTerm, let offset, let received):
@@ -145,7 +145,7 @@ extension PeerCodec {
                 sequence: try reader.read(),
                 context: Array(
                     try reader.readCounted(
-                        limit: version == .old ? NodeReport.firstBytes : RaftNode.maximumContextBytes)))
+                        limit: version == .old ? NodeStatus.firstBytes : RaftNode.maximumContextBytes)))
         case .snapshotChunk:
             .snapshotChunk(try reader.readSnapshotChunk(in: version))
         case .snapshotResponse:

@@ -18,8 +18,8 @@ struct ClientMessageTests {
             let limit = try Limit(tokens: 10, per: 1_000_000_000, burst: Int64(1 + generator.below(100)))
             let rule = try Rule(
                 name: "r\(generator.below(100))", limit: limit,
-                onLimit: generator.chance(oneIn: 2) ? .reject : .delay(5),
-                overrides: generator.chance(oneIn: 2) ? [] : [Rule.Override(key: "k", limit: limit)])
+                onLimit: generator.chance(oneIn: 2) ? .reject : .delay(5)
+            ).overriding(generator.chance(oneIn: 2) ? [] : [Rule.Override(key: "k", limit: limit)])
             let earlier = VersionedRule.Earlier(version: generator.number(), limit: limit, overrides: rule.overrides)
             return .rules(
                 ClientRules(
@@ -127,6 +127,11 @@ struct ClientMessageTests {
             return refusal(of: .report(Report(conversation: 1, number: 1, verdictsSeen: 0, items: [item])))
         }
         #expect(refusal { _ in } == nil)
+        let full = UInt32(Report.maximumClientRequests)
+        #expect(refusal { $0.waiting[0].count = full } == nil)
+        #expect(
+            refusal { $0.waiting.append(WaitingGroup(firstTicket: 2, count: full, time: 1_000, maximumWait: 0)) }
+                == "8193 requests in a client's report")
         #expect(refusal { $0.name = nil } == "a bucket without its rule and key, in a client's report")
         #expect(refusal { $0.name!.key = [] } == "a key of 0 bytes")
         #expect(refusal { $0.name!.key = Array(repeating: 1, count: Rule.maximumKeyBytes) } == nil)
@@ -145,7 +150,7 @@ struct ClientMessageTests {
         let overrides = (0..<900).map { Rule.Override(key: "a-key-of-some-length-\($0)", limit: limit) }
         let rules = try (0..<1_300).map { i in
             VersionedRule(
-                rule: try Rule(name: "r\(i)", limit: limit, overrides: i % 100 == 0 ? overrides : []), version: 3)
+                rule: try Rule(name: "r\(i)", limit: limit).overriding(i % 100 == 0 ? overrides : []), version: 3)
         }
         let genesis = Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters())
         let node = Tenant(node: NodeID(1), incarnation: 9)

@@ -29,7 +29,7 @@ struct RoundTripTests {
                 raft.disk = 0
                 if case .heartbeatResponse(let sequence, let context) = raft.body {
                     raft.body = .heartbeatResponse(
-                        sequence: sequence, context: Array(context.prefix(NodeReport.firstBytes)))
+                        sequence: sequence, context: Array(context.prefix(NodeStatus.firstBytes)))
                 }
                 if case .snapshotChunk(var chunk) = raft.body {
                     chunk.members = Membership(voters: chunk.members.voters.map(\.id))

@@ -1,11 +1,11 @@
 import Basics
 import ClusterState
 
-extension NodeReport {
+extension NodeStatus {
     /// The length of the part that leaders of version 0.1 can read. It comes first.
     public static let firstBytes = 25
 
-    /// The report as bytes, which travel with a heartbeat's answer.
+    /// The status as bytes, which travel with a heartbeat's answer.
     public func encoded() -> [UInt8] {
         var writer = ByteWriter(capacity: 64)
         writer.write(incarnation)
@@ -18,7 +18,7 @@ extension NodeReport {
         return writer.bytes
     }
 
-    /// Nil if the bytes are not a report, for example from a node that has not applied anything yet.
+    /// Nil if the bytes are not a status, for example from a node that has not applied anything yet.
     public init?(decoding bytes: [UInt8]) {
         var reader = ByteReader(bytes)
         do {
