@@ -111,7 +111,7 @@ let ring2: [Target] = [
         ]),
     library("MillraceThrottled", ["MillraceClient"]),
     library("MillraceOutgoing", ["MillraceClient", httpTypes]),
-    library("MillraceHummingbird", ["MillraceClient", httpTypes, hummingbird]),
+    library("MillraceHummingbird", ["MillraceClient", httpTypes, hummingbird, nioCore]),
     library("WriteAheadLog", ["Basics", "Raft"]),
 ]
 
@@ -203,7 +203,7 @@ let simulations: [Target] = [
 let examples: [Target] = [
     .executableTarget(
         name: "limited-service",
-        dependencies: ["MillraceClient", "MillraceHummingbird", hummingbird, logging, serviceLifecycle],
+        dependencies: ["MillraceClient", "MillraceHummingbird", hummingbird, logging, nioCore, serviceLifecycle],
         path: "docs/examples/limited-service", exclude: ["rules.yaml"], swiftSettings: settings),
     .executableTarget(
         name: "worker-fleet",

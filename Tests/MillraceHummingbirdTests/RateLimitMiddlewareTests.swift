@@ -2,11 +2,12 @@ import HTTPTypes
 import Hummingbird
 import Logging
 import MillraceClient
-import MillraceHummingbird
 import NIOCore
 import NIOEmbedded
 import Synchronization
 import Testing
+
+@testable import MillraceHummingbird
 
 /// A limited route with a stand-in for the cluster.
 struct RateLimitMiddlewareTests {
@@ -96,6 +97,25 @@ struct RateLimitMiddlewareTests {
         let (refused, _) = try await get("lost")
         #expect(refused.status == .serviceUnavailable && refused.headers[.retryAfter] == "1")
         #expect(try await get("lost", whenUnavailable: .pass).isThrough)
+    }
+
+    private struct Caller: RemoteAddressRequestContext {
+        var coreContext: CoreRequestContextStorage
+        var remoteAddress: SocketAddress?
+
+        init(source: ApplicationRequestContextSource) { coreContext = .init(source: source) }
+    }
+
+    @Test(arguments: [
+        ("203.0.113.7", "203.0.113.7"), ("::ffff:203.0.113.7", "203.0.113.7"),
+        ("2001:db8:0:1::1", "2001:db8:0:1::/64"), ("2001:db8:0:1:ffff::2", "2001:db8:0:1::/64"),
+    ])
+    func callersAreCountedByAddress(address: String, key: String) throws {
+        var context = Caller(source: .init(channel: EmbeddedChannel(), logger: Logger(label: "test")))
+        context.remoteAddress = try SocketAddress(ipAddress: address, port: 4711)
+        let head = HTTPRequest(method: .get, scheme: "http", authority: "test", path: "/quotes")
+        let request = Request(head: head, body: .init(buffer: ByteBuffer()))
+        #expect(RateLimitMiddleware<Caller>.Key.address.extract(request, context) == key)
     }
 
     @Test func aRequestWaitsForASlot() async throws {

@@ -9,7 +9,19 @@ import Hummingbird
 import Logging
 import MillraceClient
 import MillraceHummingbird
+import NIOCore
 import ServiceLifecycle
+
+/// A context that knows the caller's address.
+struct Caller: RemoteAddressRequestContext {
+    var coreContext: CoreRequestContextStorage
+    let remoteAddress: SocketAddress?
+
+    init(source: ApplicationRequestContextSource) {
+        coreContext = .init(source: source)
+        remoteAddress = source.channel.remoteAddress
+    }
+}
 
 @main
 struct LimitedService {
@@ -22,7 +34,9 @@ struct LimitedService {
         let client = try MillraceClient(
             .init(nodes: .list(nodes.split(separator: ",").map(String.init))), logger: logger)
 
-        let router = Router()
+        let router = Router(context: Caller.self)
+        // A flood from one address is stopped first, whichever user it names.
+        router.add(middleware: RateLimitMiddleware(client, rule: "address", key: .address))
         router.group("quotes")
             // Each user has a bucket under the rule "api". Behind a login, take the user from the context instead.
             .add(middleware: RateLimitMiddleware(client, rule: "api", key: .header(.init("x-user")!)))
