@@ -47,7 +47,10 @@ final class ConnectionHandler: ChannelDuplexHandler {
     /// Whether the mailbox is going to call ``proceed()``.
     private var isTouched = false
     private var hasHeard = false
-    private var due: [UInt32: Scheduled<Void>] = [:]
+    /// When each admitted request that waits for its turn is due.
+    private var due: [UInt32: NIODeadline] = [:]
+    /// Replies leave in order, so only the first one needs a timer. Cancelling a timer scans all timers of the loop.
+    private var turn: Scheduled<Void>?
     private var idleCheck: Scheduled<Void>?
 
     /// The maximum capacity that an empty ``input`` keeps, in bytes.
@@ -96,7 +99,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
             for slot in session.unknownSlots { slots.submit(.giveBack(slot)) { _ in } }
         }
         context = nil
-        for task in due.values { task.cancel() }
+        turn?.cancel()
         due = [:]
         idleCheck?.cancel()
     }
@@ -190,7 +193,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
         isProceeding = true
         defer { isProceeding = false }
         while true {
-            session.writeReplies()
+            writeReplies(on: context.eventLoop)
             send(context)
             guard isStalled, isWritable, !session.isBlocked else { break }
             consumeInput()
@@ -212,6 +215,24 @@ final class ConnectionHandler: ChannelDuplexHandler {
         if isReadWanted, !isStalled, isWritable {
             isReadWanted = false
             context.read()
+        }
+    }
+
+    /// Moves the replies that are ready or due to the output, and sets the timer for the next one.
+    private func writeReplies(on loop: any EventLoop) {
+        session.writeReplies()
+        while turn == nil, !due.isEmpty, let first = session.replies.first, let deadline = due[first] {
+            guard deadline <= loop.now else {
+                turn = loop.assumeIsolated().scheduleTask(deadline: deadline) { [self] in
+                    turn = nil
+                    proceed()
+                }
+                return
+            }
+            due[first] = nil
+            if due.isEmpty { due = [:] }  // frees its memory
+            session.due(first)
+            session.writeReplies()
         }
     }
 
@@ -304,14 +325,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
     /// Handles a decision of the runtime. True if the caller must call ``proceed()`` afterwards.
     func take(_ decision: Decision, for place: UInt32) -> Bool {
         let wait = session.decided(place, decision)
-        if wait > 0, let context {
-            due[place] = context.eventLoop.assumeIsolated().scheduleTask(in: .nanoseconds(wait)) { [self] in
-                due[place] = nil
-                session.due(place)
-                proceed()
-            }
-            return false
-        }
+        if wait > 0, let context { due[place] = context.eventLoop.now + .nanoseconds(wait) }
         defer { isTouched = true }
         return !isTouched
     }

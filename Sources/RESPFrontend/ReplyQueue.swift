@@ -25,8 +25,20 @@ package struct ReplyQueue {
             default: 0
             }
         }
+
+        /// About how much memory the node needs for it, apart from ``heldBytes``.
+        fileprivate var waitingBytes: Int {
+            guard case .waitingForSlot(.take(_, let rule, let key, let client, _)) = self else {
+                return ReplyQueue.replyBytes
+            }
+            return ReplyQueue.claimBytes + rule.utf8.count + key.count + client.utf8.count
+        }
     }
 
+    /// The memory that each reply in the queue counts as, in bytes.
+    package static let replyBytes = 128
+    /// The same for a caller that waits for a slot, without its names.
+    package static let claimBytes = 1_024
     /// The maximum number of places that an empty queue keeps.
     private static let keptPlaces = 16
 
@@ -37,6 +49,8 @@ package struct ReplyQueue {
     package private(set) var count = 0
     /// The number of bytes in encoded replies.
     package private(set) var heldBytes = 0
+    /// The memory that the replies need besides, in bytes. Some of them may wait for an hour.
+    package private(set) var waitingBytes = 0
 
     /// Creates a queue for at most `capacity` replies: 1 to 2^20.
     package init(capacity: Int) {
@@ -55,6 +69,7 @@ package struct ReplyQueue {
         precondition(!isFull, "more than \(capacity) replies wait: reading should have stopped")
         if count == ring.count { grow() }
         heldBytes += reply.heldBytes
+        waitingBytes += reply.waitingBytes
         let number = head &+ UInt32(count)
         ring[index(of: number)] = reply
         count += 1
@@ -76,9 +91,13 @@ package struct ReplyQueue {
         set {
             guard let newValue, let old = self[number] else { return }
             heldBytes += newValue.heldBytes - old.heldBytes
+            waitingBytes += newValue.waitingBytes - old.waitingBytes
             ring[index(of: number)] = newValue
         }
     }
+
+    /// The number of the first reply; nil if the queue is empty.
+    package var first: UInt32? { isEmpty ? nil : head }
 
     /// The replies in the queue, in order.
     package var waiting: [Reply] { (0..<UInt32(count)).map { ring[index(of: head &+ $0)] } }
@@ -95,6 +114,7 @@ package struct ReplyQueue {
                 heldBytes -= bytes.count
                 ring[at] = .bytes([])
             }
+            waitingBytes -= ReplyQueue.replyBytes
             head &+= 1
             count -= 1
         }

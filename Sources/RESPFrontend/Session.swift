@@ -70,8 +70,8 @@ package struct Session: ~Copyable {
     /// Whether so many replies are waiting that no more commands may be consumed.
     package var isBlocked: Bool { replies.isFull || output.count + replies.heldBytes >= options.maximumOutput }
 
-    /// The number of bytes of replies that are not sent yet.
-    package var heldBytes: Int { output.count + replies.heldBytes }
+    /// The memory of the replies that are not sent yet, in bytes.
+    package var heldBytes: Int { output.count + replies.heldBytes + replies.waitingBytes }
 
     /// Whether all commands are answered.
     package var isSettled: Bool { replies.isEmpty && requests.isEmpty && slotRequests.isEmpty }

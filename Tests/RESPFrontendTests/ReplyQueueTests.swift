@@ -34,7 +34,8 @@ import TestSupport
                     "seed \(seed)")
                 twin.removeFirst(ready.count)
             }
-            #expect(queue.count == twin.count)
+            #expect(queue.count == twin.count && queue.first == twin.first?.number)
+            #expect(queue.waitingBytes == twin.count * ReplyQueue.replyBytes)
             #expect(queue.isFull == (twin.count == capacity))
             #expect(queue.heldBytes == twin.filter(\.isReady).map(\.text.utf8.count).reduce(0, +))
         }

@@ -53,6 +53,17 @@ import Testing
         await server.stop()
     }
 
+    @Test func repliesBehindADelayedOneCountAgainstTheBudget() async throws {
+        let server = try await RunningServer(try TestNode()) { $0.budget = FrontendBudget(maximumBytes: 20 << 10) }
+        let (modest, greedy) = (try await TestClient(server.address), try await TestClient(server.address))
+        try await modest.send(String(repeating: "MR.ACQUIRE slow a\r\n", count: 8) + "QUIT\r\n")
+        try await greedy.send(String(repeating: "MR.ACQUIRE slow b\r\n", count: 1_000))
+        _ = await greedy.receiveToEnd()
+        #expect(await modest.receiveToEnd().ranges(of: "*5\r\n:0\r\n").count == 8)
+        await server.stop()
+        #expect(server.statistics[.evictedConnections] == 1)
+    }
+
     @Test func anAddressInUseIsReported() async throws {
         let node = try TestNode()
         let server = try await RunningServer(node)
