@@ -7,13 +7,18 @@ package final class OpenReservations: Sendable {
         var open: [UInt64: (reservations: [Reservation], second: Int64)] = [:]
         /// The number of reservations. An identifier without any counts as one.
         var count = 0
+        /// The number of reservations of each bucket that has any.
+        var counts: [BucketID: Int] = [:]
         /// The open identifiers, by the second in which they expire.
         var ending: [Int64: Set<UInt64>] = [:]
         /// No open reservation expires before this second.
         var nextSecond: Int64 = 0
 
         mutating func add(_ reservations: [Reservation], until second: Int64) -> UInt64? {
-            guard count + max(1, reservations.count) <= OpenReservations.maximumOpen else { return nil }
+            let left = OpenReservations.maximumOpen - count - max(1, reservations.count)
+            // A bucket must leave as many places as it has, so the greediest are refused first.
+            guard left >= reservations.map({ counts[$0.bucket, default: 0] }).max() ?? 0 else { return nil }
+            for reservation in reservations { counts[reservation.bucket, default: 0] += 1 }
             var id: UInt64
             repeat { id = .random(in: .min ... .max) } while open[id] != nil
             open[id] = (reservations, second)
@@ -26,6 +31,9 @@ package final class OpenReservations: Sendable {
         mutating func take(_ id: UInt64) -> [Reservation]? {
             guard let (reservations, second) = open.removeValue(forKey: id) else { return nil }
             count -= max(1, reservations.count)
+            for bucket in reservations.map(\.bucket) {
+                counts[bucket] = counts[bucket] == 1 ? nil : counts[bucket]! - 1
+            }
             ending[second]?.remove(id)
             if ending[second]?.isEmpty == true { ending[second] = nil }
             return reservations

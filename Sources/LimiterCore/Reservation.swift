@@ -26,6 +26,9 @@ public struct Reservation: Sendable {
     /// How many tokens are held.
     public var cost: Int64 { held.cost }
 
+    /// The bucket that they are from.
+    package var bucket: BucketID { held.bucket.id }
+
     /// Ends the reservation with `actual` tokens used (0 or more). The rest go back.
     public func end(actual: Int64, on store: some AllowanceStore, now: ClockTime) -> End {
         precondition(actual >= 0, "\(actual) tokens were used")

@@ -38,6 +38,12 @@ public struct SlotDesk: Sendable {
 
     /// The maximum number of callers that wait for an answer at a node.
     public static let maximumCallers = 65_536
+    /// The maximum number of callers that may wait until a slot comes free. The other places turn over with each
+    /// commit, so there is always room to take a free slot, to renew one and to give one back.
+    public static let maximumPatientCallers = maximumCallers / 2
+    /// The number of claims in the table that are kept for rules with fewer than ``fewClaims``.
+    public static let keptClaims = SlotTable.maximumClaims / 8
+    public static let fewClaims = 1_024
     /// The maximum number of operations that wait for a batch. New callers are refused beyond that. Without a leader,
     /// callers come and go, and their operations stay.
     public static let maximumQueued = 65_536
@@ -106,7 +112,7 @@ public struct SlotDesk: Sendable {
         guard let directory else { return answer(number, .unavailable(.starting)) }
         var caller = Caller(number: number, request: request, arrived: now, deadline: now + SlotDesk.logTimeout)
         switch request {
-        case .take(let id, let rule, let key, let client, let wait):
+        case .take(let id, let rule, let key, let client, var wait):
             guard let concurrency = directory.concurrency(ofRule: rule) else {
                 return answer(number, .refused(.noSlots))
             }
@@ -115,6 +121,11 @@ public struct SlotDesk: Sendable {
                 client: (hash: directory.hash(of: client), weight: UInt8(concurrency.weight(of: client))),
                 lease: concurrency.lease, origin: incarnation)
             if spare != nil, let kept = handOutSpare(for: claim, table: table, now: now) { return answer(number, kept) }
+            guard hasRoom(forClaimOf: rule, in: table) else { return answer(number, .refused(.tooMany)) }
+            if !mayWait(behind: table.usage(of: claim.pool).waiting) {
+                wait = 0
+                caller.request = .take(id, rule: rule, key: key, client: client, wait: 0)
+            }
             caller.claim = claim
             if wait == 0, fullPools.contains(claim.pool), table.usage(of: claim.pool).waiting > 0,
                 !table.isWithinShare(claim, of: concurrency.slots)
@@ -134,6 +145,15 @@ public struct SlotDesk: Sendable {
         callers[number] = caller
         waiting[request.id, default: []].append(number)
         look(after: caller, now: now)
+    }
+
+    /// Whether a new caller may wait for a key whose queue is this long. As the places run out, the keys with the
+    /// longest queues lose first.
+    private func mayWait(behind queued: Int) -> Bool { 4 * queued < SlotDesk.maximumPatientCallers - callers.count }
+
+    /// One busy rule must not fill the table for all others.
+    private func hasRoom(forClaimOf rule: String, in table: borrowing SlotTable) -> Bool {
+        table.count < SlotTable.maximumClaims - SlotDesk.keptClaims || table.count(ofRule: rule) < SlotDesk.fewClaims
     }
 
     /// Schedules a check of a caller at or before its deadline. Most callers have their answer by then, so the desk

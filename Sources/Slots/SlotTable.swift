@@ -71,7 +71,7 @@ public struct SlotTable: Sendable {
         var held = 0
         /// In the order of their arrival.
         var waiting: [Waiting] = []
-        /// How far its grants are ahead of those of the others. Each adds ``SlotTable/round`` divided by its weight.
+        /// How far this client is ahead of the others. Each grant adds ``SlotTable/round`` divided by its weight.
         var lead = 0
 
         /// Its lead after one more grant, and the arrival of the caller that would get it. Somebody must be waiting.
@@ -186,12 +186,16 @@ public struct SlotTable: Sendable {
     private(set) var nextArrival: UInt64 = 1
     /// The processes with waiting claims or with offers, and how many each has.
     private var waitingOrigins: [UInt64: Int] = [:]
+    private var countsByRule: [String: Int] = [:]
     public var remainder = Remainder.weightedTurns
 
     public init() {}
 
     /// The number of callers that have a slot or wait for one.
     public var count: Int { entries.count }
+
+    /// The same for one rule.
+    func count(ofRule rule: String) -> Int { countsByRule[rule, default: 0] }
 
     /// The slot of a caller; nil if it has none.
     public func grant(of id: SlotID) -> Grant? { entries[id]?.grant }
@@ -391,6 +395,7 @@ public struct SlotTable: Sendable {
     private mutating func add(_ entry: Entry) {
         let claim = entry.claim
         entries[claim.id] = entry
+        countsByRule[claim.rule, default: 0] += 1
         if let grant = entry.grant {
             pools[claim.pool, default: Pool()].set(grant.slot, true)
             pools[claim.pool]!.change(claim.client) { client in
@@ -410,6 +415,8 @@ public struct SlotTable: Sendable {
     private mutating func remove(_ id: SlotID) -> Entry? {
         guard let entry = entries.removeValue(forKey: id) else { return nil }
         let claim = entry.claim
+        let left = count(ofRule: claim.rule) - 1
+        countsByRule[claim.rule] = left == 0 ? nil : left
         if let grant = entry.grant {
             pools[claim.pool]!.set(grant.slot, false)
             pools[claim.pool]!.change(claim.client) { $0.held -= 1 }

@@ -22,8 +22,8 @@ import Testing
     private static func reserve(_ stream: Int, _ request: [UInt8], at client: TestClient) async throws
         -> ReserveResponse
     {
-        try ReserveResponse(
-            message: try await client.call(stream, request, to: Method.reserve.path).messages.first ?? [])
+        let answer = try await client.call(stream, request, to: Method.reserve.path)
+        return try ReserveResponse(serializedBytes: answer.messages.first ?? [])
     }
 
     private static func commit(_ stream: Int, _ made: ReserveResponse, _ actual: UInt64, at client: TestClient)
@@ -42,7 +42,8 @@ import Testing
             let refused = try await Self.reserve(3, Self.request(descriptors + ["user=3"], 1), at: client)
             #expect(refused.code == .overLimit && refused.reservationID.isEmpty)
             let answer = try await Self.commit(5, made, 1, at: client)
-            #expect(try CommitResponse(message: answer.messages.first ?? []).returned == 2)
+            let committed = try CommitResponse(serializedBytes: answer.messages.first ?? [])
+            #expect(committed.returned == 2)
             #expect(try await Self.commit(7, made, 1, at: client).code == 5)
             #expect(try await client.ask(9, RateLimitRequest(descriptors, hits: 2)).overallCode == .ok)
             #expect(try await client.ask(11, RateLimitRequest(descriptors)).overallCode == .overLimit)
@@ -72,6 +73,21 @@ import Testing
         let ids = (0...OpenReservations.maximumOpen).compactMap { _ in open.add([], until: ClockTime(ns: 1)) }
         #expect(ids.count == OpenReservations.maximumOpen)
         #expect(open.take(ids[0]) != nil && open.add([], until: ClockTime(ns: 1)) != nil)
+    }
+
+    @Test func oneBucketGetsOnlyHalfOfThePlaces() throws {
+        let (now, limit) = (ClockTime(ns: 0), try Limit(tokens: 1, per: 1_000_000_000, burst: 1))
+        let path = DecisionPath(capacity: 8, shards: 1) { now }
+        let open = OpenReservations(path: path)
+        func reserve(_ key: UInt64) -> String? {
+            let bucket = RequestedBucket(id: BucketID(high: key, low: 0), range: RangeID(0), limit: limit)
+            var gathering = Gathering([.init(bucket: bucket, key: [], cost: 1)], from: path, drift: .standard, now: now)
+            gathering.answer(0, Decision(outcome: .allowed, limit: 1), nil)
+            return open.add(gathering.reserveAll(until: now + 1), until: now + 1)
+        }
+        let ids = (0...OpenReservations.maximumOpen / 2).compactMap { _ in reserve(1) }
+        #expect(ids.count == OpenReservations.maximumOpen / 2)
+        #expect(open.take(ids[0]) != nil && reserve(1) != nil && reserve(2) != nil)
     }
 
     @Test func changedReservationsNeverTrap() throws {

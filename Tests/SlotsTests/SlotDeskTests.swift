@@ -24,6 +24,50 @@ import Testing
         #expect(renew(1, at: ClockTime(ns: 0)) == [.unavailable(.overloaded)])
     }
 
+    private func directory(slots: Int) throws -> RuleDirectory {
+        let rules = try ["greedy", "modest"].map { name in
+            VersionedRule(
+                rule: try Rule(name: name, limit: .unlimited).limiting(to: Concurrency(slots: slots)), version: 1)
+        }
+        return RuleDirectory(rules: rules, hash: KeyedHash(secret: (1, 2)), drift: .standard)
+    }
+
+    private mutating func take(_ rule: String, in directory: RuleDirectory, table: SlotTable) {
+        next += 1
+        let request = SlotRequest.take(
+            SlotID(high: 1, low: next), rule: rule, key: [1], client: "", wait: Rule.maximumDelay)
+        desk.submit(request, number: next, directory: directory, table: table, now: ClockTime(ns: 0))
+    }
+
+    @Test("Only half of the places are for callers that wait for an hour, so others can still renew their slots")
+    mutating func patientCallers() throws {
+        let directory = try directory(slots: 1)
+        for _ in 0...SlotDesk.maximumPatientCallers { take("greedy", in: directory, table: table) }
+        desk.tick(table: table, now: ClockTime(ns: SlotDesk.logTimeout))
+        #expect(desk.takeAnswers().map(\.number) == [next])
+        #expect(desk.waitingCount == SlotDesk.maximumPatientCallers)
+        #expect(renew(1, at: ClockTime(ns: SlotDesk.logTimeout)) == [])
+    }
+
+    @Test("The last places in the table are kept for rules that have few")
+    mutating func greedyRule() throws {
+        let directory = try directory(slots: 1)
+        var table = SlotTable()
+        func add(_ i: Int) {
+            let claim = SlotClaim(
+                id: SlotID(high: 2, low: UInt64(i)), rule: "greedy", pool: BucketID(high: 1, low: UInt64(i)),
+                client: (hash: 1, weight: 1), lease: 1_000_000_000, origin: 1)
+            _ = table.apply(.take(claim), at: 1) { _ in 1 }
+        }
+        for i in 1..<SlotTable.maximumClaims - SlotDesk.keptClaims { add(i) }
+        take("greedy", in: directory, table: table)
+        #expect(desk.takeAnswers().isEmpty)
+        add(0)
+        take("modest", in: directory, table: table)
+        take("greedy", in: directory, table: table)
+        #expect(desk.takeAnswers().map { "\($0.number) \($0.answer == .refused(.tooMany))" } == ["3 true"])
+    }
+
     @Test("One slot can be renewed 16 times at once, and not once more")
     mutating func repetitions() {
         for number in 1...UInt64(SlotDesk.maximumPerSlot + 1) {

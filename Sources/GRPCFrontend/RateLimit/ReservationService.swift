@@ -44,7 +44,7 @@ struct ReservationService: Sendable {
         guard let id = open.add(gathering?.reserveAll(until: deadline) ?? [], until: deadline) else {
             throw CallFailure(
                 .resourceExhausted,
-                "\(OpenReservations.maximumOpen) reservations are open at this node: commit some, or ask another node")
+                "too many reservations are open at this node: commit some, or ask another node")
         }
         response.reservationID = id
         return response
