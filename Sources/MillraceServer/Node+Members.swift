@@ -46,7 +46,8 @@ extension Node {
     }
 
     private func behind(_ node: NodeID, _ raft: Status) -> UInt64? {
-        raft.peers.first { $0.id == node }.map { raft.lastIndex - min($0.match, raft.lastIndex) }
+        // A voter with a new disk is listed twice, and the new disk comes last.
+        raft.peers.last { $0.id == node }.map { raft.lastIndex - min($0.match, raft.lastIndex) }
     }
 
     public func changeMembers(add: [NodeID: Address], remove: [NodeID]) async throws(ControlError) {

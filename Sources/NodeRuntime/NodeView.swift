@@ -81,6 +81,8 @@ extension NodeRuntime {
         }
         if raft.leader == nil { return "no leader is known: a majority of the nodes must be up and reach each other" }
         if directory == nil { return "the cluster has not been formed yet" }
+        // Whoever restarts nodes one by one must wait here, or a second lost disk would end the cluster.
+        if raft.isReplacingDisk { return "this node has a new disk and does not vote yet: keep the others running" }
         let ownerless = RangeID.all.count { state.owner(of: $0) == nil }
         if ownerless > 0 { return "\(ownerless) of \(RangeID.count) key ranges have no owner yet" }
         let isolated = RangeID.all.count { holder.isIsolated($0, now: now) }

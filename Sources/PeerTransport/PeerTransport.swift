@@ -231,9 +231,10 @@ public final class PeerTransport {
     /// Whether there is no connection to any other node.
     private var isAlone: Bool { peers.allSatisfy { $0.connection == nil } }
 
-    /// Whether to dial the seeds: this node surveys them, is alone, or needs a node that it can only find through them.
+    /// Whether to dial the seeds: this node surveys them, is alone, may have missed that members moved, or needs a node
+    /// that it can only find through them.
     package var needsSeeds: Bool {
-        surveysSeeds || isAlone || peers.contains { $0.connection == nil && isExpected($0) }
+        surveysSeeds || isAlone || acceptsUnknownMembers || peers.contains { $0.connection == nil && isExpected($0) }
     }
 
     private func isExpected(_ peer: Peer) -> Bool { peer.address == nil && configuration.expected.contains(peer.id) }

@@ -1,7 +1,7 @@
 /// What a learner must have before it may vote: everything that was in the leader's log an election timeout ago.
 ///
-/// A learner that copies more slowly than the log grows never gets there. Otherwise the cluster would have to wait for
-/// it at every commit.
+/// A learner that copies more slowly than the log grows never reaches the mark. That is intended: as a voter, it could
+/// delay every commit.
 struct CatchUpMark: Sendable {
     /// The end of the log between one and two periods ago.
     private(set) var index: LogIndex

@@ -40,6 +40,14 @@ extension Membership {
         return next
     }
 
-    /// The last step.
-    var settled: Membership { Membership(voters: voters, learners: wanted?.learners ?? learners) }
+    /// The last step. If the change has only replaced disks, the cluster goes on towards the wanted members.
+    var settled: Membership {
+        let next = Membership(voters: voters, learners: learners)
+        return wanted.map { next.firstStep(to: $0) } ?? next
+    }
+
+    /// Whether the membership names `member`'s node as a voter with another disk.
+    func namesEarlierDisk(of member: Member) -> Bool {
+        (voters + outgoing).contains { $0.id == member.id && !$0.includes(member) }
+    }
 }

@@ -29,6 +29,12 @@ extension RaftNode {
         return removal.index
     }
 
+    /// Whether this node runs on a new disk, and the cluster still counts on the earlier one. Until the leader has
+    /// replaced it, the cluster is one vote short.
+    public var isReplacingDisk: Bool {
+        mayChangeMembers && log.memberships.record(at: commitIndex).members.namesEarlierDisk(of: ownMember)
+    }
+
     // MARK: - The leader's next step
 
     /// A leader only knows that older entries are committed once one of its own is (section 5.4.2).
@@ -50,8 +56,12 @@ extension RaftNode {
         if let node = replacedDisks.first(where: { !membership.learners.contains($0) }) {
             return membership.replacingDisk(of: node)
         }
-        guard let wanted = membership.wanted, let voters = caughtUpVoters(wanted) else { return nil }
-        return membership.joint(with: voters)
+        guard let wanted = membership.wanted else { return nil }
+        if let voters = caughtUpVoters(wanted.voters) { return membership.joint(with: voters) }
+        // A new node may never come. A voter with a new disk must not wait for it, or the cluster stays a vote short.
+        let current = membership.voters.map(\.id)
+        guard membership.learners.contains(where: current.contains) else { return nil }
+        return caughtUpVoters(current).map { membership.joint(with: $0) }
     }
 
     /// The log names each voter's disk as soon as the leader knows it. From then on, no other disk can vote for the
@@ -87,11 +97,11 @@ extension RaftNode {
         }
     }
 
-    /// The wanted voters with their disks; nil until all new ones and a majority have caught up.
-    private func caughtUpVoters(_ wanted: Roster) -> [Member]? {
+    /// These nodes as voters, with their disks; nil until all new ones and a majority have caught up.
+    private func caughtUpVoters(_ nodes: [NodeID]) -> [Member]? {
         var voters: [Member] = []
         var ready = 0
-        for node in wanted.voters {
+        for node in nodes {
             let isNew = membership.learners.contains(node)
             guard let position = progress.firstIndex(where: { $0.member.id == node && $0.isLearner == isNew }) else {
                 return nil
@@ -100,7 +110,8 @@ extension RaftNode {
             // What it acknowledged before it became a learner may have been on a disk that it has lost.
             if isNew, !isReady || progress[position].match < progress[position].learnerSince { return nil }
             if isNew, oldDiskIsBack(of: progress[position]) { return nil }
-            if isReady { ready += 1 }
+            // A node that has just died still looks active, but it has not acknowledged the last step.
+            if isReady, node == id || progress[position].match >= log.memberships.latest.index { ready += 1 }
             voters.append(progress[position].member)
         }
         return Quorum(members: voters.count).outcome(granted: ready, refused: 0) == .won ? voters : nil
@@ -226,8 +237,8 @@ extension RaftNode {
 
     mutating func handleRemoved(since index: LogIndex, committedTerm: Term) {
         let latest = log.memberships.latest
-        // If this node knows newer members, it was added again. But an entry that is older than a committed one, and
-        // was not committed with it, never will be.
+        // A newer membership in this node's log means that the node was added again. The exception is an uncommitted
+        // entry of an earlier term than the sender's last commit, which can never be committed.
         guard role != .leader, index >= latest.index || log.term(at: latest.index) ?? 0 < committedTerm else { return }
         removal = Removal(index: index, known: latest)
         if role != .follower { becomeFollower() }

@@ -1,5 +1,6 @@
 import Basics
 import ClusterState
+import LimiterCore
 import Raft
 import Simulator
 import Testing
@@ -40,6 +41,43 @@ struct ContactsTests {
         cluster.run(for: 2 * second)
         #expect(cluster.view(0).members.all.map(\.node) == [NodeID(3)])
         #expect(cluster.isServedOnce)
+    }
+
+    @Test("A node that starts from a snapshot dials the addresses in it, without a leader")
+    func addressesOfSnapshot() throws {
+        let cluster = cluster(seed: 15, []) { $0.conditions.compactAfterEntries = 6 }
+        cluster.run(for: second)
+        var restored = cluster.nodes[0].disk.durable
+        restored.entries = []
+        restored.hardState.commit = try #require(restored.snapshot).index
+        let now = ClockTime(ns: 0)
+        let configuration = cluster.nodes[0].process!.runtime.configuration
+        var node = try NodeRuntime(configuration, restored: restored, store: TableStore(capacity: 16), now: now)
+        let peers = node.finish(now: now).peers
+        #expect(peers?.map(\.address) == [cluster.address(of: 1), cluster.address(of: 2)])
+    }
+
+    @Test("A node with an emptied disk is not ready until it votes, even while a new member is missing")
+    func emptiedDisk() {
+        let cluster = cluster(seed: 16, nodes: 4, [])
+        let missing = member(4)
+        cluster.crash(3)
+        cluster.run(for: second)
+        cluster.act(0) { runtime, _ in _ = runtime.change(members: [.remove(missing.node)]) }
+        cluster.run(for: 2 * second)
+        cluster.act(0) { runtime, _ in _ = runtime.change(members: [.add(missing)]) }
+        cluster.run(for: second)
+        cluster.crash(2)
+        cluster.replaceDisk(2)
+        cluster.start(2)
+        let becameReady = cluster.run(atMost: 5 * second) {
+            $0.nodes[2].process!.runtime.notReadyReason(now: ClockTime(ns: 0)) == nil
+                && $0.view(2).members[missing.node] != nil
+        }
+        #expect(becameReady)
+        let (view, disk) = (cluster.view(2), cluster.nodes[2].process!.runtime.disk)
+        #expect(view.membership.voters.contains { $0.disk == disk } && !view.membership.isJoint)
+        #expect(view.membership.learners == [missing.node])
     }
 
     @Test("A leader that is not on the list is a contact, until it has not been needed for a while")
