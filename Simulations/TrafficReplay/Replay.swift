@@ -17,7 +17,8 @@ package struct Replay: Sendable {
     let incident: Incident?
     let seed: UInt64
 
-    /// A replay under the recorded rules, some of which may be replaced by `changes` of the same name.
+    /// A replay under the recorded rules, some of which may be replaced by `changes` of the same name. A trial among
+    /// the changes replaces the rule that it is tried beside.
     ///
     /// Throws if a change has overrides, and the names of the keys are missing.
     package init(
@@ -39,7 +40,10 @@ package struct Replay: Sendable {
         var rules: [Rule] = []
         let used = Set(recording.keys.compactMap(\.rule))
         for (place, recorded) in recording.rules.enumerated() where used.contains(place) {
-            guard let change = changes.first(where: { $0.name == recorded.name }) else {
+            let trial = try changes.first { $0.tries == recorded.name }.map { trial throws(ReplayError) in
+                try Replay.rule(trial, inPlaceOf: recorded)
+            }
+            guard let change = trial ?? changes.first(where: { $0.name == recorded.name }) else {
                 rules.append(try Replay.restoringOverrides(of: recorded, place, recording, names))
                 continue
             }
@@ -52,6 +56,13 @@ package struct Replay: Sendable {
             rules.append(change)
         }
         self.rules = rules
+    }
+
+    /// The trial as a rule in force, under the name of the rule that it replaces.
+    private static func rule(_ trial: Rule, inPlaceOf recorded: Rule) throws(ReplayError) -> Rule {
+        var rule = trial
+        (rule.name, rule.shadow) = (recorded.name, false)
+        do { return try rule.with(trial.overrides) } catch { throw ReplayError(description: "\(error)") }
     }
 
     /// The recorded rule, with the overrides that the recorded keys had.

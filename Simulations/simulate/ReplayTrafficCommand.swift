@@ -17,7 +17,8 @@ struct ReplayTrafficCommand: AsyncParsableCommand {
               simulate replay-traffic minute.jsonl --profile split --at 20      # what if the leader had been cut off?
               simulate replay-traffic minute.jsonl --rules new.yaml --page what-if.html
 
-            Rules that the file does not name stay as they were. With --rules and --profile, the fault happens in both runs.
+            Rules that the file does not name stay as they were. A trial takes the place of the rule that it is \
+            tried beside. With --rules and --profile, the fault happens in both runs.
             """)
 
     @Argument(help: "A recording.")
@@ -92,10 +93,17 @@ struct ReplayTrafficCommand: AsyncParsableCommand {
         let rules: [Rule]
         do { rules = try RuleFile.contents(text, file: path).rules } catch { throw stop("\(error)", code: 78) }
         let recorded = Set(recording.rules.map(\.name))
-        guard rules.contains(where: { recorded.contains($0.name) }) else {
+        guard rules.contains(where: { recorded.contains($0.tries ?? $0.name) }) else {
             throw stop(
                 "\(path) has no rule of the recording, which knows \(recording.rules.prefix(5).map(\.name).joined(separator: ", "))",
                 code: 78)
+        }
+        for rule in rules {
+            if !recorded.contains(rule.tries ?? rule.name) {
+                say("The recording has no rule '\(rule.tries ?? rule.name)', so the replay ignores '\(rule.name)'.")
+            } else if let tried = rule.tries {
+                say("The trial '\(rule.name)' takes the place of '\(tried)'.")
+            }
         }
         return rules
     }

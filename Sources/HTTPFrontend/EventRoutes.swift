@@ -74,6 +74,9 @@ final class EventRoutes: Sendable {
 
     /// The event about a followed key; empty if no node knows it yet.
     private func state(of key: FollowedKey) async -> ByteBuffer {
+        guard !key.looksShortened else {
+            return EventText.unknown("keys of more than \(NodeObservation.maximumKeyBytes) bytes cannot be followed")
+        }
         let isAdHoc = key.rule == RuleDirectory.adHocName
         if !isAdHoc {
             guard let rule = await control.rules().first(where: { $0.rule.name == key.rule })?.rule else {

@@ -42,6 +42,9 @@ public struct FollowedKey: Hashable, Sendable {
         self.rule = rule
         self.key = key
     }
+
+    /// Whether the text looks like the beginning of a longer key, as lists show it. It would name another bucket.
+    public var looksShortened: Bool { key.utf8.count > NodeObservation.maximumKeyBytes - 4 && key.hasSuffix("…") }
 }
 
 /// A message between nodes about watching.

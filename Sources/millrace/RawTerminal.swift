@@ -19,8 +19,12 @@ final class RawTerminal: Sendable {
         keys = stream
         // Reading blocks, so it has a thread of its own, which ends with the process.
         Thread.detachNewThread {
-            var byte: UInt8 = 0
-            while read(STDIN_FILENO, &byte, 1) == 1 { continuation.yield(byte) }
+            var bytes = [UInt8](repeating: 0, count: 64)
+            while case let count = read(STDIN_FILENO, &bytes, 64), count > 0 {
+                // Arrow and function keys arrive as an escape with more bytes behind it. They are not the Escape key.
+                if count > 2, bytes[0] == 27, "[O".utf8.contains(bytes[1]) { continue }
+                for byte in bytes.prefix(count) { continuation.yield(byte) }
+            }
             continuation.finish()
         }
         // Switch to the alternate screen and hide the cursor.

@@ -42,20 +42,30 @@ struct RecordCommand: AsyncParsableCommand {
                 throw StartFailure(.failed, "'\(name)' exists: name a new file")
             }
             let client = try HTTPClient(target.http)
-            let rules = try RulesCommand.rules(try await client.get("GET", "/v1/rules"), from: target)
+            let rules = try await rules(of: client)
             let status = try JSONDecoder().decode(ClusterStatus.self, from: try await client.get("GET", "/v1/cluster"))
             let started = Date()
             let result = try await RecordingSession(client, seconds: seconds, part: part).run()
             let (recording, length) = (result.recording, min(result.length, result.lastHeard))
+            // The node may be gone by now.
+            let later = (try? await self.rules(of: client)) ?? rules
+            let added = later.filter { rule in !rules.contains { $0.name == rule.name } }
             let files = recording.files(
-                rules: rules, started: started.formatted(.iso8601), length: length)
+                rules: rules + added, started: started.formatted(.iso8601), length: length)
             try PrivateFile.write(file, isPrivate: false, files.writeRecording)
             try PrivateFile.write(namesFile, isPrivate: true, files.writeNames)
             say(
                 "\(files.requests) requests for \(files.keys) keys in \(length / 1_000_000_000) s are in \(file), and the names "
                     + "of the keys in \(namesFile)")
             warn(of: result, members: status.members.map(\.id))
+            for rule in later where !rules.contains(rule) && !added.contains(rule) {
+                say("The rule '\(rule.name)' changed meanwhile: a replay starts from its earlier limits")
+            }
         }
+    }
+
+    private func rules(of client: HTTPClient) async throws -> [Rule] {
+        try RulesCommand.rules(try await client.get("GET", "/v1/rules"), from: target)
     }
 
     /// Says what is missing.

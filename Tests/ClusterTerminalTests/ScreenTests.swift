@@ -167,6 +167,7 @@ import Testing
     func columns() {
         #expect("日本".columns == 4 && "e\u{301}".columns == 1)
         #expect("日本語".fitted(to: 4) == "日… " && "ab".fitted(to: 4, right: true) == "  ab")
+        #expect("⌚✅⭐".columns == 6)
         for width in 0..<9 { #expect("a日本語b".fitted(to: width).columns == width) }
     }
 

@@ -49,6 +49,15 @@ import Testing
 }
 
 extension ReplayTests {
+    @Test("A trial among the new rules replaces the rule that it is tried beside")
+    func aTrial() throws {
+        let recording = try Self.load.recording()
+        let strict = RecordedLoad.rule("api", 5, burst: 10)
+        let trial = try Rule(name: "api-next", limit: strict.limit).trying(beside: "api")
+        let replay = try Replay(recording, KeyNames(numbersOf: recording), changes: [Self.load.rules[0], trial])
+        #expect(replay.rules.first { $0.name == "api" } == strict)
+    }
+
     @Test("While the leader is cut off, some callers get no answer, and later all of them do")
     func aSplit() throws {
         let load = RecordedLoad(
