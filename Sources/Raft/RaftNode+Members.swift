@@ -239,7 +239,9 @@ extension RaftNode {
         let latest = log.memberships.latest
         // A newer membership in this node's log means that the node was added again. The exception is an uncommitted
         // entry of an earlier term than the sender's last commit, which can never be committed.
-        guard role != .leader, index >= latest.index || log.term(at: latest.index) ?? 0 < committedTerm else { return }
+        // An entry that has gone into a snapshot has no term here, and is committed.
+        let isDoomed = log.term(at: latest.index).map { $0 < committedTerm } ?? false
+        guard role != .leader, index >= latest.index || isDoomed else { return }
         removal = Removal(index: index, known: latest)
         if role != .follower { becomeFollower() }
     }
