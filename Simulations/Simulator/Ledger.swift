@@ -24,10 +24,10 @@ package struct Ledger {
     /// All admissions of the cluster, in virtual nanoseconds, at the time when they were decided or are due. One event
     /// may decide several requests, so decisions have numbers.
     package private(set) var admitted: [(time: Int64, span: Int64, number: Int)] = []
-    /// The virtual time that owners admitted.
-    private(set) var spentByOwners: Int64 = 0
+    /// The virtual time that owners admitted. A token may be worth decades, and may be given back and taken again.
+    private(set) var spentByOwners: Int128 = 0
     /// The virtual time that owners admitted and callers have heard of.
-    private(set) var heardFromOwners: Int64 = 0
+    private(set) var heardFromOwners: Int128 = 0
     /// The admissions that callers have heard of.
     package private(set) var grants: [Grant] = []
     package private(set) var limited = 0
@@ -52,7 +52,7 @@ package struct Ledger {
 
     package mutating func spentByOwner(_ span: Int64, at time: Int64, number: Int = 0) {
         admitted.append((time, span, number))
-        spentByOwners += span
+        spentByOwners += Int128(span)
     }
 
     package mutating func settled(
@@ -62,7 +62,7 @@ package struct Ledger {
         case .allowed where decision.isIsolated: isolated += 1
         case .allowed:
             grants.append(Grant(time: time, node: node, cost: cost, priority: priority))
-            heardFromOwners += terms.time(of: cost, for: .critical) ?? 0
+            heardFromOwners += Int128(terms.time(of: cost, for: .critical) ?? 0)
         case .limited: limited += 1
         case .unavailable: unavailable += 1
         }

@@ -110,7 +110,8 @@ import Testing
     }
 
     private func attack(seed: UInt64) throws {
-        let cluster = cluster(seed: seed, [])
+        // Requests wait for up to an hour here, and a clock that drifts would move their turns (proof, "Waiting").
+        let cluster = cluster(seed: seed, []) { $0.conditions.drift = 0 }
         cluster.keepsDecisions = true
         let storm = try Storm(cluster)
         storm.run(for: second)
@@ -123,7 +124,7 @@ import Testing
         storm.run(for: second)
         cluster.run(for: 3 * second)
 
-        #expect(cluster.failures.isEmpty, "seed \(seed): \(cluster.failures.prefix(3))")
+        #expect(cluster.problems().isEmpty, "seed \(seed): \(cluster.problems().prefix(3))")
         #expect(storm.reads.allSatisfy { cluster.decisions[$0].map { $0.dueIn == 0 } ?? true }, "a read was delayed")
         #expect(storm.reads.contains { cluster.decisions[$0]?.isAllowed == true })
         for node in 0..<3 {
