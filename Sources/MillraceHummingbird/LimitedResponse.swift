@@ -13,8 +13,12 @@ enum LimitedResponse {
 
     static func addFields(of decision: MillraceClient.Decision, to headers: inout HTTPFields) {
         let wait = decision.isAllowed ? decision.resetAfter : decision.retryAfter ?? .seconds(1)
-        headers[policy] = "\"\(decision.rule)\";q=\(decision.limit)"
-        headers[limit] = "\"\(decision.rule)\";r=\(decision.remaining);t=\(seconds(wait))"
+        // Both fields are lists. Another middleware, nearer to the route, may have put its own rule into them.
+        func add(_ item: String, to name: HTTPField.Name) {
+            headers[name] = headers[name].map { "\($0), \(item)" } ?? item
+        }
+        add("\"\(decision.rule)\";q=\(decision.limit)", to: policy)
+        add("\"\(decision.rule)\";r=\(decision.remaining);t=\(seconds(wait))", to: limit)
     }
 
     static func tooManyRequests(_ decision: MillraceClient.Decision) -> Response {

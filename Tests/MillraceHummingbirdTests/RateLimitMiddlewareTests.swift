@@ -99,6 +99,17 @@ struct RateLimitMiddlewareTests {
         #expect(try await get("lost", whenUnavailable: .pass).isThrough)
     }
 
+    @Test func eachOfTwoMiddlewaresNamesItsRule() async throws {
+        let outer = RateLimitMiddleware<BasicRequestContext>(StandIn(), rule: "address", key: .shared("rich"))
+        let context = BasicRequestContext(source: .init(channel: EmbeddedChannel(), logger: Logger(label: "test")))
+        let head = HTTPRequest(method: .get, scheme: "http", authority: "test", path: "/quotes")
+        let answer = try await outer.handle(Request(head: head, body: .init(buffer: ByteBuffer())), context: context) {
+            _, _ in try await get("poor").0
+        }
+        #expect(answer.status == .tooManyRequests)
+        #expect(answer.headers[.init("RateLimit")!] == #""api";r=0;t=3, "address";r=9;t=2"#)
+    }
+
     private struct Caller: RemoteAddressRequestContext {
         var coreContext: CoreRequestContextStorage
         var remoteAddress: SocketAddress?
