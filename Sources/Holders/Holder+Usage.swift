@@ -28,7 +28,8 @@ extension Holder {
         store.withTable(for: bucket.id) { $0.decisions.add(counted, for: bucket) }
         // The numbers come from a message. Each is capped at one whole bucket.
         let maximumTokens = bucket.room / interval
-        let asked = (Amount(min(maximumTokens, used / bucket.terms.unit)) + min(maximumTokens, refused)) * interval
+        let spent = keys.hasDemand(for: bucket.id) ? min(maximumTokens, used / bucket.terms.unit) : 0
+        let asked = (Amount(spent) + min(maximumTokens, refused)) * interval
         keys.ask(bucket, key: key, asked: asked.value, now: now)
         keys.count(bucket.id, admitted: used, refused: refused)
         guard let owner = owners[bucket.range.index] else { return }
@@ -54,7 +55,7 @@ extension Holder {
             let interval = entry.bucket.terms.emissionInterval
             if use.used > 0 { settleSpent(of: use.id, store: store, now: now) }
             if use.refused > 0 { keys.noteRefusal(of: use.id, now: now) }
-            let spent = Amount(use.used / entry.bucket.terms.unit) * interval
+            let spent = Amount(keys.hasDemand(for: use.id) ? use.used / entry.bucket.terms.unit : 0) * interval
             // Refusals count as demand for one whole bucket at most.
             let refused = min((Amount(Int64(use.refused)) * interval).value, entry.bucket.room)
             keys.count(use.id, admitted: use.used, refused: Int64(use.refused), asked: (spent + refused).value)

@@ -138,6 +138,12 @@ struct HotKeys {
             refill: (0, now), weighedAt: longAgo, refusedAt: longAgo)
     }
 
+    /// Whether a request for the key has ever counted as demand. Spending from the table keeps demand up, but must not
+    /// start it: charges and reservations also spend there, from what a reservation has just put back.
+    func hasDemand(for id: BucketID) -> Bool {
+        find(id).map { entries[$0]!.demand > 0 || entries[$0]!.asked > .zero } ?? false
+    }
+
     /// Records that a request of this process's own callers was refused.
     mutating func noteRefusal(of id: BucketID, now: ClockTime) {
         guard let cell = find(id) else { return }

@@ -41,6 +41,19 @@ import Testing
         #expect(cluster.decide(2, rule: "llm", key: "k", cost: 1_000)?.isAllowed == true)
     }
 
+    @Test("Neither does a charge that is paid from what such a reservation has put back")
+    func chargesBetweenReservations() throws {
+        let cluster = try cluster(seed: 9, 1_000, per: 86_400 * second)
+        cluster.keepsDecisions = true
+        for _ in 0..<20 {
+            cluster.gather(node: 0, [(rule: "llm", key: "k", cost: 50)], .reserve(actual: 0, after: millisecond))
+            cluster.run(for: 7 * millisecond)
+            cluster.charge(node: 0, rule: "llm", key: "k", cost: 10)
+        }
+        cluster.run(for: second)
+        #expect(cluster.decide(2, rule: "llm", key: "k", cost: 800)?.isAllowed == true)
+    }
+
     @Test("Reservations that use a tenth use the whole bucket in the end")
     func reservationsInTurn() throws {
         let cluster = try cluster(seed: 8, 1_000)
