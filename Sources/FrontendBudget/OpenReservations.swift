@@ -3,40 +3,61 @@ import Synchronization
 
 /// The reservations that a front end holds for its callers, by random identifiers. Safe to use from any thread.
 package final class OpenReservations: Sendable {
+    /// What one request has reserved.
+    private struct Entry {
+        var reservations: [Reservation]
+        /// The IP address of its caller.
+        var address: String
+        /// The second in which it expires.
+        var second: Int64
+
+        /// An entry without reservations takes a place, too.
+        var places: Int { max(1, reservations.count) }
+    }
+
     private struct State {
-        var open: [UInt64: (reservations: [Reservation], second: Int64)] = [:]
-        /// The number of reservations. An identifier without any counts as one.
+        var open: [UInt64: Entry] = [:]
+        /// The number of places that are taken: in all, by each bucket, and by each address.
         var count = 0
-        /// The number of reservations of each bucket that has any.
-        var counts: [BucketID: Int] = [:]
+        var byBucket: [BucketID: Int] = [:]
+        var byAddress: [String: Int] = [:]
         /// The open identifiers, by the second in which they expire.
         var ending: [Int64: Set<UInt64>] = [:]
         /// No open reservation expires before this second.
         var nextSecond: Int64 = 0
 
-        mutating func add(_ reservations: [Reservation], until second: Int64) -> UInt64? {
-            let left = OpenReservations.maximumOpen - count - max(1, reservations.count)
-            // A bucket must leave as many places as it has, so the greediest are refused first.
-            guard left >= reservations.map({ counts[$0.bucket, default: 0] }).max() ?? 0 else { return nil }
-            for reservation in reservations { counts[reservation.bucket, default: 0] += 1 }
+        /// The greediest are refused first. A bucket must leave as many places as it has. An address may be a gateway
+        /// with many callers, so it need only leave a seventh as many.
+        private func hasRoom(for entry: Entry) -> Bool {
+            let left = OpenReservations.maximumOpen - count - entry.places
+            return 7 * left >= byAddress[entry.address, default: 0]
+                && entry.reservations.allSatisfy { left >= byBucket[$0.bucket, default: 0] }
+        }
+
+        /// Adds the entry's places to the counts, or subtracts them if `sign` is -1.
+        private mutating func tally(_ entry: Entry, sign: Int) {
+            count += sign * entry.places
+            byAddress.add(sign * entry.places, to: entry.address)
+            for reservation in entry.reservations { byBucket.add(sign, to: reservation.bucket) }
+        }
+
+        mutating func add(_ entry: Entry) -> UInt64? {
+            guard hasRoom(for: entry) else { return nil }
             var id: UInt64
             repeat { id = .random(in: .min ... .max) } while open[id] != nil
-            open[id] = (reservations, second)
-            count += max(1, reservations.count)
-            ending[second, default: []].insert(id)
-            nextSecond = open.count == 1 ? second : min(nextSecond, second)
+            open[id] = entry
+            tally(entry, sign: 1)
+            ending[entry.second, default: []].insert(id)
+            nextSecond = open.count == 1 ? entry.second : min(nextSecond, entry.second)
             return id
         }
 
         mutating func take(_ id: UInt64) -> [Reservation]? {
-            guard let (reservations, second) = open.removeValue(forKey: id) else { return nil }
-            count -= max(1, reservations.count)
-            for bucket in reservations.map(\.bucket) {
-                counts[bucket] = counts[bucket] == 1 ? nil : counts[bucket]! - 1
-            }
-            ending[second]?.remove(id)
-            if ending[second]?.isEmpty == true { ending[second] = nil }
-            return reservations
+            guard let entry = open.removeValue(forKey: id) else { return nil }
+            tally(entry, sign: -1)
+            ending[entry.second]?.remove(id)
+            if ending[entry.second]?.isEmpty == true { ending[entry.second] = nil }
+            return entry.reservations
         }
 
         mutating func takeAll(before second: Int64) -> [Reservation] {
@@ -66,11 +87,10 @@ package final class OpenReservations: Sendable {
 
     /// Returns one identifier for the reservations of a request. If too many are open, it cancels these and returns
     /// nil.
-    package func add(_ reservations: [Reservation], until deadline: ClockTime) -> String? {
+    package func add(_ reservations: [Reservation], from address: String, until deadline: ClockTime) -> String? {
         expire()
-        if let id = state.withLock({ $0.add(reservations, until: deadline.ns / 1_000_000_000) }) {
-            return String(id, radix: 16)
-        }
+        let entry = Entry(reservations: reservations, address: address, second: deadline.ns / 1_000_000_000)
+        if let id = state.withLock({ $0.add(entry) }) { return String(id, radix: 16) }
         for reservation in reservations { _ = reservation.end(actual: 0, on: path, now: path.clock()) }
         return nil
     }
@@ -86,5 +106,13 @@ package final class OpenReservations: Sendable {
         let now = path.clock()
         let expired = state.withLock { $0.takeAll(before: now.ns / 1_000_000_000) }
         for reservation in expired { reservation.expire(on: path, now: now) }
+    }
+}
+
+extension Dictionary where Value == Int {
+    /// Changes a count. Counts of 0 are not stored.
+    fileprivate mutating func add(_ change: Int, to key: Key) {
+        let sum = self[key, default: 0] + change
+        self[key] = sum == 0 ? nil : sum
     }
 }

@@ -370,7 +370,8 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
             guard call.ticket == nil else { throw .tooManyMessages }
             let step =
                 try call.method == .reserve
-                ? limiter.reserve(message, at: reservations) : limiter.start(message, isCharge: call.isCharge)
+                ? limiter.reserve(message, from: context?.remoteAddress?.ipAddress ?? "", at: reservations)
+                : limiter.start(message, isCharge: call.isCharge)
             switch step {
             case .answered(let response):
                 respond(response, on: stream)

@@ -20,7 +20,7 @@ final class Reserver: Sendable {
     // MARK: Reserving
 
     /// Makes a reservation. Throws `Problem`.
-    func reserve(_ body: ByteBuffer, for head: HTTPRequest) async throws -> Response {
+    func reserve(_ body: ByteBuffer, for head: HTTPRequest, from address: String) async throws -> Response {
         let (resolved, ttl) = try resolve(body)
         let path = acquirer.path
         let gathering = await acquirer.gather([resolved.permit.forReservation], drift: resolved.drift)
@@ -28,7 +28,7 @@ final class Reserver: Sendable {
         let (decision, reservation) = gathering.reserve(until: now + ttl * 1_000_000, on: path, now: now)
         if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }
         guard let reservation else { return resolved.answer.response(decision, to: head) }
-        guard let id = open.add([reservation], until: reservation.deadline) else {
+        guard let id = open.add([reservation], from: address, until: reservation.deadline) else {
             throw Problem.unavailable(
                 "too many reservations are open at this node",
                 remedy: "commit or cancel some, or send the request to another node")

@@ -70,7 +70,7 @@ struct Router: Sendable {
         case .rollback: return try await admin.rollBack(target.query, by: caller)
         case .acquire, .reserve, .commit, .cancel, .charge, .descriptors, .rateLimits:
             try caller.need(.decide)
-            return try await decide(route, parameter, head, body: body)
+            return try await decide(route, parameter, head, client: channel, body: body)
         case .slots:
             try caller.need(.decide)
             return try await slots.take(try await body(AcquireBody.maximumBytes), client: channel)
@@ -120,11 +120,13 @@ struct Router: Sendable {
 
     /// Answers a request that takes tokens or gives them back.
     private func decide(
-        _ route: Route, _ id: String, _ head: HTTPRequest, body: (Int) async throws -> ByteBuffer
+        _ route: Route, _ id: String, _ head: HTTPRequest, client channel: any Channel,
+        body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
         switch route {
         case .reserve:
-            return try await reserver.reserve(try await body(AcquireBody.maximumBytes), for: head)
+            let address = channel.remoteAddress?.ipAddress ?? ""
+            return try await reserver.reserve(try await body(AcquireBody.maximumBytes), for: head, from: address)
         case .commit: return try reserver.commit(id, try await body(AcquireBody.maximumBytes))
         case .cancel: return try reserver.cancel(id)
         case .charge:

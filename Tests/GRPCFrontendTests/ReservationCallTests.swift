@@ -70,9 +70,17 @@ import Testing
 
     @Test func theNumberOfOpenReservationsIsLimited() {
         let open = OpenReservations(path: DecisionPath(capacity: 8, shards: 1) { ClockTime(ns: 0) })
-        let ids = (0...OpenReservations.maximumOpen).compactMap { _ in open.add([], until: ClockTime(ns: 1)) }
+        let ids = (0...OpenReservations.maximumOpen).compactMap { open.add([], from: "\($0)", until: ClockTime(ns: 1)) }
         #expect(ids.count == OpenReservations.maximumOpen)
-        #expect(open.take(ids[0]) != nil && open.add([], until: ClockTime(ns: 1)) != nil)
+        #expect(open.take(ids[0]) != nil && open.add([], from: "", until: ClockTime(ns: 1)) != nil)
+    }
+
+    @Test func oneAddressLeavesAnEighthOfThePlaces() {
+        let open = OpenReservations(path: DecisionPath(capacity: 8, shards: 1) { ClockTime(ns: 0) })
+        func reserve(from address: String) -> String? { open.add([], from: address, until: ClockTime(ns: 1)) }
+        let ids = (0..<OpenReservations.maximumOpen).compactMap { _ in reserve(from: "10.0.0.1") }
+        #expect(ids.count == OpenReservations.maximumOpen / 8 * 7)
+        #expect(open.take(ids[0]) != nil && reserve(from: "10.0.0.1") != nil && reserve(from: "10.0.0.2") != nil)
     }
 
     @Test func oneBucketGetsOnlyHalfOfThePlaces() throws {
@@ -83,7 +91,7 @@ import Testing
             let bucket = RequestedBucket(id: BucketID(high: key, low: 0), range: RangeID(0), limit: limit)
             var gathering = Gathering([.init(bucket: bucket, key: [], cost: 1)], from: path, drift: .standard, now: now)
             gathering.answer(0, Decision(outcome: .allowed, limit: 1), nil)
-            return open.add(gathering.reserveAll(until: now + 1), until: now + 1)
+            return open.add(gathering.reserveAll(until: now + 1), from: "", until: now + 1)
         }
         let ids = (0...OpenReservations.maximumOpen / 2).compactMap { _ in reserve(1) }
         #expect(ids.count == OpenReservations.maximumOpen / 2)
@@ -98,7 +106,7 @@ import Testing
         for _ in FuzzRun("reservations of gRPC", usually: 2_000) {
             var bytes = original
             generator.change(&bytes)
-            if (try? limiter.reserve(bytes, at: service)) != nil { valid += 1 }
+            if (try? limiter.reserve(bytes, from: "", at: service)) != nil { valid += 1 }
             if (try? service.commit(bytes)) != nil { Issue.record("committed: \(bytes)") }
         }
         #expect(valid > 10)

@@ -129,7 +129,7 @@ import Testing
             func reserve(_ key: String, ttl: Int) async throws {
                 _ = try await reserver.reserve(
                     ByteBuffer(string: #"{"rule":"api","key":"\#(key)","cost":1,"ttlMs":\#(ttl)}"#),
-                    for: HTTPRequest(method: .post, scheme: nil, authority: nil, path: nil))
+                    for: HTTPRequest(method: .post, scheme: nil, authority: nil, path: nil), from: "")
             }
             try await reserve("long", ttl: 3_600_000)
             for i in 0..<50 { try await reserve("short \(i)", ttl: 1 + i * 100) }

@@ -25,8 +25,8 @@ struct RateLimitCheck {
     private var charges: [Int: (request: PendingRequest, wasRefused: Bool)] = [:]
     /// The permits whose owners have granted tokens that can go back.
     private var granted: [Int] = []
-    /// For a reservation: where its tokens are kept, and for how many nanoseconds.
-    var reserving: (service: ReservationService, time: Int64)?
+    /// For a reservation: where its tokens are kept, its caller's IP address, and for how many nanoseconds.
+    var reserving: (service: ReservationService, address: String, time: Int64)?
 
     /// The request number that marks an answer as irrelevant.
     private static let ignoredNumber = 2 * DescriptorCheck.maximumDescriptors
@@ -156,8 +156,8 @@ struct RateLimitCheck {
     /// Finishes the check, and returns the message that answers its call.
     mutating func reply(on path: DecisionPath, now: ClockTime) throws(CallFailure) -> [UInt8] {
         let response = try finish(on: path, now: now)
-        guard let (service, time) = reserving else { return response.encoded }
-        return try service.answer(response, keeping: gathering, until: now + time).encoded
+        guard let (service, address, time) = reserving else { return response.encoded }
+        return try service.answer(response, keeping: gathering, from: address, until: now + time).encoded
     }
 
     /// The answer to Envoy. Throws if a limit could not be decided: then nothing is used.

@@ -23,8 +23,10 @@ struct RateLimitService {
     }
 
     /// The same for a reservation.
-    mutating func reserve(_ message: [UInt8], at service: ReservationService) throws(CallFailure) -> Step {
-        try start(service.check(message, in: currentDirectory()), isCharge: false)
+    mutating func reserve(_ message: [UInt8], from address: String, at service: ReservationService) throws(CallFailure)
+        -> Step
+    {
+        try start(service.check(message, from: address, in: currentDirectory()), isCharge: false)
     }
 
     private mutating func currentDirectory() throws(CallFailure) -> RuleDirectory {

@@ -14,7 +14,9 @@ struct ReservationService: Sendable {
     }
 
     /// The check for a call of `Reserve`.
-    func check(_ message: [UInt8], in directory: RuleDirectory) throws(CallFailure) -> RateLimitCheck {
+    func check(_ message: [UInt8], from address: String, in directory: RuleDirectory) throws(CallFailure)
+        -> RateLimitCheck
+    {
         let call = try ReserveRequest(message: message)
         guard call.amount > 0, !call.descriptors.contains(where: { $0.hasHitsAddend || $0.isNegativeHits }) else {
             throw CallFailure(
@@ -30,18 +32,20 @@ struct ReservationService: Sendable {
         (request.domain, request.descriptors) = (call.domain, call.descriptors)
         for i in request.descriptors.indices { request.descriptors[i].hitsAddend.value = call.amount }
         var check = try RateLimitCheck(request, in: directory)
-        check.reserving = (self, ttl * 1_000_000)
+        check.reserving = (self, address, ttl * 1_000_000)
         return check
     }
 
     /// Keeps what an admitted check has gathered, and answers its call.
-    func answer(_ decided: RateLimitResponse, keeping gathering: Gathering?, until deadline: ClockTime)
+    func answer(
+        _ decided: RateLimitResponse, keeping gathering: Gathering?, from address: String, until deadline: ClockTime
+    )
         throws(CallFailure) -> ReserveResponse
     {
         var response = ReserveResponse()
         (response.code, response.statuses) = (decided.overallCode, decided.statuses)
         guard decided.overallCode == .ok else { return response }
-        guard let id = open.add(gathering?.reserveAll(until: deadline) ?? [], until: deadline) else {
+        guard let id = open.add(gathering?.reserveAll(until: deadline) ?? [], from: address, until: deadline) else {
             throw CallFailure(
                 .resourceExhausted,
                 "too many reservations are open at this node: commit some, or ask another node")
