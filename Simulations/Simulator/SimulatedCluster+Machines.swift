@@ -93,6 +93,11 @@ extension SimulatedCluster {
         guard let leader, let members = nodes[leader].process?.runtime.committedMembership, !members.isJoint,
             members.wanted == nil, members.learners.isEmpty, view(leader).members.all.count == nodes.count
         else { return false }
+        // A leader that was paused may not know that a later one has removed members.
+        let term = nodes[leader].process!.vitals.term
+        if marks[.memberLeft] > 0, nodes.indices.contains(where: { nodes[$0].disk.durable.hardState.term > term }) {
+            return false
+        }
         return nodes.indices.allSatisfy { other in
             other == i
                 || !nodes[other].isDamaged
