@@ -108,11 +108,3 @@ package final class OpenReservations: Sendable {
         for reservation in expired { reservation.expire(on: path, now: now) }
     }
 }
-
-extension Dictionary where Value == Int {
-    /// Changes a count. Counts of 0 are not stored.
-    fileprivate mutating func add(_ change: Int, to key: Key) {
-        let sum = self[key, default: 0] + change
-        self[key] = sum == 0 ? nil : sum
-    }
-}

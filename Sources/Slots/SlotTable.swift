@@ -275,12 +275,12 @@ public struct SlotTable: Sendable {
         for case .granted(let id) in events {
             guard let entry = entries[id], !entry.isPending, entry.claim.origin != proposer else { continue }
             entries[id]!.grant!.isOffer = true
-            countWaiting(entry.claim.origin, 1)
+            waitingOrigins.add(1, to: entry.claim.origin)
         }
     }
 
     private mutating func renew(_ id: SlotID, at index: UInt64) -> [SlotEvent] {
-        if entries[id]!.isPending { countWaiting(entries[id]!.claim.origin, -1) }
+        if entries[id]!.isPending { waitingOrigins.add(-1, to: entries[id]!.claim.origin) }
         entries[id]!.grant!.isOffer = false
         entries[id]!.grant!.since = index
         return [.renewed(id)]
@@ -313,9 +313,9 @@ public struct SlotTable: Sendable {
             guard isAllowed(grant, known.claim, slots) else { return [.refused(id, .full)] }
             return renew(id, at: index)
         }
-        countWaiting(known.claim.origin, -1)
+        waitingOrigins.add(-1, to: known.claim.origin)
         entries[id]!.claim.origin = origin
-        countWaiting(origin, 1)
+        waitingOrigins.add(1, to: origin)
         return []
     }
 
@@ -338,7 +338,7 @@ public struct SlotTable: Sendable {
                 client.waiting.removeFirst()
                 client.held += 1
             }
-            countWaiting(claim.origin, -1)
+            waitingOrigins.add(-1, to: claim.origin)
             events.append(.granted(next))
         }
         return events
@@ -395,7 +395,7 @@ public struct SlotTable: Sendable {
     private mutating func add(_ entry: Entry) {
         let claim = entry.claim
         entries[claim.id] = entry
-        countsByRule[claim.rule, default: 0] += 1
+        countsByRule.add(1, to: claim.rule)
         if let grant = entry.grant {
             pools[claim.pool, default: Pool()].set(grant.slot, true)
             pools[claim.pool]!.change(claim.client) { client in
@@ -409,28 +409,22 @@ public struct SlotTable: Sendable {
                 client.weight = waiting.weight
             }
         }
-        if entry.isPending { countWaiting(claim.origin, 1) }
+        if entry.isPending { waitingOrigins.add(1, to: claim.origin) }
     }
 
     private mutating func remove(_ id: SlotID) -> Entry? {
         guard let entry = entries.removeValue(forKey: id) else { return nil }
         let claim = entry.claim
-        let left = count(ofRule: claim.rule) - 1
-        countsByRule[claim.rule] = left == 0 ? nil : left
+        countsByRule.add(-1, to: claim.rule)
         if let grant = entry.grant {
             pools[claim.pool]!.set(grant.slot, false)
             pools[claim.pool]!.change(claim.client) { $0.held -= 1 }
         } else {
             pools[claim.pool]!.change(claim.client) { client in client.waiting.removeAll { $0.id == id } }
         }
-        if entry.isPending { countWaiting(claim.origin, -1) }
+        if entry.isPending { waitingOrigins.add(-1, to: claim.origin) }
         if usage(of: claim.pool) == (0, 0) { pools[claim.pool] = nil }
         return entry
-    }
-
-    private mutating func countWaiting(_ origin: UInt64, _ change: Int) {
-        let count = waitingOrigins[origin, default: 0] + change
-        waitingOrigins[origin] = count == 0 ? nil : count
     }
 
     /// Restores a table from a snapshot.
