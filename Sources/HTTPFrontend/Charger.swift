@@ -31,7 +31,8 @@ struct Charger: Sendable {
         return AdminRoutes.ok(json)
     }
 
-    private func resolve(_ body: ByteBuffer) throws(Problem) -> (Acquirer.ResolvedRequest, AcquireBody) {
+    /// Checks the body of a charge, and finds its bucket.
+    func resolve(_ body: ByteBuffer) throws(Problem) -> (Acquirer.ResolvedRequest, AcquireBody) {
         let bytes = body.readableBytesUInt8Span
         let request: AcquireBody
         do { request = try AcquireScanner.scan(bytes) } catch { throw Acquirer.problem(error) }

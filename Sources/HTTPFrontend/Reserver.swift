@@ -36,7 +36,8 @@ final class Reserver: Sendable {
         return resolved.answer.response(decision, to: head, reservation: id)
     }
 
-    private func resolve(_ body: ByteBuffer) throws(Problem) -> (Acquirer.ResolvedRequest, ttl: Int64) {
+    /// Checks the body of a reservation, and finds its bucket.
+    func resolve(_ body: ByteBuffer) throws(Problem) -> (Acquirer.ResolvedRequest, ttl: Int64) {
         let bytes = body.readableBytesUInt8Span
         let request: AcquireBody
         do { request = try AcquireScanner.scan(bytes) } catch { throw Acquirer.problem(error) }

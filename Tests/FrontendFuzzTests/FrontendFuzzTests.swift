@@ -19,6 +19,7 @@ import Testing
         #"{"rule":"r","key":"k1","cost":1}"#, #"{"rule":"r","key":"k1","cost":20,"waitMs":500}"#,
         #"{"rule":"yearly","key":"k1","waitMs":9223372036854775807}"#, #"{"rule":"yearly","key":"k2","cost":0}"#,
         #"{"permits":[{"rule":"r","key":"k2","cost":2},{"rule":"yearly","key":"k3"}]}"#,
+        #"{"rule":"r","key":"k2","cost":5,"ttlMs":900}"#, #"{"rule":"r","key":"k3","cost":300000}"#,
     ]
 
     @Test("Nodes survive what clients write through a failover, and then serve everybody")
@@ -53,6 +54,7 @@ private final class AttackedNodes {
     let cluster: SimulatedCluster
     private var commands: Mutator
     private var bodies: Mutator
+    private var commits: Mutator
     private var frontends: [Int: SimulatedFrontends] = [:]
     /// The number of decisions that have reached clients.
     private(set) var decisions = 0
@@ -60,6 +62,7 @@ private final class AttackedNodes {
     init(seed: UInt64, commands: Mutator, bodies: Mutator) throws {
         self.commands = commands
         self.bodies = bodies
+        commits = Mutator(corpus: [#"{"actual":1}"#, #"{"actual":4}"#], words: [], seed: seed)
         var options = SimulatedCluster.Options()
         options.nodes = 3
         options.rules = [
@@ -87,7 +90,11 @@ private final class AttackedNodes {
                 for _ in 0..<3 { frontends.send(commands.next()) }
                 // A changed command may lack its end, and swallow all that follow.
                 if commands.below(8) == 0 { frontends.reconnect() }
-                frontends.post(bodies.next())
+                switch bodies.below(4) {
+                case 0: frontends.reserve(bodies.next(), commit: commits.next())
+                case 1: frontends.charge(bodies.next())
+                default: frontends.post(bodies.next())
+                }
             }
             cluster.run(for: 10 * millisecond)
             for node in cluster.living { decisions += frontends(of: node).settle() }

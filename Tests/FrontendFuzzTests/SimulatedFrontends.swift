@@ -90,6 +90,25 @@ final class SimulatedFrontends {
         }
     }
 
+    /// Hands the body of a reservation to the node, and later that of its commit.
+    func reserve(_ bytes: [UInt8], commit: [UInt8]) {
+        learnRules()
+        guard let (request, _) = try? Reserver(acquirer: acquirer).resolve(ByteBuffer(bytes: bytes)) else { return }
+        // A caller whose commit is refused cancels.
+        let actual = (try? AcquireScanner.scanActual(commit.span)) ?? 0
+        let key = String(decoding: request.permit.key, as: UTF8.self)
+        cluster.gather(
+            node: node, [(request.answer.rule, key, request.permit.cost)], .reserve(actual: actual, after: 50_000_000))
+    }
+
+    /// Hands the body of a charge to the node.
+    func charge(_ bytes: [UInt8]) {
+        learnRules()
+        guard let (request, body) = try? Charger(acquirer: acquirer).resolve(ByteBuffer(bytes: bytes)) else { return }
+        let key = String(decoding: request.permit.key, as: UTF8.self)
+        cluster.charge(node: node, rule: request.answer.rule, key: key, cost: body.cost)
+    }
+
     /// Gives the decisions that were made meanwhile to those who wait for them, and returns their number.
     func settle() -> Int {
         let open = waiting

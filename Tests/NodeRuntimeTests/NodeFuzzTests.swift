@@ -58,9 +58,23 @@ import TestSupport
                         cluster.request(node, bucket, key: key, cost: random.pick([0, 1, 5, .max]))
                     }
                 }
+                settle(at: random.pick(cluster.living), limit: random.pick(limits))
                 lieAboutSlots(to: random.pick(cluster.living))
                 cluster.run(for: 25 * millisecond)
             }
+        }
+
+        /// A caller reserves tokens, charges a bucket or gives tokens back, so that there are such reports to change.
+        private func settle(at node: Int, limit: Limit) {
+            let key = "k\(random.below(4))"
+            if random.chance(oneIn: 2) {
+                let use = SimulatedCluster.Use.reserve(actual: random.pick([0, 1, .max]), after: 50 * millisecond)
+                return cluster.gather(node: node, [("r", key, 3)], use)
+            }
+            let known = random.pick([
+                cluster.known(node, rule: "r", key: key), cluster.known(node, limit: limit, key: key),
+            ])
+            if let known { cluster.charge(node: node, known, cost: random.pick([1, 50, .max, -1, .min])) }
         }
 
         /// An embedded client asks about a slot that may be somebody else's, or leaves without waiting for answers.
@@ -80,19 +94,25 @@ import TestSupport
             for i in report.items.indices {
                 report.items[i].predecessors = []
                 report.items[i].weight = min(report.items[i].weight, Report.maximumClientWeight)
-                // Each bucket becomes that of a caller's own limit. The node serves no others.
-                let key = Array("k1".utf8)
-                report.items[i].name = ItemName(rule: [], version: 0, key: key)
-                if let directory = cluster.nodes[target].process?.directory {
-                    (report.items[i].range, report.items[i].id) = directory.bucket(
-                        terms: report.items[i].terms, key: key)
-                }
+                name(&report.items[i], at: target)
             }
             var bytes = ClientCodec.encode(.report(report))
             random.change(&bytes)
             guard let changed = try? ClientCodec.decode(bytes[...]) else { return }
             let client = ClientID(1_000_000 + random.next(below: 4))
             tell(target) { runtime, now in try runtime.receive(changed, from: client, now: now) }
+        }
+
+        /// A node serves only buckets that match their names. This one becomes the rule's, or a caller's own.
+        private func name(_ item: inout ReportItem, at node: Int) {
+            let key = Array("k1".utf8)
+            item.name = ItemName(rule: [], version: 0, key: key)
+            if let bucket = cluster.bucket(node, rule: "r", key: "k1"), bucket.terms == item.terms {
+                item.name = ItemName(rule: Array("r".utf8), version: bucket.ruleVersion, key: key)
+                (item.range, item.id) = (bucket.range, bucket.id)
+            } else if let directory = cluster.nodes[node].process?.directory {
+                (item.range, item.id) = directory.bucket(terms: item.terms, key: key)
+            }
         }
 
         /// Sends a changed copy of a node's message.
