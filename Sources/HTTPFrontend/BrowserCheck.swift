@@ -58,8 +58,10 @@ enum BrowserCheck {
 
     /// The host of `host:port`, `[address]:port` or a host alone.
     static func host(of authority: String) -> Substring {
-        if authority.hasPrefix("[") { return authority.prefix { $0 != "]" }.dropFirst() }
-        return authority.prefix { $0 != ":" }
+        // This runs for every request. Bytes are much quicker to compare than characters.
+        let bytes = authority.utf8
+        if bytes.first == UInt8(ascii: "[") { return Substring(bytes.dropFirst().prefix { $0 != UInt8(ascii: "]") }) }
+        return Substring(bytes.prefix { $0 != UInt8(ascii: ":") })
     }
 
     /// Whether the host needs no DNS: it is an IP address or `localhost`, or is missing.

@@ -30,100 +30,74 @@ struct DecisionAnswer {
         let isProblem = !decision.isAllowed && Problem.isAccepted(by: head)
         var fields = HTTPFields()
         fields.reserveCapacity(9)
-        forEachField(of: decision, isProblem: isProblem) { fields.append(HTTPField(name: $0, value: $1)) }
+        addFields(of: decision, isProblem: isProblem, to: &fields)
+        let body = body(decision, isProblem: isProblem, waited: waited, rule: decidedBy, reservation: reservation)
         return Response(
             status: decision.isAllowed ? .ok : .tooManyRequests, headers: fields,
-            body: ResponseBody(
-                byteBuffer: body(
-                    decision, isProblem: isProblem, waited: waited, rule: decidedBy, reservation: reservation)))
+            body: ResponseBody(byteBuffer: ByteBuffer(bytes: body.bytes)))
     }
 
     /// The same response as text, for a request that neither waited nor had several permits.
     func text(_ decision: Decision, acceptsProblem: Bool, date: String) -> ByteBuffer {
         let isProblem = !decision.isAllowed && acceptsProblem
-        let body = body(decision, isProblem: isProblem)
         var text = ResponseText(decision.isAllowed ? .ok : .tooManyRequests)
-        forEachField(of: decision, isProblem: isProblem) { text.add($0, $1) }
-        text.end(body, date: date)
-        return text.buffer
+        addFields(of: decision, isProblem: isProblem, to: &text)
+        return text.end(body(decision, isProblem: isProblem), date: date)
     }
 
     private func body(
         _ decision: Decision, isProblem: Bool, waited: Int64 = 0, rule decidedBy: String? = nil,
         reservation: String? = nil
-    ) -> ByteBuffer {
-        var body = ByteBuffer()
-        body.reserveCapacity(isProblem ? 512 : 128)
-        body.writeStaticString("{")
+    ) -> TextBytes {
+        var body = TextBytes(capacity: isProblem ? 512 : 128)
+        body += "{"
         if isProblem { writeProblem(into: &body) }
-        write(decision, waited: waited, rule: decidedBy, reservation: reservation, into: &body)
+        let retryAfter = decision.isAllowed ? 0 : decision.retryAfter
+        body += decision.isAllowed ? #""allowed":true"# : #""allowed":false"#
+        body.add(#","limit":"#, decision.limit)
+        body.add(#","remaining":"#, decision.remaining)
+        body.add(#","retryAfterMs":"#, DecisionAnswer.ceiling(retryAfter, 1_000_000))
+        body.add(#","resetAfterMs":"#, DecisionAnswer.ceiling(decision.resetAfter, 1_000_000))
+        if waited > 0 { body.add(#","waitedMs":"#, DecisionAnswer.ceiling(waited, 1_000_000)) }
+        if let decidedBy { body.add(#","rule":"#, quoted: decidedBy) }
+        if let reservation { body.add(#","id":"#, quoted: reservation) }
+        if decision.isShadowed { body += #","shadow":true"# }
+        if decision.isIsolated { body += #","isolated":true"# }
+        body += "}"
         return body
     }
 
     /// The members of the problem type `quota-exceeded` in draft-ietf-httpapi-ratelimit-headers.
-    private func writeProblem(into body: inout ByteBuffer) {
-        body.writeStaticString("\"type\":\"")
-        body.writeString(Problem.registered)
-        body.writeStaticString("quota-exceeded\",\"title\":\"The request is over the limit\",\"status\":429,")
-        body.writeStaticString("\"violated-policies\":[\"")
-        body.writeString(rule)
-        body.writeStaticString("\"],")
+    private func writeProblem(into body: inout TextBytes) {
+        body.add(#""type":"#, quoted: Problem.registered + "quota-exceeded")
+        body += #","title":"The request is over the limit","status":429"#
+        body.add(#","violated-policies":["#, quoted: rule)
+        body += "],"
     }
 
-    private func write(
-        _ decision: Decision, waited: Int64, rule decidedBy: String?, reservation: String?, into body: inout ByteBuffer
-    ) {
-        let retryAfter = decision.isAllowed ? 0 : max(0, decision.retryAfter)
-        body.writeString(decision.isAllowed ? "\"allowed\":true,\"limit\":" : "\"allowed\":false,\"limit\":")
-        body.writeString(String(decision.limit))
-        body.writeStaticString(",\"remaining\":")
-        body.writeString(String(decision.remaining))
-        body.writeStaticString(",\"retryAfterMs\":")
-        body.writeString(String(DecisionAnswer.ceiling(retryAfter, 1_000_000)))
-        body.writeStaticString(",\"resetAfterMs\":")
-        body.writeString(String(DecisionAnswer.ceiling(decision.resetAfter, 1_000_000)))
-        if waited > 0 {
-            body.writeStaticString(",\"waitedMs\":")
-            body.writeString(String(DecisionAnswer.ceiling(waited, 1_000_000)))
-        }
-        if let decidedBy {
-            body.writeStaticString(",\"rule\":\"")
-            body.writeString(decidedBy)
-            body.writeStaticString("\"")
-        }
-        if let reservation {
-            body.writeStaticString(",\"id\":\"")
-            body.writeString(reservation)
-            body.writeStaticString("\"")
-        }
-        if decision.isShadowed { body.writeStaticString(",\"shadow\":true") }
-        if decision.isIsolated { body.writeStaticString(",\"isolated\":true") }
-        body.writeStaticString("}")
-    }
-
-    /// Calls `add` with each header field, in their order.
-    private func forEachField(of decision: Decision, isProblem: Bool, _ add: (HTTPField.Name, String) -> Void) {
-        let isAllowed = decision.isAllowed
-        let remaining = String(decision.remaining)
+    /// Adds the header fields, in their order.
+    private func addFields(of decision: Decision, isProblem: Bool, to fields: inout some FieldWriter) {
         let resetSeconds = DecisionAnswer.ceiling(decision.resetAfter, 1_000_000_000)
         // At least a second. With 0, clients would try again at once.
         let retrySeconds = max(1, DecisionAnswer.ceiling(decision.retryAfter, 1_000_000_000))
-        add(.contentType, isProblem ? Problem.contentType : "application/json")
-        add(Self.policyName, policy)
-        let wait = String(isAllowed ? resetSeconds : retrySeconds)
-        add(Self.rateLimitName, "\"" + rule + "\";r=" + remaining + ";t=" + wait)
-        if hasLegacyHeaders {
-            add(Self.legacyLimitName, String(decision.limit))
-            add(Self.legacyRemainingName, remaining)
-            add(Self.legacyResetName, String(resetSeconds))
+        fields.add(.contentType) { $0 += isProblem ? Problem.contentType : "application/json" }
+        // The burst, and the seconds in which an empty bucket fills.
+        fields.add(Self.policyName) { value in
+            value.add("", quoted: rule)
+            value.add(";q=", bucket.burst)
+            value.add(";w=", max(1, DecisionAnswer.ceiling(bucket.room, 1_000_000_000)))
         }
-        if !isAllowed { add(.retryAfter, wait) }
-    }
-
-    /// The value of `RateLimit-Policy`: the burst, and the seconds in which an empty bucket fills.
-    var policy: String {
-        let window = max(1, DecisionAnswer.ceiling(bucket.room, 1_000_000_000))
-        return "\"" + rule + "\";q=" + String(bucket.burst) + ";w=" + String(window)
+        fields.add(Self.rateLimitName) { value in
+            value.add("", quoted: rule)
+            value.add(";r=", decision.remaining)
+            value.add(";t=", decision.isAllowed ? resetSeconds : retrySeconds)
+        }
+        if hasLegacyHeaders {
+            fields.add(Self.legacyLimitName) { $0 += decision.limit }
+            fields.add(Self.legacyRemainingName) { $0 += decision.remaining }
+            fields.add(Self.legacyResetName) { $0 += resetSeconds }
+        }
+        if !decision.isAllowed { fields.add(.retryAfter) { $0 += retrySeconds } }
     }
 
     /// `value / unit`, rounded up; 0 if `value` is negative.

@@ -33,10 +33,11 @@ struct Problem: Error, Equatable {
     /// The same response as text.
     func text(date: String) -> ByteBuffer {
         var text = ResponseText(status)
-        text.add(.contentType, Problem.contentType)
-        for field in headers { text.add(field.name, field.value) }
-        text.end(body, date: date)
-        return text.buffer
+        text.add(.contentType) { $0 += Problem.contentType }
+        for field in headers { text.add(field.name) { $0 += field.value } }
+        var content = TextBytes(capacity: 256)
+        content += String(buffer: body)
+        return text.end(content, date: date)
     }
 
     /// The complete response as text, for connections that are refused and closed.

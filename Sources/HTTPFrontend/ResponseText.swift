@@ -1,31 +1,44 @@
 import HTTPTypes
 import NIOCore
 
+/// Takes the header fields of a response.
+protocol FieldWriter {
+    /// Adds a field. `write` appends its value.
+    mutating func add(_ name: HTTPField.Name, _ write: (inout TextBytes) -> Void)
+}
+
+extension HTTPFields: FieldWriter {
+    mutating func add(_ name: HTTPField.Name, _ write: (inout TextBytes) -> Void) {
+        var value = TextBytes(capacity: 32)
+        write(&value)
+        append(HTTPField(name: name, value: value.string))
+    }
+}
+
 /// Writes a response with the same bytes as NIO's encoder would, but without its objects.
-struct ResponseText {
-    private(set) var buffer = ByteBuffer()
+struct ResponseText: FieldWriter {
+    private var text = TextBytes(capacity: 512)
 
     init(_ status: HTTPResponse.Status) {
-        buffer.reserveCapacity(512)
-        buffer.writeStaticString("HTTP/1.1 ")
-        buffer.writeString(String(status.code))
-        buffer.writeStaticString(" ")
-        buffer.writeString(status.reasonPhrase)
-        buffer.writeStaticString("\r\n")
+        text.add("HTTP/1.1 ", Int64(status.code))
+        text += " "
+        text += status.reasonPhrase
+        text += "\r\n"
     }
 
-    mutating func add(_ name: HTTPField.Name, _ value: String) {
-        buffer.writeString(name.rawName)
-        buffer.writeStaticString(": ")
-        buffer.writeString(value)
-        buffer.writeStaticString("\r\n")
+    mutating func add(_ name: HTTPField.Name, _ write: (inout TextBytes) -> Void) {
+        text += name.rawName
+        text += ": "
+        write(&text)
+        text += "\r\n"
     }
 
-    /// Adds the last fields, which all responses have, and the body.
-    mutating func end(_ body: ByteBuffer, date: String) {
-        add(.contentLength, String(body.readableBytes))
-        add(.date, date)
-        buffer.writeStaticString("\r\n")
-        buffer.writeImmutableBuffer(body)
+    /// Adds the last fields, which all responses have, and the body. Returns the whole response.
+    consuming func end(_ body: TextBytes, date: String) -> ByteBuffer {
+        add(.contentLength) { $0 += Int64(body.bytes.count) }
+        add(.date) { $0 += date }
+        text += "\r\n"
+        text += body
+        return ByteBuffer(bytes: text.bytes)
     }
 }

@@ -107,15 +107,17 @@ struct HotKeys {
 
     /// Whether the key in this place was refused in the last few seconds.
     private func isRefused(_ cell: Int, now: ClockTime) -> Bool {
-        guard let there = entries[cell], now - there.windowStart < HotKeys.refusalLasts else { return false }
-        return there.refused > .zero || there.refusedPerSecond > 0
+        // With many quiet keys, this runs for most requests. So it reads only a few fields, and copies no entry.
+        guard ids[cell] != nil, now - entries[cell]!.windowStart < HotKeys.refusalLasts else { return false }
+        return entries[cell]!.refused > .zero || entries[cell]!.refusedPerSecond > 0
     }
 
     /// Nil if a busy key has the place.
     private func idleSince(_ cell: Int, now: ClockTime) -> ClockTime? {
-        guard let there = entries[cell] else { return ClockTime(ns: .min) }
-        let isBusy = now - there.updatedAt < HotKeys.idle && (there.demand > 0.001 || there.asked > .zero)
-        return isBusy ? nil : there.updatedAt
+        guard ids[cell] != nil else { return ClockTime(ns: .min) }
+        let updatedAt = entries[cell]!.updatedAt
+        let isBusy = now - updatedAt < HotKeys.idle && (entries[cell]!.demand > 0.001 || entries[cell]!.asked > .zero)
+        return isBusy ? nil : updatedAt
     }
 
     subscript(id: BucketID) -> Entry? { find(id).flatMap { entries[$0] } }
@@ -160,9 +162,9 @@ struct HotKeys {
     /// The total weight of hungry callers, at least 1. Each client adds its weight, and all local callers together add
     /// 1.
     func weight(of id: BucketID, now: ClockTime) -> UInt32 {
-        guard let entry = self[id] else { return 1 }
-        let clients = now - entry.weighedAt < HotKeys.hungerLasts ? Int64(entry.clientWeight) : 0
-        return UInt32(clamping: max(1, clients + (now - entry.refusedAt < HotKeys.hungerLasts ? 1 : 0)))
+        guard let cell = find(id) else { return 1 }
+        let clients = now - entries[cell]!.weighedAt < HotKeys.hungerLasts ? Int64(entries[cell]!.clientWeight) : 0
+        return UInt32(clamping: max(1, clients + (now - entries[cell]!.refusedAt < HotKeys.hungerLasts ? 1 : 0)))
     }
 
     /// The key's spans as last seen in the table; nil unless spent spans are reported to the owner.
