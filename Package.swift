@@ -253,7 +253,9 @@ let testTargets: [Target] = [
     tests("RecordingsTests", ["Basics", "Holders", "LimiterCore", "Recordings", "TestSupport"]),
     tests("ClusterTerminalTests", ["ClusterTerminal", "HTTPFrontend", "LimiterCore", "TerminalOutput"]),
     tests("SystemTimeTests", ["LimiterCore", "SystemTime"]),
-    tests("MillraceServerTests", ["Basics", "Holders", "LimiterCore", "MillraceServer", "Observations", nioCore]),
+    tests(
+        "MillraceServerTests",
+        ["Basics", "Holders", "LimiterCore", "MillraceServer", "Observations", nioCore, nioEmbedded]),
     tests("MillraceThrottledTests", ["Basics", "MillraceClient", "MillraceThrottled"]),
     tests("MillraceOutgoingTests", ["MillraceClient", "MillraceOutgoing", httpTypes]),
     tests(

@@ -204,7 +204,7 @@ package final class SimulatedCluster {
             push(
                 .tick(node: i, incarnation: incarnation),
                 at: time + timing.tick + draws.within(-200_000...200_000, .tick, i))
-            act(i) { runtime, now in runtime.tick(now: now) }
+            tick(i, process)
         case .message(let delivery):
             let (message, from, i) = (delivery.message, delivery.from, delivery.to)
             guard nodes[i].process != nil, !isPaused(i, event), !isCut(Int(from.rawValue) - 1, i, message) else {
@@ -241,6 +241,18 @@ package final class SimulatedCluster {
         case .action(let action):
             action(self)
         }
+    }
+
+    /// A tick has passed. As in a server, a resting process counts several at once, and forgets those that are left
+    /// when its rest ends.
+    private func tick(_ i: Int, _ process: SimulatedNode.Process) {
+        process.passedTicks += 1
+        guard process.passedTicks >= process.outputs.ticksAtOnce else { return }
+        repeat {
+            act(i) { runtime, now in runtime.tick(now: now) }
+            process.passedTicks -= 1
+        } while process.passedTicks > 0 && process.isResting
+        process.passedTicks = 0
     }
 
     /// Whether the process is paused. Then the event is postponed.

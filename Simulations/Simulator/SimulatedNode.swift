@@ -16,6 +16,11 @@ package final class SimulatedNode {
         @exclusivity(unchecked) var outputs = Outputs()
         /// Whether the outputs are being carried out. No other event of this process may happen meanwhile.
         @exclusivity(unchecked) var isCarryingOut = false
+        /// The ticks that have passed while the process was resting, and that it has not counted yet.
+        @exclusivity(unchecked) var passedTicks = 0
+
+        /// Whether the process lets ticks pass, because it has nothing to do.
+        package var isResting: Bool { outputs.ticksAtOnce > 1 }
 
         init(runtime: consuming NodeRuntime<TableStore>, store: TableStore, incarnation: UInt64) {
             self.runtime = runtime

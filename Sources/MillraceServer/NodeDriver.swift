@@ -63,7 +63,7 @@ final class NodeDriver: @unchecked Sendable {
     private var changes: [UInt64: EventLoopPromise<Completion.Result>] = [:]
     private var slotCallers = SlotCallers()
     private var survey = ClusterSurvey()
-    private var ticker: RepeatedTask?
+    private var ticker: Ticker
     private var clockJump = ClockJump()
     private var watchdog: DiskWatchdog
     private var observer: NodeObserver
@@ -90,6 +90,7 @@ final class NodeDriver: @unchecked Sendable {
         membersAtStart = runtime.membersAtStart
         electorsAtStart = runtime.electors
         watchdog = DiskWatchdog(maximumTime: NodeDriver.maximumWriteTime)
+        ticker = Ticker(tick: runtime.configuration.timing.tick)
         observer = NodeObserver(node: runtime.configuration.node)
         recorder = NodeRecorder(node: runtime.configuration.node, path: path)
         self.runtime = runtime
@@ -115,10 +116,7 @@ final class NodeDriver: @unchecked Sendable {
                     StartFailure(
                         .disk, "the log can no longer be written, so this node must stop: \(error)"))
             })
-        let tick = TimeAmount.nanoseconds(runtime.configuration.timing.tick)
-        return transport.start().map { [self] in
-            ticker = loop.scheduleRepeatedTask(initialDelay: tick, delay: tick) { [weak self] _ in self?.tick() }
-        }
+        return transport.start().map { [self] in setTicker() }
     }
 
     /// Looks up where other nodes may be, unless this one is connected to them.
@@ -167,7 +165,7 @@ final class NodeDriver: @unchecked Sendable {
     func stop() -> EventLoopFuture<Void> {
         loop.preconditionInEventLoop()
         isStopped = true
-        ticker?.cancel()
+        ticker.stop()
         endDraining()
         for (_, promise) in changes { promise.succeed(.unknown) }
         changes = [:]
@@ -177,7 +175,14 @@ final class NodeDriver: @unchecked Sendable {
 
     // MARK: Events
 
+    private func setTicker() {
+        guard !isStopped else { return }
+        ticker.set(on: loop, otherTimer: transport.nextPulse) { [weak self] in self?.tick() }
+    }
+
     private func tick() {
+        defer { setTicker() }
+        var due = ticker.fired(at: loop.now)
         let now = SystemClock.now()
         if let step = clockJump.step(now: now, wall: SystemClock.wall()) {
             logger.warning(
@@ -188,8 +193,11 @@ final class NodeDriver: @unchecked Sendable {
         }
         watchDisk(now)
         watchForCluster()
-        runtime.tick(now: now)
-        finish(now)
+        repeat {
+            runtime.tick(now: now)
+            finish(now)
+            due -= 1
+        } while due > 0 && ticker.isResting
         noteReadiness(now)
         observer.tick(&runtime, log: wal, transport: transport, now: now)
         recorder.tick(transport, now: now)
@@ -291,6 +299,7 @@ final class NodeDriver: @unchecked Sendable {
     private func finish(_ now: ClockTime) {
         guard !isStopped else { return }
         let outputs = runtime.finish(now: now)
+        if ticker.follow(ticksAtOnce: outputs.ticksAtOnce) { setTicker() }
         if let cluster = runtime.cluster { transport.join(cluster: cluster) }
         transport.acceptsUnknownMembers = runtime.mayHaveMissedMembers
         transport.mayHaveOldPeers = runtime.mayHaveOldMembers
@@ -570,6 +579,7 @@ extension NodeDriver: PeerTransportDelegate {
         observer.note(
             .connection, "the process of node \(peer) has ended, as node \(runtime.configuration.node) sees it")
         runtime.processEnded(of: peer)
+        finish(SystemClock.now())
     }
 
     func clientConnected(_ client: UInt64) {

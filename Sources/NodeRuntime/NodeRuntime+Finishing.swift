@@ -64,6 +64,8 @@ extension NodeRuntime {
             role: raft.role, term: raft.term, commitIndex: raft.commitIndex, lastIndex: raft.lastIndex,
             served: owner.served)
         swap(&result, &outputs)
+        // A node that is about to stop must not be slow to hand its ranges over.
+        result.ticksAtOnce = rest.note(result, mayRest: lastLeader != nil && !isDraining, at: ticks)
     }
 
     private mutating func advanceRaft(now: ClockTime) -> Bool {

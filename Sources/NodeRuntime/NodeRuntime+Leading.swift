@@ -50,6 +50,8 @@ extension NodeRuntime {
         hearFollowers()
         assigner.processEnded(of: peer)
         raft.processEnded(of: peer)
+        // The voters stand for election a few ticks apart.
+        rest.end(at: ticks)
     }
 
     private var ownStatus: NodeStatus {

@@ -47,6 +47,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var reads: [ReadID: UInt64] = [:]
     var ticks: UInt64 = 0
     var tickDue = false
+    var rest: Rest
     var isDraining = false
     var appliedBytes = 0
     /// Whether a copy of the state is being encoded.
@@ -81,6 +82,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     ) throws(RestoreFailure) {
         self.configuration = configuration
         self.store = store
+        rest = Rest(configuration.timing)
         var seeds = SplitMix64(seed: configuration.seed)
         let isNew = restored.snapshot == nil && restored.entries.isEmpty
         // The log names the voters, unless it comes from a version whose members never changed.

@@ -109,6 +109,8 @@ public struct Outputs: Sendable {
     public var sendsGoodbye = false
     /// Admissions of clients' requests from this node's allowances, if ``NodeRuntime/traceAdmissions()`` was called.
     public var clientAdmissions: [Lender.ClientAdmission] = []
+    /// How many ticks the driver may let pass, and then count one after the other. More than 1 if the node rests.
+    public var ticksAtOnce = 1
 
     public init() {}
 

@@ -36,6 +36,9 @@ final class PeerConnection: ChannelInboundHandler {
     private var decoder = FrameDecoder(maximumFrameBytes: Frame.maximumHandshakeBytes)
     private var timeout: Scheduled<Void>?
     private var hasDelivered = false
+    /// The last pulse that was sent, and whether messages were sent since a pulse was last due.
+    private var lastPulse: Pulse?
+    private var hasWritten = false
 
     init(transport: PeerTransport, state: State) {
         self.transport = transport
@@ -71,13 +74,18 @@ final class PeerConnection: ChannelInboundHandler {
     /// byte, so it is writable only when it is empty.)
     func write(_ frames: ByteBuffer) -> Bool {
         guard isOpen, let context else { return true }
+        hasWritten = true
         context.writeAndFlush(wrapOutboundOut(frames), promise: nil)
         return context.channel.isWritable
     }
 
-    /// Tells the peer that this node is alive. This is not needed while the peer is still reading earlier bytes.
+    /// Tells the peer that this node is alive. This is not needed while the peer is still reading earlier bytes, or if
+    /// messages have shown it and the pulse has no news.
     func send(_ pulse: Pulse) {
+        defer { hasWritten = false }
         guard case .established(let peer) = state, context?.channel.isWritable == true else { return }
+        guard !hasWritten || pulse != lastPulse else { return }
+        lastPulse = pulse
         write(.pulse, pulse.encoded(version: peer.version))
     }
 

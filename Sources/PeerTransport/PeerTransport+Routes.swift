@@ -6,7 +6,8 @@ import Basics
 
 extension PeerTransport {
     func schedulePulse() {
-        pulseTimer = loop.assumeIsolated().scheduleTask(in: TimeAmount(configuration.pulseInterval)) { [weak self] in
+        nextPulse = loop.now + TimeAmount(configuration.pulseInterval)
+        pulseTimer = loop.assumeIsolated().scheduleTask(deadline: nextPulse) { [weak self] in
             guard let self, !isStopped else { return }
             pulse()
             schedulePulse()

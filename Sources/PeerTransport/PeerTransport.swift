@@ -63,6 +63,8 @@ public final class PeerTransport {
     var clientHandshakes: HandshakePlaces<ObjectIdentifier>
     var routes: RouteTable
     var pulseTimer: Scheduled<Void>?
+    /// When the transport wakes its loop next.
+    package internal(set) var nextPulse = NIODeadline.distantFuture
     /// Embedded clients, by the number of their connection.
     var clients: [UInt64: ClientLink] = [:]
     var dirtyClients: [ClientLink] = []

@@ -1,7 +1,7 @@
 package import Basics
 
 /// The message that a node sends to each connected peer every 50 ms. It shows that the node is alive, and lists the
-/// nodes that it hears.
+/// nodes that it hears. It is left out if it has no news and other messages have just been sent.
 ///
 ///     cluster        UInt64         the sender's cluster, which it may have found since its hello; 0 for none. Not in
 ///                                   version 2

@@ -88,6 +88,29 @@ struct SilenceTests {
         try await wire.close()
     }
 
+    @Test("a pulse is left out only if messages were sent instead, and it has no news")
+    func needlessPulses() throws {
+        let loop = EmbeddedEventLoop()
+        let node = TestNode(2, loop: loop)
+        node.transport.setPeer(NodeID(3), address: Address(host: "127.0.0.1", port: 1))
+        let channel = EmbeddedChannel(loop: loop)
+        try node.transport.initialise(accepted: channel, from: .peers).wait()
+        try channel.writeInbound(ByteBuffer(bytes: hello(3, to: 2) + frame(.probe, [])))
+        func sendsPulse(afterMessage: Bool) throws -> Bool {
+            if afterMessage { node.transport.send([1], to: NodeID(3)) }
+            node.transport.flush()
+            while try channel.readOutbound(as: ByteBuffer.self) != nil {}
+            node.transport.pulse()
+            return try channel.readOutbound(as: ByteBuffer.self) != nil
+        }
+        #expect(try [true, true, false, false].map(sendsPulse) == [true, false, true, true])
+        // The node says something new about its cluster.
+        try channel.writeInbound(ByteBuffer(bytes: frame(.pulse, Pulse(hearsReceiver: true, reaches: []).encoded())))
+        node.transport.join(cluster: 8)
+        #expect(try [true, true].map(sendsPulse) == [true, false])
+        _ = try channel.finish()
+    }
+
     @Test("a client that says nothing is cut off after the limit, one that shows that it lives is not")
     func silentClient() throws {
         let loop = EmbeddedEventLoop()

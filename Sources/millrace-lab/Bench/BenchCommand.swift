@@ -291,7 +291,7 @@ struct Bench: AsyncParsableCommand {
                 let used = cpuSeconds() - cpu
                 say(
                     String(
-                        format: "  CPU: %.2f %% of a core a node (bound 1 %%)",
+                        format: "  CPU: %.2f %% of a core a node (bound 1 %%; 0.5 %% wanted)",
                         used / seconds / Double(cluster.nodes.count) * 100))
                 for (i, node) in cluster.nodes.enumerated() {
                     let after = await counters(node, names)
