@@ -111,7 +111,7 @@ let ring2: [Target] = [
         ]),
     library("MillraceThrottled", ["MillraceClient"]),
     library("MillraceOutgoing", ["MillraceClient", httpTypes]),
-    library("MillraceHummingbird", ["MillraceClient", httpTypes, hummingbird, nioCore]),
+    library("MillraceHummingbird", ["FrontendBudget", "MillraceClient", httpTypes, hummingbird, nioCore]),
     library("WriteAheadLog", ["Basics", "Raft"]),
 ]
 

@@ -66,12 +66,12 @@ public final class FrontendBudget: Sendable {
         }
     }
 
-    /// Adds a connection. If there are too many, a greedier one gets a ``Dismissal``. Returns nil if there is no
-    /// greedier one.
+    /// Adds a connection. If there are too many, one of an address with more connections gets a ``Dismissal``.
+    /// Returns nil if no other connection has to give way.
     public func enter(_ channel: any Channel) -> Seat? {
         let seat = Seat(
             budget: self, number: lastNumber.add(1, ordering: .relaxed).newValue,
-            address: channel.remoteAddress?.ipAddress ?? "")
+            address: channel.remoteAddress?.countedAddress ?? "")
         let (isGranted, loser) = connections.withLock { connections -> (Bool, (any Channel)?) in
             let outcome = connections.seats.enter(seat.number, from: seat.address)
             if outcome == .refused { return (false, nil) }

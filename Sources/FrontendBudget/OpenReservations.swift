@@ -13,23 +13,32 @@ package final class OpenReservations: Sendable {
 
         /// An entry without reservations takes a place, too.
         var places: Int { max(1, reservations.count) }
+        var caller: Caller { Caller(address: address, rule: reservations.first?.rule) }
+    }
+
+    /// Services that share an address usually have rules of their own.
+    private struct Caller: Hashable {
+        var address: String
+        var rule: UInt64?
     }
 
     private struct State {
         var open: [UInt64: Entry] = [:]
-        /// The number of places that are taken: in all, by each bucket, and by each address.
+        /// The number of places that are taken: in all, and by each bucket, address and caller.
         var count = 0
         var byBucket: [BucketID: Int] = [:]
         var byAddress: [String: Int] = [:]
+        var byCaller: [Caller: Int] = [:]
         /// The open identifiers, by the second in which they expire.
         var ending: [Int64: Set<UInt64>] = [:]
         /// No open reservation expires before this second.
         var nextSecond: Int64 = 0
 
         /// The greediest are refused first. A bucket must leave as many places as it has. An address may be a gateway
-        /// with many callers, so it need only leave a seventh as many.
+        /// with many callers, so it need only leave a seventh as many. The last places are for callers that have few.
         private func hasRoom(for entry: Entry) -> Bool {
-            let left = OpenReservations.maximumOpen - count - entry.places
+            let hasFew = byCaller[entry.caller, default: 0] < OpenReservations.fewPlaces
+            let left = OpenReservations.maximumOpen - (hasFew ? 0 : OpenReservations.keptPlaces) - count - entry.places
             return 7 * left >= byAddress[entry.address, default: 0]
                 && entry.reservations.allSatisfy { left >= byBucket[$0.bucket, default: 0] }
         }
@@ -38,6 +47,7 @@ package final class OpenReservations: Sendable {
         private mutating func tally(_ entry: Entry, sign: Int) {
             count += sign * entry.places
             byAddress.add(sign * entry.places, to: entry.address)
+            byCaller.add(sign * entry.places, to: entry.caller)
             for reservation in entry.reservations { byBucket.add(sign, to: reservation.bucket) }
         }
 
@@ -75,6 +85,9 @@ package final class OpenReservations: Sendable {
 
     /// The maximum number of open reservations.
     package static let maximumOpen = 65_536
+    /// The number of places that are kept for callers with fewer than ``fewPlaces``.
+    package static let keptPlaces = 8_192
+    package static let fewPlaces = 32
     /// The longest time limit, in milliseconds: an hour.
     package static let maximumTTL: Int64 = 3_600_000
     /// The default time limit, in milliseconds.

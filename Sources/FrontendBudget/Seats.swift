@@ -26,7 +26,7 @@ struct Seats<Address: Hashable> {
     private var strangers = 0
     private(set) var count = 0
 
-    /// Up to `sparedStrangers` strangers count like all others, because every connection begins as one.
+    /// Every connection starts unauthenticated, so up to `sparedStrangers` of those are treated normally.
     init(maximum: Int, sparedStrangers: Int) {
         self.maximum = maximum
         self.sparedStrangers = sparedStrangers

@@ -370,7 +370,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
             guard call.ticket == nil else { throw .tooManyMessages }
             let step =
                 try call.method == .reserve
-                ? limiter.reserve(message, from: context?.remoteAddress?.ipAddress ?? "", at: reservations)
+                ? limiter.reserve(message, from: context?.remoteAddress?.countedAddress ?? "", at: reservations)
                 : limiter.start(message, isCharge: call.isCharge)
             switch step {
             case .answered(let response):

@@ -1,5 +1,6 @@
 import AccessTokens
 import Descriptors
+import FrontendBudget
 import HTTPTypes
 import HummingbirdCore
 import NIOCore
@@ -125,7 +126,7 @@ struct Router: Sendable {
     ) async throws -> Response {
         switch route {
         case .reserve:
-            let address = channel.remoteAddress?.ipAddress ?? ""
+            let address = channel.remoteAddress?.countedAddress ?? ""
             return try await reserver.reserve(try await body(AcquireBody.maximumBytes), for: head, from: address)
         case .commit: return try reserver.commit(id, try await body(AcquireBody.maximumBytes))
         case .cancel: return try reserver.cancel(id)

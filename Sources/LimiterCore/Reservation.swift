@@ -29,6 +29,9 @@ public struct Reservation: Sendable {
     /// The bucket that they are from.
     package var bucket: BucketID { held.bucket.id }
 
+    /// The hash of the name of the bucket's rule.
+    package var rule: UInt64 { held.bucket.ruleHash }
+
     /// Ends the reservation with `actual` tokens used (0 or more). The rest go back.
     public func end(actual: Int64, on store: some AllowanceStore, now: ClockTime) -> End {
         precondition(actual >= 0, "\(actual) tokens were used")

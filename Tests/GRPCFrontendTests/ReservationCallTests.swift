@@ -75,27 +75,55 @@ import Testing
         #expect(open.take(ids[0]) != nil && open.add([], from: "", until: ClockTime(ns: 1)) != nil)
     }
 
-    @Test func oneAddressLeavesAnEighthOfThePlaces() {
+    @Test func oneAddressLeavesAnEighthOfTheSharedPlaces() {
         let open = OpenReservations(path: DecisionPath(capacity: 8, shards: 1) { ClockTime(ns: 0) })
         func reserve(from address: String) -> String? { open.add([], from: address, until: ClockTime(ns: 1)) }
         let ids = (0..<OpenReservations.maximumOpen).compactMap { _ in reserve(from: "10.0.0.1") }
-        #expect(ids.count == OpenReservations.maximumOpen / 8 * 7)
+        #expect(ids.count == Self.sharedPlaces / 8 * 7)
         #expect(open.take(ids[0]) != nil && reserve(from: "10.0.0.1") != nil && reserve(from: "10.0.0.2") != nil)
     }
 
-    @Test func oneBucketGetsOnlyHalfOfThePlaces() throws {
-        let (now, limit) = (ClockTime(ns: 0), try Limit(tokens: 1, per: 1_000_000_000, burst: 1))
-        let path = DecisionPath(capacity: 8, shards: 1) { now }
-        let open = OpenReservations(path: path)
-        func reserve(_ key: UInt64) -> String? {
-            let bucket = RequestedBucket(id: BucketID(high: key, low: 0), range: RangeID(0), limit: limit)
+    private static let sharedPlaces = OpenReservations.maximumOpen - OpenReservations.keptPlaces
+
+    /// Open reservations of the rules "a" and "b", whose owners admit everything.
+    private struct Desk {
+        let path = DecisionPath(capacity: 8, shards: 1) { ClockTime(ns: 0) }
+        let open: OpenReservations
+        let directory: RuleDirectory
+
+        init() throws {
+            open = OpenReservations(path: path)
+            let limit = try Limit(tokens: 1, per: 1_000_000_000, burst: 1)
+            let rules = try ["a", "b"].map { VersionedRule(rule: try Rule(name: $0, limit: limit), version: 1) }
+            directory = RuleDirectory(rules: rules, hash: KeyedHash(secret: (1, 2)), drift: .standard)
+        }
+
+        func reserve(_ rule: String = "a", key: Int, from address: String = "") -> String? {
+            let (name, key, now) = (Array(rule.utf8), Array("\(key)".utf8), path.clock())
+            let bucket = directory.bucket(rule: name.span.bytes, key: key.span.bytes)!
             var gathering = Gathering([.init(bucket: bucket, key: [], cost: 1)], from: path, drift: .standard, now: now)
             gathering.answer(0, Decision(outcome: .allowed, limit: 1), nil)
-            return open.add(gathering.reserveAll(until: now + 1), from: "", until: now + 1)
+            return open.add(gathering.reserveAll(until: now + 1), from: address, until: now + 1)
         }
-        let ids = (0...OpenReservations.maximumOpen / 2).compactMap { _ in reserve(1) }
-        #expect(ids.count == OpenReservations.maximumOpen / 2)
-        #expect(open.take(ids[0]) != nil && reserve(1) != nil && reserve(2) != nil)
+    }
+
+    @Test func oneBucketGetsOnlyHalfOfTheSharedPlaces() throws {
+        let desk = try Desk()
+        let ids = (0...Self.sharedPlaces / 2).compactMap { _ in desk.reserve(key: 1) }
+        #expect(ids.count == Self.sharedPlaces / 2)
+        #expect(desk.open.take(ids[0]) != nil && desk.reserve(key: 1) != nil && desk.reserve(key: 2) != nil)
+    }
+
+    @Test func greedyAddressesLeaveSomePlacesForOtherAddressesAndRules() throws {
+        let desk = try Desk()
+        var key = 0
+        for address in 1...8 {
+            while desk.reserve(key: key, from: "10.0.0.\(address)") != nil { key += 1 }
+            // The first address has taken all that it can, but another service may have the same address.
+            if address == 1 { #expect(desk.reserve("b", key: 0, from: "10.0.0.1") != nil) }
+        }
+        let ids = (0...OpenReservations.fewPlaces).compactMap { desk.reserve(key: $0, from: "10.0.0.9") }
+        #expect(ids.count == OpenReservations.fewPlaces)
     }
 
     @Test func changedReservationsNeverTrap() throws {
