@@ -121,10 +121,11 @@ package final class NodeFinder {
         promise.succeed()
     }
 
-    /// Runs `body` on a thread that may block for a long time. It avoids the application's pool for file I/O.
+    /// Runs `body` on a thread that may block for a long time. A new queue gets a thread of its own, so lookups that
+    /// hang delay neither each other nor the application's pools.
     private func block<Value: Sendable>(_ body: @escaping @Sendable () -> Value) -> EventLoopFuture<Value> {
         let promise = loop.makePromise(of: Value.self)
-        DispatchQueue.global(qos: .utility).async { promise.succeed(body()) }
+        DispatchQueue(label: "millrace-lookup").async { promise.succeed(body()) }
         return promise.futureResult
     }
 }
