@@ -335,7 +335,7 @@ extension [VersionedRule] {
                     + "add or keep it, or delete '\(name)' first"
             }
             if self[at].rule.tries != nil {
-                return "rule '\(name)' cannot be tried beside '\(tried)', which is only tried itself"
+                return "rule '\(name)' cannot be tried beside '\(tried)', which is itself a trial"
             }
             if let other = trials.updateValue(name, forKey: tried) {
                 return "'\(other)' is already being tried beside '\(tried)': delete it before you try '\(name)'"

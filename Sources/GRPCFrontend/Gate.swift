@@ -27,7 +27,8 @@ final class Gate: Sendable {
         self.options = options
         self.path = path
         self.logger = logger
-        // The rest is for messages. Otherwise a data plane with too many buckets would lose its connection.
+        // Subscriptions get only part of the memory, and messages need the rest. Otherwise a data plane with too many
+        // buckets would lose its connection.
         quotas = QuotaService(
             eventLoop: group.next(), path: path, handler: handler, network: network,
             maximumBytes: options.budget.maximumBytes / 4 * 3)

@@ -74,7 +74,7 @@ struct AcquireScanner {
         if isPermit, ![.rule, .key, .cost].contains(field) {
             throw ScanError(
                 offset: start,
-                message: "field '\(field.rawValue)': a permit has a rule, a key and a cost, no more"
+                message: "field '\(field.rawValue)': a permit takes only 'rule', 'key' and 'cost'"
                     + (field == .priority ? "; put 'priority' next to 'permits'" : ""))
         }
         json.skipSpace(body)

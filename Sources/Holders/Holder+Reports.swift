@@ -140,8 +140,8 @@ extension Holder {
         // Returned tokens are for everybody, and must not come straight back as an allowance.
         if item.settlement?.spans.contains(where: { $0.used < $0.end - $0.start }) == true { return 0 }
         // In a small bucket, the axis would overtake a long-lived allowance.
-        let horizon = min(Holder.demandHorizon, Double(item.terms.room(for: .normal) / role.allowanceDivisor))
-        let ahead = min(demand * horizon, Double(item.terms.room(for: .normal)))
+        let window = min(Holder.demandWindow, Double(item.terms.room(for: .normal) / role.allowanceDivisor))
+        let ahead = min(demand * window, Double(item.terms.room(for: .normal)))
         guard ahead >= Double(2 * item.terms.emissionInterval) else { return 0 }
         if let bucket = keys.bucket(item.id), directory?.isNeverLent(bucket) == true { return 0 }
         let (held, spans) = store.withTable(for: item.id) { table in

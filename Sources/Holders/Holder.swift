@@ -152,7 +152,7 @@ public struct Holder: ~Copyable {
     /// from its node is only an upper limit, and may lie a little above the client's own.
     static let maximumClockError: Int64 = 10_000_000
     /// How far ahead an allowance should cover demand, in nanoseconds.
-    static let demandHorizon: Double = 100_000_000
+    static let demandWindow: Double = 100_000_000
 
     public init(_ role: Role, seed: UInt64, requestTimeout: Int64, isolationAfter: Int64) {
         if case .client(let weight) = role {

@@ -52,7 +52,7 @@ public protocol DecisionSink: AnyObject, Sendable {
 }
 
 extension DecisionSink {
-    /// A sink that never gathers gets none.
+    /// Does nothing by default: only sinks that gather receive spans.
     public func deliver(spans: [(number: UInt64, span: HeldSpan)]) {}
 }
 

@@ -236,7 +236,7 @@ extension NodeRuntime {
             }
         }
         slotClients.forgetEnded(state.slots)
-        for (client, slot) in slotClients.takeHolders(of: slotDesk.takeWanted(), state.slots) {
+        for (client, slot) in slotClients.takeGranted(of: slotDesk.takeWanted(), state.slots) {
             outputs.clientMessages.append((client, .slotWanted(slot)))
         }
     }

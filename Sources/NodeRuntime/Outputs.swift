@@ -136,6 +136,6 @@ public struct Outputs: Sendable {
 }
 
 extension Array {
-    /// Most arrays are empty after most batches. This does not touch those.
+    /// Skips an empty array, as most of them are after a batch.
     fileprivate mutating func clear() { if !isEmpty { removeAll(keepingCapacity: true) } }
 }

@@ -8,7 +8,7 @@ import LimiterCore
 /// none are lost. Holders that are behind use the closed part to catch up.
 ///
 /// This is weighted max-min fairness without queues, based on start-time fair queueing (Goyal, Vin and Cheng, 1996):
-/// each holder has its own virtual time, which is what it was granted divided by its weight.
+/// each holder has a score, which is what it was granted divided by its weight.
 struct ContentionTable {
     struct Competitor {
         var holder: UInt64

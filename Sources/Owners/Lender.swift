@@ -69,7 +69,8 @@ public struct Lender: ~Copyable {
     /// The maximum number of waiting requests from all clients combined. The remaining capacity is for the node's own
     /// callers.
     public static let maximumWaiting = Holder.maximumWaiting / 2
-    /// The maximum number of requests from all clients between two ticks. Each client must leave as many as it uses.
+    /// The maximum number of requests from all clients between two ticks. A client may use at most half of
+    /// what the others have left.
     public static let maximumRequestsPerTick = 32_768
     /// A client may always have this many requests between two ticks.
     static let freeRequestsPerTick = 64
@@ -112,7 +113,7 @@ public struct Lender: ~Copyable {
         lent[earlier] = nil
     }
 
-    /// Counts the requests of a new report. Returns false if its client has had enough until the next tick.
+    /// Counts the requests of a new report. Returns false if its client has used up its budget for this tick.
     private mutating func hasTime(for requests: Int, of client: ClientID) -> Bool {
         guard requests > 0 else { return true }
         let (mine, total) = (recent.byClient[client, default: 0] + requests, recent.total + requests)

@@ -22,7 +22,7 @@ extension Session {
             return refuse(.badArguments, "ERR a period of \(seconds) seconds is too long: shorten it")
         }
         guard let limit = limit(maxBurst: maxBurst, tokens: tokens, period: period) else { return }
-        ask(limit, key: key, cost: quantity)
+        throttle(limit, key: key, cost: quantity)
     }
 
     /// `GCRA key max_burst tokens_per_period period [TOKENS count]`, where the period may have fractional seconds.
@@ -47,7 +47,7 @@ extension Session {
         guard isAcceptable(key: key, cost: count, called: "count"),
             let limit = limit(maxBurst: maxBurst, tokens: tokens, period: period)
         else { return }
-        ask(limit, key: key, cost: count)
+        throttle(limit, key: key, cost: count)
     }
 
     /// The limit that a command describes. Adds an error if it is invalid.
@@ -60,7 +60,7 @@ extension Session {
         }
     }
 
-    private mutating func ask(_ limit: Limit, key: UnsafeRawBufferPointer, cost: Int64) {
+    private mutating func throttle(_ limit: Limit, key: UnsafeRawBufferPointer, cost: Int64) {
         guard let directory else { return refuse(.starting, Decision.Cause.starting.errorText) }
         ask(directory.bucket(limit: limit, key: key.bytes), key: key, cost: cost, drift: directory.drift)
     }

@@ -29,7 +29,7 @@ package struct Session: ~Copyable {
     package var output = ReplyBuffer()
     /// Replies that cannot be sent yet.
     var replies: ReplyQueue
-    /// Requests for the runtime. The owner of the session submits and removes them.
+    /// Requests for the runtime. The connection submits and removes them.
     package var requests: [PendingRequest] = []
     /// The same for slots, with the numbers of their replies.
     package var slotRequests: [(reply: UInt32, request: SlotRequest)] = []

@@ -144,7 +144,7 @@ public struct SlotTable: Sendable {
                 return (mine, a.arrival) < (other, b.arrival)
             }
             let chosen = neediest ?? due
-            // Leads count from the turn that is due, so a new client starts level with it.
+            // Measure each lead against the client whose turn is next, so that a new client starts even with it.
             let level = max(0, clients[due].turn.lead)
             clients[chosen].lead = clients[chosen].turn.lead
             for i in clients.indices {

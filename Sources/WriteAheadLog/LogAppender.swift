@@ -3,7 +3,7 @@ import Raft
 
 /// Turns records into the bytes that continue a log.
 ///
-/// This is a value without I/O. Its owner writes what ``takePending()`` returns and calls ``synced()`` once it is
+/// This is a value without I/O. Its user writes what ``takePending()`` returns and calls ``synced()`` once it is
 /// durable.
 package struct LogAppender: Sendable {
     private let folder: UInt64

@@ -3,10 +3,10 @@ import CommandLineSupport
 import Foundation
 import MillraceServer
 
-/// `millrace backup`: saves rules and quotas.
+/// `millrace backup`: saves rules and bucket usage.
 struct BackupCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "backup", abstract: "Save the rules and quotas of a running cluster to a file.",
+        commandName: "backup", abstract: "Save the rules and bucket usage of a running cluster to a file.",
         discussion: "'millrace restore' begins a new cluster with the file.")
 
     @Argument(help: ArgumentHelp("The file to write. It must not exist.", valueName: "file"))

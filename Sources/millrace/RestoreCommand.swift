@@ -10,7 +10,7 @@ import WriteAheadLog
 /// `millrace restore`: makes the data folder of a new cluster's first node.
 struct RestoreCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "restore", abstract: "Begin a new cluster with the rules and quotas of a backup.",
+        commandName: "restore", abstract: "Create a new cluster with the rules and bucket usage of a backup.",
         discussion: """
             Makes the data folder of the new cluster's first node. Start this node with 'millrace serve', and add the \
             others with 'millrace member add'.

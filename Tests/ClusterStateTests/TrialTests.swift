@@ -28,7 +28,7 @@ import Testing
         #expect(change(&state, .put(try rule("next", tries: "api")), .put(try rule("api"))) == nil)
         #expect(
             change(&state, .put(try rule("third", tries: "next")))
-                == "rule 'third' cannot be tried beside 'next', which is only tried itself")
+                == "rule 'third' cannot be tried beside 'next', which is itself a trial")
         #expect(
             change(&state, .put(try rule("other", tries: "api")))
                 == "'next' is already being tried beside 'api': delete it before you try 'other'")

@@ -84,11 +84,11 @@ import TestSupport
         (#"{"permits":[{"rule":"a","key":"k"}"#, "34: expected ',' or ']', but the body ends"),
         (
             #"{"permits":[{"rule":"a","key":"k","waitMs":1}]}"#,
-            "34: field 'waitMs': a permit has a rule, a key and a cost, no more"
+            "34: field 'waitMs': a permit takes only 'rule', 'key' and 'cost'"
         ),
         (
             #"{"permits":[{"permits":[{"rule":"a","key":"k"}]}]}"#,
-            "13: field 'permits': a permit has a rule, a key and a cost, no more"
+            "13: field 'permits': a permit takes only 'rule', 'key' and 'cost'"
         ), (#"{"permits":[{"rule":"a","key":"k"}],"key":"k"}"#, "46: the field 'key' belongs in each of the permits"),
         (#"{"permits":[{"rule":"a","key":"k"}],"waitMs":1}"#, "47: several permits cannot wait: omit 'waitMs'"),
         (#"{"permits":[{"key":"k"}]}"#, "23: the field 'rule' is missing"),

@@ -133,10 +133,10 @@ struct BenchClientFleet {
         )
         say(
             String(
-                format: "  admitted %.0f/s, utilisation %.3f (bound 0.97); %.0f %% decided by clients alone",
+                format: "  admitted %.0f/s, utilisation %.3f (target 0.97); %.0f %% decided by clients alone",
                 Double(admitted) / elapsed, Double(admitted) / possible, 100 * Double(local) / Double(max(1, admitted)))
         )
-        say("  over-admission: \(max(0, Self.worstExcess(all, tolerance: limit.1))) ns of virtual time (bound 0)")
+        say("  over-admission: \(max(0, Self.worstExcess(all, tolerance: limit.1))) ns of virtual time (target 0)")
         let perNode = cpu.map { String(format: "%.3f", $0 / elapsed) }.joined(separator: ", ")
         say(
             String(format: "  messages between clients and nodes: %.0f/s", Double(messages) / elapsed)

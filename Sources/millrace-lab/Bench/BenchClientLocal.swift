@@ -79,7 +79,7 @@ struct BenchClientLocal {
         let (mine, other) = (median(Array(ours.dropFirst())), median(Array(theirs.dropFirst())))
         Bench.row(
             what, String(format: "%.1f ns", mine), String(format: "reference %.1f ns", other), ratio: mine / other,
-            bound: "2x")
+            target: "2x")
     }
 
     private func decide(_ count: Int, _ key: String) {

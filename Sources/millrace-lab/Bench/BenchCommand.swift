@@ -19,12 +19,12 @@ struct Bench: AsyncParsableCommand {
         subcommands: [Local.self, RESP.self, HTTP.self, GRPC.self, Bounds.self, Failover.self, Idle.self, Client.self])
 
     /// One line of a table.
-    static func row(_ what: String, _ figure: String, _ reference: String, ratio: Double, bound: String) {
+    static func row(_ what: String, _ figure: String, _ reference: String, ratio: Double, target: String) {
         let columns = [
             what.padding(toLength: 44, withPad: " ", startingAt: 0),
             figure.padding(toLength: 16, withPad: " ", startingAt: 0),
             reference.padding(toLength: 26, withPad: " ", startingAt: 0), String(format: "%.2fx", ratio),
-            "(bound \(bound))",
+            "(target \(target))",
         ]
         say("  " + columns.joined(separator: " "))
     }
@@ -168,7 +168,7 @@ struct Bench: AsyncParsableCommand {
                 let nginx = try BenchNginx(port: 18_070)
                 if nginx == nil { say("nginx is not installed (apt install nginx): no reference") }
                 try await Task.sleep(for: .milliseconds(500))
-                for (name, keys, bound) in [("one key", 1, "0.45x"), ("100,000 keys", 100_000, "0.35x")] {
+                for (name, keys, target) in [("one key", 1, "0.45x"), ("100,000 keys", 100_000, "0.35x")] {
                     var (ours, theirs): ([Double], [Double]) = ([], [])
                     for round in 0..<load.rounds {
                         tell(name, round: round, of: load.rounds)
@@ -181,7 +181,7 @@ struct Bench: AsyncParsableCommand {
                     row(
                         "POST /v1/acquire, \(name)", perSecond(median(ours)),
                         nginx == nil ? "-" : "nginx \(perSecond(median(theirs)))",
-                        ratio: median(zip(ours, theirs).map { $0 / $1 }), bound: bound)
+                        ratio: median(zip(ours, theirs).map { $0 / $1 }), target: target)
                 }
                 nginx?.stop()
                 await cluster.stop()
@@ -226,7 +226,7 @@ struct Bench: AsyncParsableCommand {
                     )
                 }
                 say(
-                    "  (bound 100k/s on nodes with a disk of their own; here three nodes and the load share this machine)"
+                    "  (target 100k/s on nodes with a disk of their own; here three nodes and the load share this machine)"
                 )
                 await cluster.stop()
                 try? await clients.shutdownGracefully()
@@ -236,7 +236,7 @@ struct Bench: AsyncParsableCommand {
         /// Measures how long a caller waits for the first request on a new key, one request at a time.
         private func latencies(_ cluster: BenchCluster, _ run: UInt32) async throws {
             // A full bucket of 1,000 tokens can use its slack. A bucket of one token has none.
-            let kinds: [(name: String, burst: Int64, period: Int64, isHere: Bool, bound: String)] = [
+            let kinds: [(name: String, burst: Int64, period: Int64, isHere: Bool, target: String)] = [
                 ("owned here, inside slack", 1_000, 1, true, "-"),
                 ("owned elsewhere, inside slack", 1_000, 1, false, "one peer round trip; 150 us wanted"),
                 ("owned elsewhere, logged", 1, 60, false, "two round trips and a sync; 350 us wanted"),
@@ -246,7 +246,7 @@ struct Bench: AsyncParsableCommand {
             let pings = Array(repeating: respCommand(["PING"]), count: 2_000)
             let ping = try await Task.detached { try LatencyProbe(port: port).median(of: pings, lines: 1) }.value
             say(String(format: "  PING: %.0f us", ping))
-            for (i, (name, burst, period, isHere, bound)) in kinds.enumerated() {
+            for (i, (name, burst, period, isHere, target)) in kinds.enumerated() {
                 let limit = try Limit(tokens: burst, per: period * 1_000_000_000, burst: burst)
                 var commands: [[UInt8]] = []
                 for n in 0..<20_000 where commands.count < 1_000 {
@@ -260,7 +260,7 @@ struct Bench: AsyncParsableCommand {
                 }
                 let chosen = commands
                 let time = try await Task.detached { try LatencyProbe(port: port).median(of: chosen, lines: 6) }.value
-                say(String(format: "  %@: %.0f us (%@)", name, time, bound))
+                say(String(format: "  %@: %.0f us (%@)", name, time, target))
             }
             say("")
         }
@@ -291,13 +291,13 @@ struct Bench: AsyncParsableCommand {
                 let used = cpuSeconds() - cpu
                 say(
                     String(
-                        format: "  CPU: %.2f %% of a core a node (bound 1 %%; 0.5 %% wanted)",
+                        format: "  CPU: %.2f %% of a core a node (target 1 %%; 0.5 %% wanted)",
                         used / seconds / Double(cluster.nodes.count) * 100))
                 for (i, node) in cluster.nodes.enumerated() {
                     let after = await counters(node, names)
                     say(
                         String(
-                            format: "  node %d: %.0f peer messages a second sent (bound 100), %d syncs", i + 1,
+                            format: "  node %d: %.0f peer messages a second sent (target 100), %d syncs", i + 1,
                             Double(after[0] - before[i][0]) / seconds, after[1] - before[i][1]))
                 }
                 await cluster.stop()

@@ -76,7 +76,7 @@ private final class BenchFailover {
                         format: "median %4.0f ms, p99 %4.0f ms, longest %4.0f ms, %d kills", median(sorted) * 1e3,
                         late * 1e3, sorted.last! * 1e3, sorted.count))
         }
-        say("  (bound: median 500 ms, p99 900 ms)")
+        say("  (target: median 500 ms, p99 900 ms)")
     }
 
     func stop() {

@@ -49,11 +49,11 @@ extension Bench {
                 let slowest = results.map { median($0.map(\.p99)) }
                 row(
                     "ShouldRateLimit, one descriptor", perSecond(rates[0]), "constant \(perSecond(rates[1]))",
-                    ratio: rates[0] / rates[1], bound: "0.7x")
+                    ratio: rates[0] / rates[1], target: "0.7x")
                 let random = try await measureRandom(ports, group: cluster.group)
                 row(
                     "the same, 100,000 random ones", perSecond(random[0]), "constant \(perSecond(random[1]))",
-                    ratio: random[0] / random[1], bound: "none")
+                    ratio: random[0] / random[1], target: "none")
                 say(String(format: "  99 %% of the calls took at most %.2f ms, and %.2f ms", slowest[0], slowest[1]))
                 await constant.stop()
                 await cluster.stop()

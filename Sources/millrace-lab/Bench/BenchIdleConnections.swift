@@ -24,7 +24,7 @@ struct BenchIdleConnections {
         let cluster = try await BenchCluster.start { $0.maximumFiles = files }
         let port = cluster.respPorts[0]
         try await LatenciesBeside(
-            load: load, others: "\(idle) idle connections", bounds: [("median", 0.5, "none"), ("p99", 0.99, "2x")]
+            load: load, others: "\(idle) idle connections", targets: [("median", 0.5, "none"), ("p99", 0.99, "2x")]
         ) { group in try await connect(port, group) }
         .run(cluster)
         await cluster.stop()

@@ -16,7 +16,7 @@ struct BenchReaders {
         let port = cluster.httpPorts[0]
         try await LatenciesBeside(
             load: load, others: "\(readers) readers of events",
-            bounds: [("median", 0.5, "none"), ("p99", 0.99, "1.1x")]
+            targets: [("median", 0.5, "none"), ("p99", 0.99, "1.1x")]
         ) { group in try await connect(port, group) }
         .run(cluster)
         await cluster.stop()

@@ -43,7 +43,7 @@ struct BenchTLS {
             }
             Bench.row(
                 "CL.THROTTLE with TLS, \(pipeline) deep", Bench.perSecond(median(encrypted)),
-                "without \(Bench.perSecond(median(plain)))", ratio: median(encrypted) / median(plain), bound: "none")
+                "without \(Bench.perSecond(median(plain)))", ratio: median(encrypted) / median(plain), target: "none")
             if errors > 0 { say("    \(errors) error answers") }
         }
         await cluster.stop()

@@ -7,8 +7,8 @@ struct BenchThrottle {
 
     /// A bucket that is never empty, and never needs the log.
     private static let large = ["999999", "1000000", "1"]
-    /// The bounds are for one command at a time, and for 16.
-    private static let shapes: [(name: String, keys: Int, limit: [String], bounds: [String])] = [
+    /// The targets are for one command at a time, and for 16.
+    private static let shapes: [(name: String, keys: Int, limit: [String], targets: [String])] = [
         ("one hot key", 1, large, ["1x", "4x"]),
         ("100,000 keys", 100_000, large, ["1x", "4x"]),
         ("15 30 60, 100,000 users", 100_000, ["15", "30", "60"], ["1x", "1.5x"]),
@@ -25,8 +25,8 @@ struct BenchThrottle {
         say(
             "  \(driver), \(load.connections) connections to one node of three, \(load.rounds) rounds of \(load.seconds) s\n"
         )
-        for (name, keys, limit, bounds) in BenchThrottle.shapes {
-            for (pipeline, bound) in zip([1, 16], bounds) {
+        for (name, keys, limit, targets) in BenchThrottle.shapes {
+            for (pipeline, target) in zip([1, 16], targets) {
                 let throttle = RedisLoad(command: (["CL.THROTTLE"], limit), keys: keys, pipeline: pipeline)
                 var script = throttle
                 script.command = (["EVALSHA", BenchRedis.hash, "1"], limit + ["1"])
@@ -39,7 +39,7 @@ struct BenchThrottle {
                 Bench.row(
                     "\(name), \(pipeline) deep", Bench.perSecond(median(ours)),
                     redis == nil ? "-" : "script in Redis \(Bench.perSecond(median(theirs)))",
-                    ratio: median(zip(ours, theirs).map { $0 / $1 }), bound: bound)
+                    ratio: median(zip(ours, theirs).map { $0 / $1 }), target: target)
             }
         }
         await cluster.stop()

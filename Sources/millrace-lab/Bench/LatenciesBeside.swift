@@ -10,7 +10,7 @@ struct LatenciesBeside {
     /// A description of the other connections, for the report.
     let others: String
     /// The rows: a name, the share of the answers that were faster, and the bound of the ratio.
-    let bounds: [(name: String, share: Double, bound: String)]
+    let targets: [(name: String, share: Double, target: String)]
     /// Connects the others.
     let connect: (any EventLoopGroup) async throws -> [any Channel]
 
@@ -34,13 +34,13 @@ struct LatenciesBeside {
                 if isBeside { beside.append(result) } else { alone.append(result) }
             }
         }
-        for (name, share, bound) in bounds {
+        for (name, share, target) in targets {
             let (without, with) = (
                 median(alone.map { $0.microseconds(share) }), median(beside.map { $0.microseconds(share) })
             )
             Bench.row(
                 "\(name) beside \(others)", String(format: "%.0f us", with),
-                String(format: "without %.0f us", without), ratio: with / without, bound: bound)
+                String(format: "without %.0f us", without), ratio: with / without, target: target)
         }
         let errors = (alone + beside).map(\.errors).reduce(0, +)
         if errors > 0 { say("    \(errors) error answers") }
