@@ -83,9 +83,7 @@ struct HandshakeOnTheWireTests {
         var generator = SplitMix64(seed: seed)
         let loop = EmbeddedEventLoop()
         let node = TestNode(2, loop: loop)
-        node.transport.setPeer(NodeID(3), address: Address(host: "127.0.0.1", port: 1))
-        let channel = EmbeddedChannel(loop: loop)
-        try node.transport.initialise(accepted: channel, from: .peers).wait()
+        let channel = try node.accept(expecting: 3, on: loop)
         try channel.connect(to: SocketAddress(ipAddress: "127.0.0.1", port: 9)).wait()
         var bytes = hello(3, to: 2) + frame(.probe, []) + relayFrame(from: 3, to: 2, "x") + frame(.refusal, [1])
         for _ in 0..<3 { bytes[generator.below(bytes.count)] ^= UInt8(1 << generator.below(8)) }
@@ -98,9 +96,7 @@ struct HandshakeOnTheWireTests {
     func byteByByte() throws {
         let loop = EmbeddedEventLoop()
         let node = TestNode(2, loop: loop)
-        node.transport.setPeer(NodeID(3), address: Address(host: "127.0.0.1", port: 1))
-        let channel = EmbeddedChannel(loop: loop)
-        try node.transport.initialise(accepted: channel, from: .peers).wait()
+        let channel = try node.accept(expecting: 3, on: loop)
         let bytes = hello(3, to: 2) + frame(.probe, []) + frame(.message, [1]) + frame(.message, [2, 3])
         for byte in bytes { try channel.writeInbound(ByteBuffer(bytes: [byte])) }
         #expect(node.events == ["+3"])

@@ -124,9 +124,7 @@ struct SecretTests {
         var generator = SplitMix64(seed: seed)
         let loop = EmbeddedEventLoop()
         let node = TestNode(2, loop: loop) { $0.protection = SharedSecret([secret]) }
-        node.transport.setPeer(NodeID(3), address: Address(host: "127.0.0.1", port: 1))
-        let channel = EmbeddedChannel(loop: loop)
-        try node.transport.initialise(accepted: channel, from: .peers).wait()
+        let channel = try node.accept(expecting: 3, on: loop)
         try channel.connect(to: SocketAddress(ipAddress: "127.0.0.1", port: 9)).wait()
         let junk = (0..<generator.below(200)).map { _ in UInt8(truncatingIfNeeded: generator.next()) }
         let (_, greeting) = SecretSession.dial(with: secret, ours: .init())

@@ -92,9 +92,7 @@ struct SilenceTests {
     func needlessPulses() throws {
         let loop = EmbeddedEventLoop()
         let node = TestNode(2, loop: loop)
-        node.transport.setPeer(NodeID(3), address: Address(host: "127.0.0.1", port: 1))
-        let channel = EmbeddedChannel(loop: loop)
-        try node.transport.initialise(accepted: channel, from: .peers).wait()
+        let channel = try node.accept(expecting: 3, on: loop)
         try channel.writeInbound(ByteBuffer(bytes: hello(3, to: 2) + frame(.probe, [])))
         func sendsPulse(afterMessage: Bool) throws -> Bool {
             if afterMessage { node.transport.send([1], to: NodeID(3)) }
@@ -104,7 +102,7 @@ struct SilenceTests {
             return try channel.readOutbound(as: ByteBuffer.self) != nil
         }
         #expect(try [true, true, false, false].map(sendsPulse) == [true, false, true, true])
-        // The node says something new about its cluster.
+        // A new cluster is news. The peer first says that it has none, so that the connection stays open.
         try channel.writeInbound(ByteBuffer(bytes: frame(.pulse, Pulse(hearsReceiver: true, reaches: []).encoded())))
         node.transport.join(cluster: 8)
         #expect(try [true, true].map(sendsPulse) == [true, false])

@@ -1,6 +1,7 @@
 import Foundation
 import Logging
 import NIOCore
+import NIOEmbedded
 import NIOPosix
 import PeerTransport
 import Basics
@@ -88,6 +89,14 @@ final class TestNode: PeerTransportDelegate, @unchecked Sendable {
     }
 
     func stop() async throws { try await loop.flatSubmit { self.transport.stop() }.get() }
+
+    /// Makes `peer` a member, and accepts a connection on which nobody has spoken yet. `loop` is this node's loop.
+    func accept(expecting peer: UInt32, on loop: EmbeddedEventLoop) throws -> EmbeddedChannel {
+        transport.setPeer(NodeID(peer), address: Address(host: "127.0.0.1", port: 1))
+        let channel = EmbeddedChannel(loop: loop)
+        try transport.initialise(accepted: channel, from: .peers).wait()
+        return channel
+    }
 
     /// Makes the other node known under this address.
     func knows(_ other: TestNode, at address: Address) async throws {
