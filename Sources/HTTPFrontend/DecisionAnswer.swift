@@ -42,7 +42,7 @@ struct DecisionAnswer {
         let isProblem = !decision.isAllowed && acceptsProblem
         var text = ResponseText(decision.isAllowed ? .ok : .tooManyRequests)
         addFields(of: decision, isProblem: isProblem, to: &text)
-        return text.end(body(decision, isProblem: isProblem), date: date)
+        return text.end(body(decision, isProblem: isProblem).bytes, date: date)
     }
 
     private func body(

@@ -35,9 +35,7 @@ struct Problem: Error, Equatable {
         var text = ResponseText(status)
         text.add(.contentType) { $0 += Problem.contentType }
         for field in headers { text.add(field.name) { $0 += field.value } }
-        var content = TextBytes(capacity: 256)
-        content += String(buffer: body)
-        return text.end(content, date: date)
+        return text.end(body.readableBytesView, date: date)
     }
 
     /// The complete response as text, for connections that are refused and closed.

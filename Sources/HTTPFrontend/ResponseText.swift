@@ -34,11 +34,11 @@ struct ResponseText: FieldWriter {
     }
 
     /// Adds the last fields, which all responses have, and the body. Returns the whole response.
-    consuming func end(_ body: TextBytes, date: String) -> ByteBuffer {
-        add(.contentLength) { $0 += Int64(body.bytes.count) }
+    consuming func end(_ body: some Collection<UInt8>, date: String) -> ByteBuffer {
+        add(.contentLength) { $0 += Int64(body.count) }
         add(.date) { $0 += date }
         text += "\r\n"
-        text += body
+        text.add(bytes: body)
         return ByteBuffer(bytes: text.bytes)
     }
 }

@@ -1,4 +1,4 @@
-/// Text that is put together from many short pieces. A `String` or a `ByteBuffer` takes several times as long for each.
+/// Builds text from many short pieces, without a temporary `String` or a call into NIO for each one.
 struct TextBytes {
     private(set) var bytes: [UInt8] = []
 
@@ -11,7 +11,7 @@ struct TextBytes {
         piece.withUTF8 { text.bytes.append(contentsOf: $0) }
     }
 
-    static func += (text: inout TextBytes, piece: TextBytes) { text.bytes.append(contentsOf: piece.bytes) }
+    mutating func add(bytes piece: some Collection<UInt8>) { bytes.append(contentsOf: piece) }
 
     /// Adds the number in decimal.
     static func += (text: inout TextBytes, number: Int64) {
