@@ -66,8 +66,8 @@ public final class FrontendBudget: Sendable {
         }
     }
 
-    /// Adds a connection. If there are too many, one of an address with more connections gets a ``Dismissal``.
-    /// Returns nil if no other connection has to give way.
+    /// Adds a connection. If there are too many, ``Seats`` picks one to close with a ``Dismissal``. Returns nil if the
+    /// new connection is the one that loses.
     public func enter(_ channel: any Channel) -> Seat? {
         let seat = Seat(
             budget: self, number: lastNumber.add(1, ordering: .relaxed).newValue,

@@ -6,14 +6,14 @@ struct Ticker {
     private var timer: Scheduled<Void>?
     /// When the timer was set.
     private var since = NIODeadline.distantPast
-    /// The runtime's last word on how many ticks it can count at once.
+    /// How many ticks the runtime can count at once, as it last reported.
     private var ticksAtOnce = 1
 
     init(tick: Int64) { self.tick = .nanoseconds(tick) }
 
     var isResting: Bool { ticksAtOnce > 1 }
 
-    /// Takes the runtime's `ticksAtOnce`. Returns true if a rest has ended: then the timer is too late.
+    /// Takes the runtime's `ticksAtOnce`. Returns true if a rest has ended, so the timer must be set again.
     mutating func follow(ticksAtOnce: Int) -> Bool {
         defer { self.ticksAtOnce = ticksAtOnce }
         return ticksAtOnce < self.ticksAtOnce

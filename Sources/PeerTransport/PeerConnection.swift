@@ -79,8 +79,8 @@ final class PeerConnection: ChannelInboundHandler {
         return context.channel.isWritable
     }
 
-    /// Tells the peer that this node is alive. This is not needed while the peer is still reading earlier bytes, or if
-    /// messages have shown it and the pulse has no news.
+    /// Tells the peer that this node is alive. Skips the pulse while the peer is still reading earlier bytes. Also
+    /// skips an unchanged pulse if messages were just sent, because they prove the same.
     func send(_ pulse: Pulse) {
         defer { hasWritten = false }
         guard case .established(let peer) = state, context?.channel.isWritable == true else { return }

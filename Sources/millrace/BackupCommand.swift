@@ -7,7 +7,7 @@ import MillraceServer
 struct BackupCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "backup", abstract: "Save the rules and bucket usage of a running cluster to a file.",
-        discussion: "'millrace restore' begins a new cluster with the file.")
+        discussion: "'millrace restore' creates a new cluster from the file.")
 
     @Argument(help: ArgumentHelp("The file to write. It must not exist.", valueName: "file"))
     var file: String

@@ -9,7 +9,7 @@ struct LatenciesBeside {
     let load: Bench.Load
     /// A description of the other connections, for the report.
     let others: String
-    /// The rows: a name, the share of the answers that were faster, and the bound of the ratio.
+    /// The rows: a name, the share of the answers that were faster, and the target for the ratio.
     let targets: [(name: String, share: Double, target: String)]
     /// Connects the others.
     let connect: (any EventLoopGroup) async throws -> [any Channel]
