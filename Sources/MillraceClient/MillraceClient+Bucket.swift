@@ -43,6 +43,17 @@ extension MillraceClient {
         public func tryAcquireNow(
             cost: Int = 1, priority: Priority = .normal
         ) throws(MillraceClientError) -> Decision? {
+            // The usual case is apart, so that it need not keep a copy of the bucket or the decision.
+            if priority == .normal, first.generation == client.lookup.generation, let (bucket, drift) = first.bucket,
+                !bucket.isWatched
+            {
+                return try client.decide(bucket, drift, rule, key: key, cost: Int64(cost), priority: .normal)
+            }
+            return try decide(cost: cost, priority: priority)
+        }
+
+        @inline(never)
+        private func decide(cost: Int, priority: Priority) throws(MillraceClientError) -> Decision? {
             guard let (bucket, drift) = find() else {
                 try client.validate(rule, key: key)
                 return nil
