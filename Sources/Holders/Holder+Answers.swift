@@ -36,8 +36,9 @@ extension Holder {
         var known = item.allowance == nil ? nil : keys[spansOf: item.id]
         var spent: [HeldSpan] = []
         let isInstalled = store.withTable(for: item.id) { table in
+            // An old record may have the bracket of another epoch. The new `tat` must not be compared with that one.
             let isInstalled =
-                !isNeeded
+                !isNeeded && !table.contains(item.id)
                 || table.install(
                     item.id, span: item.allowance.map { ($0.start, $0.end) }, tat: item.tat, base: bracket.base,
                     tag: bracket.tag, scaled: scaled)

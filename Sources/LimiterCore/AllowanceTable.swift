@@ -112,6 +112,9 @@ public struct AllowanceTable: ~Copyable, Sendable {
     /// How many buckets are in the table.
     public var count: Int { table.count }
 
+    /// Whether the bucket has a record.
+    public func contains(_ id: BucketID) -> Bool { table.find(id) != nil }
+
     /// Whether there is anything to report.
     public var hasUsage: Bool { dirtyCount > 0 }
 

@@ -29,6 +29,22 @@ struct HolderTests {
         #expect(decisions.map(\.dueIn) == [0, 4 * Self.second])
     }
 
+    /// Found by `simulate run --seed 1225700108 --profile clock`: a node refused a key for six seconds.
+    @Test("A bucket's new tat is not compared with the bracket of an earlier epoch")
+    func newTatBringsItsBracket() throws {
+        let test = TestHolder()
+        let bucket = test.bucket(try Limit(tokens: 1, per: Self.second, burst: 2))
+        func hear(epoch: UInt64, axis: Int64, tat: Int64) throws -> Decision? {
+            test.submit(bucket)
+            let tat = AxisTime(ns: tat * Self.second)
+            let item = AnswerItem(range: bucket.range, id: bucket.id, tat: tat, mayFall: true, allowance: nil)
+            test.answer(try #require(test.reports().first), axis: axis * Self.second, epoch: epoch, items: [item])
+            return test.store.decide(bucket, cost: 1, drift: test.directory.drift, now: test.now)
+        }
+        #expect(try hear(epoch: 1, axis: 10, tat: 12)?.outcome == .limited)
+        #expect(try hear(epoch: 2, axis: 20, tat: 20) == nil, "the bucket is full, so the owner must be asked")
+    }
+
     @Test("A busy key stays with its rule when other rules come and go")
     func busyKeysFollowTheirRules() throws {
         let test = TestHolder()

@@ -59,12 +59,15 @@ final class TestHolder {
     func reports() -> [Report] { holder.reportsDue(store: store, now: now).map(\.report) }
 
     /// An answer of the owner. Its axis reads `axis` nanoseconds.
-    func answer(_ report: Report, axis: Int64, epoch: UInt64 = TestHolder.epoch, _ verdicts: [Verdict] = []) {
+    func answer(
+        _ report: Report, axis: Int64, epoch: UInt64 = TestHolder.epoch, items: [AnswerItem] = [],
+        _ verdicts: [Verdict] = []
+    ) {
         let ranges = Set(report.items.map(\.range)).sorted()
         holder.receive(
             Answer(
                 conversation: report.conversation, number: report.number,
-                readings: ranges.map { AxisReading(range: $0, epoch: epoch, axis: AxisTime(ns: axis)) }, items: [],
+                readings: ranges.map { AxisReading(range: $0, epoch: epoch, axis: AxisTime(ns: axis)) }, items: items,
                 verdicts: VerdictBatch(first: 1, verdicts: verdicts)), store: store, now: now)
     }
 }
