@@ -3,7 +3,7 @@ import Synchronization
 
 /// The connections and the memory that all front ends of a node share.
 ///
-/// Requests up to ``freeBytes`` need no share of the memory. So requests for tokens are always served, whatever other
+/// Requests up to ``freeBytes`` need no allotment. So requests for tokens are always served, whatever other
 /// clients send. Safe to use from any thread.
 public final class FrontendBudget: Sendable {
     /// The maximum number of open connections.
@@ -13,7 +13,7 @@ public final class FrontendBudget: Sendable {
     /// The maximum number of bytes for half-read requests and unread replies, not counting ``freeBytes`` for each.
     public let maximumBytes: Int
 
-    /// The number of bytes that each connection may use without a share. A request for tokens needs 5 KB at most.
+    /// The number of bytes that each connection may use without an allotment. A request for tokens needs 5 KB at most.
     public static let freeBytes = 8 << 10
     /// How many connections may lack a token before such connections are evicted first.
     static let sparedStrangers = 16
@@ -24,8 +24,8 @@ public final class FrontendBudget: Sendable {
     }
 
     private struct State {
-        var shares: Shares
-        /// The functions that tell a connection that it has lost its share.
+        var allotments: Allotments
+        /// The functions that tell a connection that it has lost its allotment.
         var evictions: [UInt64: @Sendable () -> Void] = [:]
     }
 
@@ -40,7 +40,7 @@ public final class FrontendBudget: Sendable {
         self.maximumBytes = maximumBytes
         connections = Mutex(
             Connections(seats: Seats(maximum: maximumConnections, sparedStrangers: Self.sparedStrangers)))
-        state = Mutex(State(shares: Shares(maximumBytes: maximumBytes)))
+        state = Mutex(State(allotments: Allotments(maximumBytes: maximumBytes)))
     }
 
     // MARK: Connections
@@ -101,13 +101,13 @@ public final class FrontendBudget: Sendable {
 
     // MARK: Memory
 
-    /// The sum of all shares, in bytes.
-    public var heldBytes: Int { state.withLock { $0.shares.total } }
+    /// The sum of all allotments, in bytes.
+    public var heldBytes: Int { state.withLock { $0.allotments.total } }
 
-    /// The memory that one connection or request uses. The share ends when this value is destroyed.
-    public struct Share: ~Copyable {
+    /// The memory that one connection or request uses. The allotment ends when this value is destroyed.
+    public struct Allotment: ~Copyable {
         private let budget: FrontendBudget
-        /// The number of the current share. Each gets a new one.
+        /// The number of the current allotment. Each gets a new one.
         private var number: UInt64 = 0
         private var bytes = 0
 
@@ -138,17 +138,17 @@ public final class FrontendBudget: Sendable {
 
     private func release(_ number: UInt64) { _ = set(number, to: 0, evict: nil) }
 
-    /// Changes a share. `evict` is only given for a new one.
+    /// Changes an allotment. `evict` is only given for a new one.
     private func set(_ number: UInt64, to bytes: Int, evict: (@Sendable () -> Void)?) -> Bool {
         let (isGranted, eviction) = state.withLock { state -> (Bool, (@Sendable () -> Void)?) in
             if let evict {
                 state.evictions[number] = evict
             } else if state.evictions[number] == nil {
-                // The connection has lost its share, but does not know it yet.
+                // The connection has lost its allotment, but does not know it yet.
                 return (false, nil)
             }
             if bytes == 0 { state.evictions[number] = nil }
-            switch state.shares.set(number, to: bytes) {
+            switch state.allotments.set(number, to: bytes) {
             case .granted: return (true, nil)
             case .grantedInstead(let loser): return (true, state.evictions.removeValue(forKey: loser))
             case .refused:

@@ -12,7 +12,7 @@ public final class InputPacer: ChannelDuplexHandler {
 
     /// Nil once the connection is closing.
     private var reader: (any PacedReader)?
-    private var share: FrontendBudget.Share
+    private var allotment: FrontendBudget.Allotment
     /// Input that has not been passed on yet.
     private var input: ByteBuffer?
     /// Whether ``input`` may contain a whole portion.
@@ -25,14 +25,14 @@ public final class InputPacer: ChannelDuplexHandler {
 
     public init(for reader: any PacedReader, budget: FrontendBudget) {
         self.reader = reader
-        share = FrontendBudget.Share(of: budget)
+        allotment = FrontendBudget.Allotment(of: budget)
     }
 
     public func handlerRemoved(context: ChannelHandlerContext) { stop() }
 
     private func stop() {
         (reader, input, hasPortion, isEndHeld) = (nil, nil, false, false)
-        _ = share.hold(0) { {} }
+        _ = allotment.hold(0) { {} }
     }
 
     // MARK: Reading
@@ -117,7 +117,7 @@ public final class InputPacer: ChannelDuplexHandler {
         var held = (input?.storageCapacity ?? 0) + reader.decodedBytes
         // A writable channel holds less than its watermark. Asking it each time would slow down every request.
         if !isWritable { held += (try? context.channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0 }
-        let isGranted = share.hold(held) { { [channel = context.channel] in Dismissal.memory.close(channel) } }
+        let isGranted = allotment.hold(held) { { [channel = context.channel] in Dismissal.memory.close(channel) } }
         guard !isGranted else { return }
         stop()
         Dismissal.memory.close(context.channel)

@@ -1,6 +1,6 @@
-/// A binary heap that finds the largest share.
+/// A binary heap that finds the largest allotment.
 struct MaximumHeap {
-    /// A share, ordered by its size and then by its number.
+    /// An allotment, ordered by its size and then by its number.
     struct Entry: Comparable {
         var bytes: Int
         var number: UInt64

@@ -77,7 +77,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     private let logger: Logger
     private var limiter: RateLimitService
     private var caller: CallerCheck
-    private var share: FrontendBudget.Share
+    private var allotment: FrontendBudget.Allotment
     private var calls: [HTTP2StreamID: Call] = [:]
     /// The newest stream. Clients number their streams upwards.
     private var lastStream = HTTP2StreamID.rootStream
@@ -125,7 +125,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
         health = HealthService(isReady: options.isReady)
         limiter = RateLimitService(path: path)
         caller = CallerCheck(options.access)
-        share = FrontendBudget.Share(of: options.budget)
+        allotment = FrontendBudget.Allotment(of: options.budget)
     }
 
     // MARK: Lifecycle
@@ -272,7 +272,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     private func claimMemory() {
         guard let context else { return }
         let buffers = max(openStreams * ConnectionHandler.streamBytes, growth.keptBytes(after: frames))
-        let isGranted = share.hold(heldBytes + buffers) {
+        let isGranted = allotment.hold(heldBytes + buffers) {
             { [channel = context.channel] in Dismissal.memory.close(channel) }
         }
         if !isGranted { Dismissal.memory.close(context.channel) }
@@ -528,7 +528,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     }
 
     func flush() {
-        // Calls that are answered at once need no share.
+        // Calls that are answered at once need no allotment.
         defer { claimMemory() }
         guard needsFlush, let context else { return }
         needsFlush = false

@@ -123,7 +123,8 @@ struct Acquirer: Sendable {
     ) throws(Problem) -> (RequestedBucket, RuleDirectory, DecisionAnswer) {
         guard (1...Rule.maximumKeyBytes).contains(request.key.byteCount) else {
             throw .malformed(
-                "the key has \(request.key.byteCount) bytes", remedy: "use a key of 1 to \(Rule.maximumKeyBytes) bytes")
+                "the key is \(request.key.byteCount) bytes long",
+                remedy: "use a key of 1 to \(Rule.maximumKeyBytes) bytes")
         }
         guard let directory = path.directory else {
             throw Acquirer.problem(.starting)

@@ -2,15 +2,15 @@ import FrontendBudget
 import NIOCore
 import Synchronization
 
-/// The memory that a large request or its response uses, as a share of the node's budget.
+/// The memory that a large request or its response uses, as an allotment of the node's budget.
 final class RequestMemory: Sendable {
-    private let share: Mutex<FrontendBudget.Share>
+    private let allotment: Mutex<FrontendBudget.Allotment>
     private let channel: any Channel
     private let isAnswering = Atomic(false)
     private let isEvicted = Atomic(false)
 
     init(budget: FrontendBudget, channel: any Channel) {
-        share = Mutex(FrontendBudget.Share(of: budget))
+        allotment = Mutex(FrontendBudget.Allotment(of: budget))
         self.channel = channel
     }
 
@@ -25,13 +25,13 @@ final class RequestMemory: Sendable {
         return nil
     }
 
-    /// Ends the share.
-    func end() { _ = share.withLock { $0.hold(0) { {} } } }
+    /// Ends the allotment.
+    func end() { _ = allotment.withLock { $0.hold(0) { {} } } }
 
     private func hold(_ bytes: Int) throws(Problem) {
-        let isHeld = share.withLock { share in
-            share.hold(bytes) {
-                // Weak, because the budget keeps this closure until the share ends.
+        let isHeld = allotment.withLock { allotment in
+            allotment.hold(bytes) {
+                // Weak, because the budget keeps this closure until the allotment ends.
                 { [weak self] in self?.evict() }
             }
         }

@@ -21,7 +21,7 @@ struct SlotRoutes: Sendable {
         }
         guard (1...Rule.maximumKeyBytes).contains(fields.key.count) else {
             throw Problem.malformed(
-                "the key has \(fields.key.count) bytes", remedy: "use a key of 1 to \(Rule.maximumKeyBytes) bytes")
+                "the key is \(fields.key.count) bytes long", remedy: "use a key of 1 to \(Rule.maximumKeyBytes) bytes")
         }
         guard fields.client.utf8.count <= Concurrency.maximumClientBytes else {
             throw Problem.malformed(

@@ -89,7 +89,8 @@ extension MillraceClientError {
     }
 
     static func invalidKey(_ bytes: Int) -> MillraceClientError {
-        MillraceClientError(.invalidKey, "the key has \(bytes) bytes: use a key of 1 to 4096 bytes, or a hash of it")
+        MillraceClientError(
+            .invalidKey, "the key is \(bytes) bytes long: use a key of 1 to 4096 bytes, or a hash of it")
     }
 
     static func invalidCost(_ cost: Int64) -> MillraceClientError {

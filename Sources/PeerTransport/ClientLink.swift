@@ -12,7 +12,7 @@ final class ClientLink {
     /// When the client last sent anything.
     var lastHeard: NIODeadline
     /// The memory that it uses: the part of its next message that has arrived, and what it has not read.
-    private var share: FrontendBudget.Share
+    private var allotment: FrontendBudget.Allotment
     /// The number of bytes of its next message that have arrived.
     var unfinishedBytes = 0
     /// Messages that wait for a flush, or for the previous write.
@@ -32,7 +32,7 @@ final class ClientLink {
         token = hello.token
         version = hello.version
         self.connection = connection
-        share = FrontendBudget.Share(of: budget)
+        allotment = FrontendBudget.Allotment(of: budget)
         lastHeard = now
     }
 
@@ -46,7 +46,7 @@ final class ClientLink {
 
     /// Reports how much memory the client uses. False if the node does not have that much.
     func updateShare(evict: () -> @Sendable () -> Void) -> Bool {
-        share.hold(unfinishedBytes + ownBytes, evict: evict)
+        allotment.hold(unfinishedBytes + ownBytes, evict: evict)
     }
 
     func queue(_ message: [UInt8], sharing rest: ByteBuffer) { output.append(message, sharing: rest) }

@@ -20,7 +20,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
     private let mailbox: ConnectionMailbox
     private let slots: any SlotHandler
     private let totals: SharedCounts
-    private var share: FrontendBudget.Share
+    private var allotment: FrontendBudget.Allotment
     /// The seat of the connection, until the client is known.
     var strangerSeat: FrontendBudget.Seat?
     private let idleTimeout: TimeAmount?
@@ -67,7 +67,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
         self.mailbox = mailbox
         self.slots = slots
         self.totals = totals
-        share = FrontendBudget.Share(of: options.budget)
+        allotment = FrontendBudget.Allotment(of: options.budget)
         idleTimeout = options.idleTimeout
         self.logger = logger
     }
@@ -253,7 +253,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
         var held = input.readableBytes + session.heldBytes
         // A writable channel holds less than its watermark. Asking it each time would slow down every command.
         if !isWritable { held += (try? context.channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0 }
-        return share.hold(held) {
+        return allotment.hold(held) {
             let (mailbox, number) = (mailbox, number)
             return { mailbox.eventLoop.execute { mailbox.connection(number)?.evict() } }
         }

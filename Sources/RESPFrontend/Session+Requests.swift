@@ -114,7 +114,7 @@ extension Session {
         guard key.count <= Rule.maximumKeyBytes else {
             refuse(
                 .longKeys,
-                "ERR the key has \(key.count) bytes, but the maximum is \(Rule.maximumKeyBytes); send a hash of it instead"
+                "ERR the key is \(key.count) bytes long, but the maximum is \(Rule.maximumKeyBytes); send a hash of it instead"
             )
             return false
         }

@@ -9,7 +9,7 @@ extension Session {
     mutating func enter(_ bytes: UnsafeRawBufferPointer) {
         let key = parser.argument(2, in: bytes)
         guard (1...Rule.maximumKeyBytes).contains(key.count) else {
-            return refuse(.longKeys, "ERR the key has \(key.count) bytes; use 1 to \(Rule.maximumKeyBytes)")
+            return refuse(.longKeys, "ERR the key is \(key.count) bytes long; use 1 to \(Rule.maximumKeyBytes)")
         }
         var (client, wait) = ("", Int64(0))
         for i in stride(from: 3, to: parser.argumentCount, by: 2) {

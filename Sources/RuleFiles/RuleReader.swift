@@ -280,7 +280,8 @@ package struct RuleReader {
             guard (1...Rule.maximumKeyBytes).contains(entry.key.utf8.count) else {
                 report(
                     entry.position,
-                    "\(entryPath): the key has \(entry.key.utf8.count) bytes; expected 1 to \(Rule.maximumKeyBytes)")
+                    "\(entryPath): the key is \(entry.key.utf8.count) bytes long; expected 1 to \(Rule.maximumKeyBytes)"
+                )
                 isComplete = false
                 continue
             }

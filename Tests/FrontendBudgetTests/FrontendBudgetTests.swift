@@ -13,10 +13,10 @@ import Testing
     @Test func smallRequestsNeedNoShare() {
         let budget = FrontendBudget(maximumBytes: 0)
         let evictions = Evictions()
-        var share = FrontendBudget.Share(of: budget)
-        let isFree = share.hold(FrontendBudget.freeBytes) { evictions.action }
+        var allotment = FrontendBudget.Allotment(of: budget)
+        let isFree = allotment.hold(FrontendBudget.freeBytes) { evictions.action }
         #expect(isFree)
-        let isMore = share.hold(FrontendBudget.freeBytes + 1) { evictions.action }
+        let isMore = allotment.hold(FrontendBudget.freeBytes + 1) { evictions.action }
         #expect(!isMore)
         #expect(evictions.count == 0, "the result says enough")
     }
@@ -25,14 +25,14 @@ import Testing
         let budget = FrontendBudget(maximumBytes: 100)
         let (greedy, modest) = (Evictions(), Evictions())
         let free = FrontendBudget.freeBytes
-        var first = FrontendBudget.Share(of: budget)
-        var second = FrontendBudget.Share(of: budget)
+        var first = FrontendBudget.Allotment(of: budget)
+        var second = FrontendBudget.Allotment(of: budget)
         let isFirstHeld = first.hold(free + 90) { greedy.action }
         let isSecondHeld = second.hold(free + 20) { modest.action }
         #expect(isFirstHeld && isSecondHeld)
         #expect(greedy.count == 1 && modest.count == 0)
         #expect(budget.heldBytes == 20)
-        // It may report again before it knows that it has lost its share.
+        // It may report again before it knows that it has lost its allotment.
         let isHeldAgain = first.hold(free + 30) { greedy.action }
         #expect(!isHeldAgain)
         #expect(greedy.count == 1)
@@ -42,8 +42,8 @@ import Testing
     @Test func sharesEndWhenTheyAreDestroyed() {
         let budget = FrontendBudget(maximumBytes: 100)
         do {
-            var share = FrontendBudget.Share(of: budget)
-            _ = share.hold(FrontendBudget.freeBytes + 100) { {} }
+            var allotment = FrontendBudget.Allotment(of: budget)
+            _ = allotment.hold(FrontendBudget.freeBytes + 100) { {} }
             #expect(budget.heldBytes == 100)
         }
         #expect(budget.heldBytes == 0)

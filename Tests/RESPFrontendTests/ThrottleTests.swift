@@ -137,7 +137,7 @@ import Testing
         #expect(conversation.send("CL.THROTTLE \(longest) 4 1 1") == "*5|:0|:5|:4|:-1|:1")
         #expect(
             conversation.send("CL.THROTTLE \(longest)k 4 1 1").hasPrefix(
-                "-ERR the key has 4097 bytes, but the maximum is 4096"))
+                "-ERR the key is 4097 bytes long, but the maximum is 4096"))
         #expect(conversation.send("PING") == "+PONG", "the connection lives")
         #expect(conversation.session.counts[.longKeys] == 1)
     }

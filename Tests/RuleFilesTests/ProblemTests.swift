@@ -229,8 +229,9 @@ import Testing
             ])
         let longest = String(repeating: "k", count: Rule.maximumKeyBytes)
         #expect(problems(file(keys: [longest]), file: "f.json") == ["accepted"])
-        #expect(problems(file(keys: [longest + "k"]), file: "f.json").first?.contains("the key has 4097 bytes") == true)
-        #expect(problems(file(keys: [""]), file: "f.json").first?.contains("the key has 0 bytes") == true)
+        #expect(
+            problems(file(keys: [longest + "k"]), file: "f.json").first?.contains("the key is 4097 bytes long") == true)
+        #expect(problems(file(keys: [""]), file: "f.json").first?.contains("the key is 0 bytes long") == true)
         #expect(problems(file(keys: ["\u{FEFF}k"]), file: "f.json").first?.contains("byte order mark") == true)
         // Long keys also survive a round trip through YAML.
         let rules = try RuleFile.parse(file(keys: [longest]), file: "f.json")
