@@ -5,6 +5,8 @@ import ServiceLifecycle
 /// Notices when a node's certificate has been replaced, so that renewing it needs no restart.
 struct CertificateWatch: Service {
     let identity: TLSIdentity
+    /// Where the other nodes reach this one.
+    let host: String
     let logger: Logger
 
     /// How often the files are checked.
@@ -13,7 +15,7 @@ struct CertificateWatch: Service {
     func run() async throws {
         await cancelWhenGracefulShutdown {
             while (try? await Task.sleep(for: Self.interval)) != nil {
-                switch identity.reload() {
+                switch await identity.reload(host: host) {
                 case .none: break
                 case .replaced(let expires):
                     logger.info("the certificate was replaced", metadata: ["expires": "\(expires)"])

@@ -124,7 +124,7 @@ public final class Node: Service {
             quiet.logLevel = max(logger.logLevel, .error)
             let watchers: [any Service] =
                 (tokenFileWatcher.map { [$0] } ?? [])
-                + (tls.map { [CertificateWatch(identity: $0, logger: logger)] } ?? [])
+                + (tls.map { [CertificateWatch(identity: $0, host: options.address.host, logger: logger)] } ?? [])
                 + (options.source.map { [ClusterSearch(source: $0, driver: driver, logger: logger)] } ?? [])
             // Services shut down from the last to the first. So the ports stay open until the ranges are handed over.
             try await ServiceGroup(

@@ -59,6 +59,12 @@ final class RelayAuthority: Sendable {
         return CheckedCredential(credential: credential, host: host, authority: self, result: result)
     }
 
+    /// Why another node with the same authority would refuse this one at `host`; nil if it would not.
+    func ownFault(at host: String) async -> RelayFault? {
+        guard case .failure(let fault) = await check(credential, ofNodeAt: host).result else { return nil }
+        return fault
+    }
+
     private func key(
         in credential: RelayCredential, ofNodeAt host: String
     ) async throws(RelayFault) -> CheckedCredential.Key {

@@ -19,8 +19,8 @@ public final class TLSIdentity: Sendable {
         /// What the files contained.
         var source: Source
         var contexts: Contexts
-        /// The last contents that could not be used.
-        var rejected: Source?
+        /// What they contained when they were last read, so that a problem is reported only once.
+        var lastRead: Source?
     }
 
     private struct Source: Equatable {
@@ -68,23 +68,28 @@ public final class TLSIdentity: Sendable {
     /// When the certificate expires.
     public var expires: Date { contexts.expires }
 
-    /// Reads the files again, and uses them if they have changed.
-    public func reload(now: Date = Date()) -> Change {
-        // Outside the lock: event loops take it for each new connection, and a disk may hang.
-        let source: Source
-        do { source = try Self.read(files) } catch { return .unusable(error) }
-        return state.withLock { state in
-            do throws(InvalidCertificate) {
-                guard source != state.source, source != state.rejected else { return .none }
-                // Record this first: the certificate and its key cannot be replaced at the same instant, so one
-                // mismatch may be followed by a good pair.
-                state.rejected = source
-                let contexts = try Self.contexts(source, files, relayKey, now)
-                state = State(source: source, contexts: contexts)
-                return .replaced(expires: contexts.expires)
-            } catch {
-                return .unusable(error)
+    /// Reads the files again, and uses them if they have changed. Do not call it twice at the same time.
+    ///
+    /// - Parameter host: where the other nodes reach this one.
+    public func reload(host: String, now: Date = Date()) async -> Change {
+        do throws(InvalidCertificate) {
+            // Outside the lock: event loops take it for each new connection, and a disk may hang.
+            let source = try Self.read(files)
+            let isNew = state.withLock { state in
+                defer { state.lastRead = source }
+                return source != state.source && source != state.lastRead
             }
+            // The certificate and its key cannot be replaced at the same instant, so a good pair may follow a mismatch.
+            guard isNew else { return .none }
+            let new = try Self.contexts(source, files, relayKey, now)
+            // Only a working certificate is worth keeping.
+            if let fault = await new.relays?.ownFault(at: host), await contexts.relays?.ownFault(at: host) == nil {
+                throw InvalidCertificate("other nodes would refuse a node with '\(files.certificate)': \(fault)")
+            }
+            state.withLock { $0 = State(source: source, contexts: new) }
+            return .replaced(expires: new.expires)
+        } catch {
+            return .unusable(error)
         }
     }
 

@@ -189,7 +189,9 @@ final class SignedRelaySessionTests {
         let new = try authority.make()
         try Data(new.certificate.utf8).write(to: URL(fileURLWithPath: renewable.files.certificate))
         try Data(new.key.utf8).write(to: URL(fileURLWithPath: renewable.files.key))
-        guard case .replaced = renewable.reload() else { return #expect(Bool(false), "the files are new") }
+        guard case .replaced = await renewable.reload(host: "localhost") else {
+            return #expect(Bool(false), "the files are new")
+        }
         #expect(try await three.open(two.sign("renewed")) == "renewed")
     }
 

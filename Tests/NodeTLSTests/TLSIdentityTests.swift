@@ -51,20 +51,40 @@ final class TLSIdentityTests {
     }
 
     @Test("A new certificate is taken over; while only half of it is there, the old one stays, and that is told once")
-    func renewal() throws {
+    func renewal() async throws {
         let files = try files(authority.make(lasting: 86_400))
         let identity = try TLSIdentity(files)
         let old = identity.expires
-        #expect(identity.reload() == .none)
+        #expect(await identity.reload(host: "localhost") == .none)
         let new = try authority.make(lasting: 2 * 86_400)
         _ = try write("cert", new.certificate)
-        guard case .unusable = identity.reload() else { return #expect(Bool(false), "the key is still the old one") }
-        #expect(identity.reload() == .none)
+        guard case .unusable = await identity.reload(host: "localhost") else {
+            return #expect(Bool(false), "the key is still the old one")
+        }
+        #expect(await identity.reload(host: "localhost") == .none)
         #expect(identity.expires == old)
         _ = try write("key", new.key)
-        guard case .replaced(let expires) = identity.reload() else { return #expect(Bool(false), "both are there") }
+        guard case .replaced(let expires) = await identity.reload(host: "localhost") else {
+            return #expect(Bool(false), "both are there")
+        }
         #expect(expires > old && identity.expires == expires)
-        #expect(identity.reload() == .none)
+        #expect(await identity.reload(host: "localhost") == .none)
+    }
+
+    @Test("A certificate that the other nodes would refuse does not replace one that works")
+    func wrongRenewal() async throws {
+        let identity = try TLSIdentity(try files(authority.make()))
+        let wrong = [
+            (try ThrowawayAuthority().make(), "authority"),
+            (try authority.make(for: ["elsewhere"], addresses: []), "elsewhere"),
+        ]
+        for (made, reason) in wrong {
+            _ = try files(made)
+            guard case .unusable(let error) = await identity.reload(host: "localhost") else {
+                return #expect(Bool(false), "the old certificate must stay")
+            }
+            #expect(error.description.contains(reason))
+        }
     }
 
     @Test("A certificate covers its names, with a star for one label, and its addresses")
