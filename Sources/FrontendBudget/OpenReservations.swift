@@ -10,6 +10,8 @@ package final class OpenReservations: Sendable {
         var address: String
         /// The second in which it expires.
         var second: Int64
+        /// Whether it has some of the ``OpenReservations/keptPlaces``.
+        var isKept = false
 
         /// An entry without reservations takes a place, too.
         var places: Int { max(1, reservations.count) }
@@ -29,18 +31,25 @@ package final class OpenReservations: Sendable {
         var byBucket: [BucketID: Int] = [:]
         var byAddress: [String: Int] = [:]
         var byCaller: [Caller: Int] = [:]
+        var keptByAddress: [String: Int] = [:]
         /// The open identifiers, by the second in which they expire.
         var ending: [Int64: Set<UInt64>] = [:]
         /// No open reservation expires before this second.
         var nextSecond: Int64 = 0
 
         /// The greediest are refused first. A bucket must leave as many places as it has. An address may be a gateway
-        /// with many callers, so it need only leave a seventh as many. The last places are for callers that have few.
-        private func hasRoom(for entry: Entry) -> Bool {
-            let hasFew = byCaller[entry.caller, default: 0] < OpenReservations.fewPlaces
-            let left = OpenReservations.maximumOpen - (hasFew ? 0 : OpenReservations.keptPlaces) - count - entry.places
+        /// with many callers, so it need only leave a seventh as many.
+        private func hasRoom(for entry: Entry, among places: Int) -> Bool {
+            let left = places - count - entry.places
             return 7 * left >= byAddress[entry.address, default: 0]
                 && entry.reservations.allSatisfy { left >= byBucket[$0.bucket, default: 0] }
+        }
+
+        /// The last places are for callers that have few. One address gets only some, however many rules it uses.
+        private func hasKeptRoom(for entry: Entry) -> Bool {
+            byCaller[entry.caller, default: 0] < OpenReservations.fewPlaces
+                && keptByAddress[entry.address, default: 0] + entry.places <= OpenReservations.keptPlacesOfAddress
+                && hasRoom(for: entry, among: OpenReservations.maximumOpen)
         }
 
         /// Adds the entry's places to the counts, or subtracts them if `sign` is -1.
@@ -48,11 +57,14 @@ package final class OpenReservations: Sendable {
             count += sign * entry.places
             byAddress.add(sign * entry.places, to: entry.address)
             byCaller.add(sign * entry.places, to: entry.caller)
+            if entry.isKept { keptByAddress.add(sign * entry.places, to: entry.address) }
             for reservation in entry.reservations { byBucket.add(sign, to: reservation.bucket) }
         }
 
         mutating func add(_ entry: Entry) -> UInt64? {
-            guard hasRoom(for: entry) else { return nil }
+            var entry = entry
+            entry.isKept = !hasRoom(for: entry, among: OpenReservations.maximumOpen - OpenReservations.keptPlaces)
+            guard !entry.isKept || hasKeptRoom(for: entry) else { return nil }
             var id: UInt64
             repeat { id = .random(in: .min ... .max) } while open[id] != nil
             open[id] = entry
@@ -88,6 +100,8 @@ package final class OpenReservations: Sendable {
     /// The number of places that are kept for callers with fewer than ``fewPlaces``.
     package static let keptPlaces = 8_192
     package static let fewPlaces = 32
+    /// The maximum number of kept places that one address gets.
+    package static let keptPlacesOfAddress = 64
     /// The longest time limit, in milliseconds: an hour.
     package static let maximumTTL: Int64 = 3_600_000
     /// The default time limit, in milliseconds.

@@ -85,16 +85,17 @@ import Testing
 
     private static let sharedPlaces = OpenReservations.maximumOpen - OpenReservations.keptPlaces
 
-    /// Open reservations of the rules "a" and "b", whose owners admit everything.
+    /// Open reservations of the rules "a" to "z", whose owners admit everything.
     private struct Desk {
         let path = DecisionPath(capacity: 8, shards: 1) { ClockTime(ns: 0) }
         let open: OpenReservations
         let directory: RuleDirectory
+        static let rules = "abcdefghijklmnopqrstuvwxyz".map { String($0) }
 
         init() throws {
             open = OpenReservations(path: path)
             let limit = try Limit(tokens: 1, per: 1_000_000_000, burst: 1)
-            let rules = try ["a", "b"].map { VersionedRule(rule: try Rule(name: $0, limit: limit), version: 1) }
+            let rules = try Desk.rules.map { VersionedRule(rule: try Rule(name: $0, limit: limit), version: 1) }
             directory = RuleDirectory(rules: rules, hash: KeyedHash(secret: (1, 2)), drift: .standard)
         }
 
@@ -124,6 +125,20 @@ import Testing
         }
         let ids = (0...OpenReservations.fewPlaces).compactMap { desk.reserve(key: $0, from: "10.0.0.9") }
         #expect(ids.count == OpenReservations.fewPlaces)
+    }
+
+    @Test func manyRulesDoNotGetAnAddressMoreOfTheKeptPlaces() throws {
+        let desk = try Desk()
+        var key = 0
+        func takeAll(_ rule: String, from address: Int) -> Int {
+            let first = key
+            while desk.reserve(rule, key: key, from: "10.0.0.\(address)") != nil { key += 1 }
+            return key - first
+        }
+        for address in 1...8 { _ = takeAll("a", from: address) }
+        for address in 9...30 {
+            #expect(Desk.rules.reduce(0) { $0 + takeAll($1, from: address) } == OpenReservations.keptPlacesOfAddress)
+        }
     }
 
     @Test func changedReservationsNeverTrap() throws {
