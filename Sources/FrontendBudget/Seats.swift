@@ -2,8 +2,8 @@
 ///
 /// A connection is a stranger until it has presented a token, or, where none is needed, has sent a request. Strangers
 /// are evicted first, and then the address with the most connections. So no address can lock the others out.
-struct Seats<Address: Hashable> {
-    enum Outcome: Equatable {
+package struct Seats<Address: Hashable> {
+    package enum Outcome: Equatable {
         case granted
         /// The connection has taken the seat of this one.
         case grantedInstead(of: UInt64)
@@ -27,13 +27,13 @@ struct Seats<Address: Hashable> {
     private(set) var count = 0
 
     /// Every connection starts unauthenticated, so up to `sparedStrangers` of those are treated normally.
-    init(maximum: Int, sparedStrangers: Int) {
+    package init(maximum: Int, sparedStrangers: Int) {
         self.maximum = maximum
         self.sparedStrangers = sparedStrangers
     }
 
     /// Adds a connection. Newer ones have higher numbers. If all seats are taken, this looks at every address.
-    mutating func enter(_ number: UInt64, from address: Address) -> Outcome {
+    package mutating func enter(_ number: UInt64, from address: Address) -> Outcome {
         var outcome = Outcome.granted
         if count >= maximum {
             guard let (other, party) = greediest(beside: address) else { return .refused }
@@ -47,7 +47,7 @@ struct Seats<Address: Hashable> {
     }
 
     /// Notes that a connection is no longer a stranger.
-    mutating func recognize(_ number: UInt64, from address: Address) {
+    package mutating func recognize(_ number: UInt64, from address: Address) {
         guard let index = parties[address]?.strangers.lastIndex(of: number) else { return }
         parties[address]?.strangers.remove(at: index)
         parties[address]?.known.append(number)
@@ -55,7 +55,7 @@ struct Seats<Address: Hashable> {
     }
 
     /// Removes a connection, unless it has lost its seat already.
-    mutating func leave(_ number: UInt64, from address: Address) {
+    package mutating func leave(_ number: UInt64, from address: Address) {
         recognize(number, from: address)
         guard let index = parties[address]?.known.lastIndex(of: number) else { return }
         parties[address]?.known.remove(at: index)

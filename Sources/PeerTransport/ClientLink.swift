@@ -6,6 +6,8 @@ final class ClientLink {
     let id: UInt64
     let name: String
     let token: String
+    /// Its IP address, as limits count it.
+    let address: String
     /// The version of the protocol that it speaks.
     let version: UInt16
     private let connection: PeerConnection
@@ -30,6 +32,7 @@ final class ClientLink {
         self.id = id
         name = Refusal.printable(hello.name)
         token = hello.token
+        address = connection.countedAddress
         version = hello.version
         self.connection = connection
         allotment = FrontendBudget.Allotment(of: budget)
@@ -68,6 +71,12 @@ final class ClientLink {
     }
 
     func refuse(_ refusal: Refusal) { connection.refuse(refusal) }
+
+    /// Refuses the client, and frees its descriptor at once, because another client takes its place.
+    func dismiss(_ refusal: Refusal) {
+        connection.refuse(refusal)
+        _ = connection.closeNow()
+    }
 
     func end() { connection.end() }
 }

@@ -1,6 +1,7 @@
 import Logging
 import NIOCore
 import Basics
+import FrontendBudget
 
 /// One TCP connection to a peer: the handshake, then frames.
 final class PeerConnection: ChannelInboundHandler {
@@ -50,6 +51,7 @@ final class PeerConnection: ChannelInboundHandler {
     }
 
     var remoteHost: String { context?.channel.remoteAddress?.ipAddress ?? "" }
+    var countedAddress: String { context?.channel.remoteAddress?.countedAddress ?? "" }
 
     var remoteAddress: String {
         guard let address = context?.channel.remoteAddress, let host = address.ipAddress, let port = address.port else {
@@ -260,8 +262,7 @@ final class PeerConnection: ChannelInboundHandler {
             if let refusal = failure.refusal { refuse(refusal) }
         case (.awaitingHello, .clientHello):
             let refusal = transport.refusalOfClientAtPeersPort
-            transport.clientRefused(self, refusal)
-            refuse(refusal)
+            transport.refuseClient(self, refusal)
         case (.awaitingClientHello, .hello):
             let refusal = transport.refusalOfPeerAtClientsPort
             transport.refusing(self, try Hello.read(frame.body), refusal)
@@ -313,16 +314,15 @@ final class PeerConnection: ChannelInboundHandler {
     /// Accepts or refuses an embedded client that has sent its hello.
     private func clientGreeted(_ body: ArraySlice<UInt8>) throws(ProtocolViolation) {
         let reading = try ClientHello.read(body)
-        if let refusal = transport.refusal(ofClient: reading) {
-            transport.clientRefused(self, refusal)
-            return refuse(refusal)
-        }
+        if let refusal = transport.refusal(ofClient: reading) { return transport.refuseClient(self, refusal) }
         guard case .hello(let hello) = reading else { return end() }
+        guard let client = transport.clientArrived(self, hello) else {
+            return transport.refuseClient(self, transport.refusalOfTooManyClients)
+        }
         timeout?.cancel()
         timeout = nil
         transport.handshakeEnded(self)
         decoder.maximumFrameBytes = transport.configuration.maximumClientFrameBytes
-        let client = transport.clientArrived(self, hello)
         state = .client(client)
         write(
             .clientWelcome,

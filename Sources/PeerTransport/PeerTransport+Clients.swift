@@ -1,4 +1,5 @@
 import Basics
+import FrontendBudget
 import Logging
 public import NIOCore
 
@@ -61,14 +62,14 @@ extension PeerTransport {
                     + " \(ClientHello.version) with clients, this client version \(version); use a release of"
                     + " MillraceClient that fits the cluster")
         }
-        if let reason = configuration.clientRefusal?(hello.token) { return Refusal(.unauthorised, reason) }
-        guard clients.count < configuration.maximumClients else {
-            return Refusal(
-                .tooManyClients,
-                "node \(configuration.node) has \(clients.count) clients, and the maximum is \(configuration.maximumClients):"
-                    + " connect to another node")
-        }
-        return nil
+        return configuration.clientRefusal?(hello.token).map { Refusal(.unauthorised, $0) }
+    }
+
+    var refusalOfTooManyClients: Refusal {
+        Refusal(
+            .tooManyClients,
+            "node \(configuration.node) has \(configuration.maximumClients) clients, which is the maximum, and no address has"
+                + " many more than this one: connect to another node")
     }
 
     var refusalOfClientAtPeersPort: Refusal {
@@ -85,15 +86,23 @@ extension PeerTransport {
                 + " dials")
     }
 
-    func clientRefused(_ connection: PeerConnection, _ refusal: Refusal) {
+    func refuseClient(_ connection: PeerConnection, _ refusal: Refusal) {
         totals.refusedClients += 1
         logger.debug("refused a client: \(refusal.text)", metadata: ["remote": "\(connection.remoteAddress)"])
+        connection.refuse(refusal)
     }
 
-    func clientArrived(_ connection: PeerConnection, _ hello: ClientHello) -> ClientLink {
+    /// Adds a client. If there are too many, the address with the most loses its newest. Nil if that is this client.
+    func clientArrived(_ connection: PeerConnection, _ hello: ClientHello) -> ClientLink? {
         nextClient += 1
         let client = ClientLink(
             id: nextClient, hello: hello, connection: connection, budget: configuration.clientBudget, at: loop.now)
+        switch clientSeats.enter(client.id, from: client.address) {
+        case .granted: break
+        case .grantedInstead(let loser): clients[loser]?.dismiss(refusalOfTooManyClients)
+        case .refused: return nil
+        }
+        clientSeats.recognize(client.id, from: client.address)
         clients[client.id] = client
         totals.clientConnects += 1
         logger.debug(
@@ -136,6 +145,7 @@ extension PeerTransport {
 
     func clientGone(_ client: ClientLink) {
         guard clients.removeValue(forKey: client.id) != nil else { return }
+        clientSeats.leave(client.id, from: client.address)
         delegate?.clientDisconnected(client.id)
     }
 }

@@ -1,6 +1,7 @@
 public import Logging
 public import NIOCore
 public import Basics
+import FrontendBudget
 
 /// Carries messages between the nodes of a cluster, over one TCP connection for each pair of nodes.
 ///
@@ -67,6 +68,7 @@ public final class PeerTransport {
     package internal(set) var nextPulse = NIODeadline.distantFuture
     /// Embedded clients, by the number of their connection.
     var clients: [UInt64: ClientLink] = [:]
+    var clientSeats: Seats<String>
     var dirtyClients: [ClientLink] = []
     var nextClient: UInt64 = 0
     var totals = PeerTransportStatistics()
@@ -92,6 +94,7 @@ public final class PeerTransport {
         self.logger = logger
         handshakes = HandshakePlaces(maximum: configuration.maximumHandshakes)
         clientHandshakes = HandshakePlaces(maximum: configuration.maximumHandshakes)
+        clientSeats = Seats(maximum: configuration.maximumClients, sparedStrangers: 0)
         routes = RouteTable(
             silenceLimit: TimeAmount(configuration.silenceLimit),
             checkInterval: TimeAmount(configuration.pulseInterval))

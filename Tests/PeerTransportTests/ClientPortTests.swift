@@ -39,6 +39,32 @@ struct ClientPortTests {
         try await node.stop()
     }
 
+    @Test("one address cannot take all places: it loses its newest client to another address")
+    func greedyAddress() async throws {
+        let (node, _, address) = try await node { $0.maximumClients = 3 }
+        func client(from own: String) async throws -> RawPeer {
+            let client = try await RawPeer.dial(address, from: own)
+            try await client.write(Self.clientHello)
+            try await client.until { !$0.frames.isEmpty }
+            return client
+        }
+        var greedy: [RawPeer] = []
+        for _ in 1...4 { greedy.append(try await client(from: "127.0.0.66")) }
+        #expect(try await greedy[3].refusal()?.reason == .tooManyClients)
+        let other = try await client(from: "127.0.0.7")
+        #expect(try await other.on { $0.frames.map(\.kind) } == [.clientWelcome])
+        #expect(try await greedy[2].refusal()?.reason == .tooManyClients)
+        #expect(try await node.on { $0.transport.statistics.clients } == 3)
+        // A client that leaves frees its place.
+        try await other.close()
+        while try await node.on({ $0.transport.statistics.clients }) == 3 {
+            try await Task.sleep(for: .milliseconds(5))
+        }
+        greedy.append(try await client(from: "127.0.0.66"))
+        #expect(try await greedy[4].on { $0.frames.map(\.kind) } == [.clientWelcome])
+        try await node.stop()
+    }
+
     @Test("half a message may be long only while there is memory for it")
     func halfMessages() async throws {
         let (node, _, address) = try await node { $0.clientBudget = FrontendBudget(maximumBytes: 100_000) }

@@ -20,9 +20,12 @@ final class RawPeer: ChannelInboundHandler, @unchecked Sendable {
     var answer: (@Sendable (Hello) -> [UInt8])?
 
     /// Connects to a transport.
-    static func dial(_ address: Address) async throws -> RawPeer {
+    static func dial(_ address: Address, from own: String? = nil) async throws -> RawPeer {
         let peer = RawPeer()
-        _ = try await ClientBootstrap(group: testLoop).connectTimeout(.minutes(5))
+        var bootstrap = ClientBootstrap(group: testLoop).connectTimeout(.minutes(5))
+        if let own { bootstrap = bootstrap.bind(to: try SocketAddress(ipAddress: own, port: 0)) }
+        _ =
+            try await bootstrap
             .channelInitializer { $0.pipeline.addHandler(peer) }
             .connect(host: address.host, port: address.port).get()
         return peer
