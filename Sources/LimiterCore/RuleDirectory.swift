@@ -12,19 +12,16 @@ public final class RuleDirectory: Sendable {
         /// The hash's state after the rule's name.
         var prefix: SipState
         var version: UInt64
-        var terms: BucketTerms
-        var burst: Int64
-        var maximumWait: Int64
-        var onIsolation: OnIsolation
-        var isShadow: Bool
         var hasOverrides: Bool
         /// The index of this rule's trial rule; -1 if there is none.
         var trial: Int32 = -1
-        /// Whether its requests are reported to watchers.
-        var isWatched = false
     }
 
-    private typealias Overrides = [UInt64: (key: [UInt8], terms: BucketTerms, burst: Int64)]
+    /// A key's own limit, by the keyed hash of the key. `template` is an index into ``templates``.
+    private typealias Overrides = [UInt64: (key: [UInt8], template: Int)]
+
+    /// What is different for each key. It fits into registers, which a whole ``RequestedBucket`` does not.
+    @usableFromInline typealias Location = (template: Int, range: RangeID, id: BucketID)
 
     public let hash: KeyedHash
     /// The drift bound of this cluster's clocks.
@@ -36,7 +33,9 @@ public final class RuleDirectory: Sendable {
     /// Whether any rule has changed. If not, no bucket has predecessors.
     let remembersVersions: Bool
     private let compiled: [Compiled]
-    /// For each rule, by the keyed hash of the key. The key itself is compared on a hit.
+    /// A bucket for each rule, and then for each override. Only its range and its identity are missing.
+    @usableFromInline let templates: [RequestedBucket]
+    /// For each rule. The key itself is compared on a hit.
     private let overrides: [Overrides]
     /// All names, one after the other.
     private let names: [UInt8]
@@ -63,32 +62,28 @@ public final class RuleDirectory: Sendable {
         var compiled: [Compiled] = []
         var overrides: [Overrides] = []
         var names: [UInt8] = []
-        for versioned in self.rules {
-            let rule = versioned.rule
-            let name = Array(rule.name.utf8)
+        var templates = self.rules.enumerated().map { RuleDirectory.template(of: $1, at: $0, limit: $1.rule.limit) }
+        for (i, versioned) in self.rules.enumerated() {
+            let name = Array(versioned.rule.name.utf8)
             let seed = hash.seed(ofRule: name.span.bytes)
             var byKey: Overrides = [:]
-            for override in rule.overrides {
+            for override in versioned.rule.overrides {
                 let key = Array(override.key.utf8)
-                byKey[hash.hash(rule: seed, key: key.span.bytes)] = (
-                    key, RuleDirectory.terms(override.limit, rule), override.limit.burst
-                )
+                byKey[hash.hash(rule: seed, key: key.span.bytes)] = (key, templates.count)
+                templates.append(RuleDirectory.template(of: versioned, at: i, limit: override.limit))
             }
             compiled.append(
                 Compiled(
-                    nameHash: RuleDirectory.nameHash(name.span.bytes), nameStart: Int32(names.count),
-                    nameCount: Int32(name.count), prefix: hash.prefix(ofRule: seed), version: versioned.version,
-                    terms: RuleDirectory.terms(rule.limit, rule), burst: rule.limit.burst,
-                    maximumWait: rule.maximumWait,
-                    onIsolation: rule.onIsolation, isShadow: rule.shadow,
-                    hasOverrides: !byKey.isEmpty))
+                    nameHash: templates[i].ruleHash, nameStart: Int32(names.count), nameCount: Int32(name.count),
+                    prefix: hash.prefix(ofRule: seed), version: versioned.version, hasOverrides: !byKey.isEmpty))
             overrides.append(byKey)
             names += name
         }
         for (i, versioned) in self.rules.enumerated() {
             guard let tried = versioned.rule.tries, let at = self.rules.place(ofRule: tried) else { continue }
-            (compiled[at].trial, compiled[at].isWatched) = (Int32(i), true)
+            compiled[at].trial = Int32(i)
         }
+        self.templates = RuleDirectory.watch(templates, compiled, isRecorded: false)
         var size = 8
         while size < compiled.count * 2 { size *= 2 }
         var cells = [Int32](repeating: 0, count: size)
@@ -112,18 +107,36 @@ public final class RuleDirectory: Sendable {
         (hash, drift, rules, domains) = (other.hash, other.drift, other.rules, other.domains)
         (remembersVersions, overrides, names) = (other.remembersVersions, other.overrides, other.names)
         (cells, mask, adHocPrefix) = (other.cells, other.mask, other.adHocPrefix)
-        compiled = other.compiled.map { rule in
-            var rule = rule
-            rule.isWatched = isRecorded || rule.trial >= 0
-            return rule
-        }
+        compiled = other.compiled
+        templates = RuleDirectory.watch(other.templates, other.compiled, isRecorded: isRecorded)
         self.isRecorded = isRecorded
     }
 
-    /// The terms of a rule's bucket with the rule's own limit, or with that of an override.
-    private static func terms(_ limit: Limit, _ rule: Rule) -> BucketTerms {
+    /// A rule's bucket with the rule's own limit, or with that of an override.
+    private static func template(of versioned: VersionedRule, at index: Int, limit: Limit) -> RequestedBucket {
+        let (rule, name) = (versioned.rule, Array(versioned.rule.name.utf8))
         // A rule is refused where its burst cannot be divided.
-        BucketTerms(limit, isExact: rule.exact, criticalReserve: limit.part(percent: rule.reserveForCritical) ?? 0)
+        let reserve = limit.part(percent: rule.reserveForCritical) ?? 0
+        let terms = BucketTerms(limit, isExact: rule.exact, criticalReserve: reserve)
+        var bucket = RequestedBucket(id: .none, range: RangeID(0), terms: terms, burst: limit.burst)
+        bucket.maximumWait = rule.maximumWait
+        bucket.onIsolation = rule.onIsolation
+        bucket.isShadow = rule.shadow
+        bucket.ruleIndex = Int32(index)
+        bucket.ruleHash = nameHash(name.span.bytes)
+        bucket.ruleVersion = versioned.version
+        return bucket
+    }
+
+    /// Marks the templates whose requests are reported to watchers.
+    private static func watch(_ templates: [RequestedBucket], _ rules: [Compiled], isRecorded: Bool)
+        -> [RequestedBucket]
+    {
+        templates.map { template in
+            var template = template
+            template.isWatched = isRecorded || rules[Int(template.ruleIndex)].trial >= 0
+            return template
+        }
     }
 
     /// A fast hash to find a rule by its name. It needs no secret, since only those who may set rules choose the names.
@@ -147,15 +160,42 @@ public final class RuleDirectory: Sendable {
     }
 
     /// The bucket of `key` under the rule called `name`, or nil if there is no such rule.
+    @inlinable @inline(__always)
     public func bucket(rule name: RawSpan, key: RawSpan) -> RequestedBucket? {
+        let location = locate(rule: name, key: key)
+        return location.template < 0 ? nil : bucket(at: location)
+    }
+
+    @inlinable @inline(__always)
+    func bucket(at location: Location) -> RequestedBucket {
+        var bucket = templates[location.template]
+        (bucket.range, bucket.id) = (location.range, location.id)
+        return bucket
+    }
+
+    /// Its `template` is -1 if there is no such rule.
+    @usableFromInline
+    func locate(rule name: RawSpan, key: RawSpan) -> Location {
+        guard let index = index(ofRule: name) else { return (-1, RangeID(0), .none) }
+        return locate(ruleIndex: index, key: key)
+    }
+
+    /// Up to this many rules are compared one by one.
+    private static var fewRules: Int { 8 }
+
+    @inline(__always)
+    private func index(ofRule name: RawSpan) -> Int? {
+        // The processor guesses the result of a comparison and hashes the key meanwhile. For a hash it has to wait.
+        if compiled.count <= RuleDirectory.fewRules {
+            for index in compiled.indices where isName(name, ofRule: index) { return index }
+            return nil
+        }
         guard name.byteCount <= Rule.maximumNameLength else { return nil }
         let nameHash = RuleDirectory.nameHash(name)
         var at = Int(truncatingIfNeeded: nameHash) & mask
         while cells[at] != 0 {
             let index = Int(cells[at]) &- 1
-            if compiled[index].nameHash == nameHash, isName(name, ofRule: index) {
-                return bucket(ruleIndex: index, key: key)
-            }
+            if compiled[index].nameHash == nameHash, isName(name, ofRule: index) { return index }
             at = (at &+ 1) & mask
         }
         return nil
@@ -186,38 +226,28 @@ public final class RuleDirectory: Sendable {
     }
 
     @inline(__always)
-    private func bucket(ruleIndex index: Int, key: RawSpan) -> RequestedBucket {
-        var terms = compiled[index].terms
-        var burst = compiled[index].burst
+    private func locate(ruleIndex index: Int, key: RawSpan) -> Location {
+        var template = index
         let hasOverrides = compiled[index].hasOverrides
         let (range, id) = KeyedHash.bucket(
             compiled[index].prefix, key: key,
             identity: (compiled[index].version, 0)
         ) { keyHash in
             if hasOverrides, let override = overrides[index][keyHash], key.hasSameBytes(as: override.key) {
-                terms = override.terms
-                burst = override.burst
+                template = override.template
             }
-            return terms.tolerance
+            return templates[template].terms.tolerance
         }
-        var bucket = RequestedBucket(id: id, range: range, terms: terms, burst: burst)
-        bucket.maximumWait = compiled[index].maximumWait
-        bucket.onIsolation = compiled[index].onIsolation
-        bucket.isShadow = compiled[index].isShadow
-        bucket.isWatched = compiled[index].isWatched
-        bucket.ruleIndex = Int32(index)
-        bucket.ruleHash = compiled[index].nameHash
-        bucket.ruleVersion = compiled[index].version
-        return bucket
+        return (template, range, id)
     }
 
     /// The request's bucket under the trial rule; nil if its rule has no trial.
     func trial(of request: borrowing WatchedRequest) -> RequestedBucket? {
         guard let index = index(of: request.bucket), compiled[index].trial >= 0 else { return nil }
         let trial = Int(compiled[index].trial)
-        var bucket = bucket(ruleIndex: trial, key: request.key.span.bytes).with(request.bucket.priority)
+        var bucket = bucket(at: locate(ruleIndex: trial, key: request.key.span.bytes)).with(request.bucket.priority)
         // Callers may override the rule's wait, and would do the same under the trial rule.
-        if request.maximumWait != compiled[index].maximumWait { bucket.maximumWait = request.maximumWait }
+        if request.maximumWait != templates[index].maximumWait { bucket.maximumWait = request.maximumWait }
         if !bucket.mayWait { bucket.maximumWait = 0 }
         bucket.isWatched = false
         return bucket
@@ -246,7 +276,7 @@ public final class RuleDirectory: Sendable {
 
     /// Whether the bucket's rule counts requests, but never refuses any.
     package func isShadow(_ bucket: RequestedBucket) -> Bool {
-        bucket.ruleIndex >= 0 && index(of: bucket).map { compiled[$0].isShadow } ?? false
+        bucket.ruleIndex >= 0 && index(of: bucket).map { templates[$0].isShadow } ?? false
     }
 
     /// Whether the bucket's rule is a trial rule.

@@ -59,6 +59,17 @@ struct RuleDirectoryTests {
         #expect(directory.bucket(RuleDirectory.adHocName, "k") == nil)
     }
 
+    @Test("a few rules are found in the same way as many", arguments: 1...10)
+    func fewRules(count: Int) throws {
+        let names = (1...11).map { "requests-per-" + String(repeating: "u", count: $0 / 2) + "\($0 % 2)" }
+        let directory = makeDirectory(
+            try names.prefix(count).map { VersionedRule(rule: try Rule(name: $0, limit: limit(1)), version: 1) })
+        for (i, name) in names.enumerated() {
+            #expect(directory.bucket(name, "k").flatMap { directory.ruleName(of: $0) } == (i < count ? name : nil))
+        }
+        #expect(directory.bucket("", "k") == nil)
+    }
+
     @Test("without rules there are only buckets with limits from callers")
     func noRules() throws {
         #expect(makeDirectory([]).bucket("a", "k") == nil)
