@@ -70,6 +70,8 @@ final class NodeDriver: @unchecked Sendable {
     private var recorder: NodeRecorder
     private var isDraining = false
     private var drained: EventLoopPromise<Void>?
+    /// Completes when the last copy of the state is encoded.
+    private var encoding: EventLoopFuture<Void>?
     private var isStopped = false
 
     /// Whether a node that has just started has caught up with the cluster's log.
@@ -170,7 +172,8 @@ final class NodeDriver: @unchecked Sendable {
         for (_, promise) in changes { promise.succeed(.unknown) }
         changes = [:]
         slotCallers.stop()
-        return transport.stop()
+        // Another thread reports to this loop when it has encoded the state, so the loop must still run then.
+        return .andAllComplete([transport.stop()] + (encoding.map { [$0] } ?? []), on: loop)
     }
 
     // MARK: Events
@@ -335,10 +338,10 @@ final class NodeDriver: @unchecked Sendable {
     /// Encodes a copy of the state on another thread, since a large one takes longer than an election.
     private func encode(_ image: StateImage) {
         let bytes = NIOThreadPool.singleton.runIfActive(eventLoop: loop) { image.encoded() }
-        bytes.assumeIsolated().whenSuccess { [self] bytes in
+        encoding = bytes.assumeIsolated().map { [self] bytes in
             runtime.encoded(bytes, through: image.applied)
             finish(SystemClock.now())
-        }
+        }.nonisolated()
     }
 
     private func sendToClients(_ outputs: Outputs) {
