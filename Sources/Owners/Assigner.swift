@@ -38,7 +38,7 @@ public struct Assigner: Sendable {
         var lastHeard: UInt64
         /// The tick at which it was last up to date.
         var caughtUpAt: UInt64
-        /// The tick at which it was heard from again after a silence.
+        /// The tick at which it was last seen to come back from a silence, or to lag.
         var returnedAt: UInt64?
     }
 
@@ -80,7 +80,7 @@ public struct Assigner: Sendable {
     private var settledSince: UInt64 = 0
     private var lastHandOver: UInt64 = 0
 
-    /// How long a node is left out of load balancing after a silence, in detection times.
+    /// How long a node is left out of load balancing after a silence or a lag, in detection times.
     static let detectionsUntilSteady: UInt64 = 5
     /// The maximum number of ranges that move at a time to balance the load.
     static let maximumMoves = 4
@@ -100,7 +100,8 @@ public struct Assigner: Sendable {
     public mutating func heard(_ status: NodeStatus, from node: NodeID) {
         guard var member = members[node] else { return }
         ended.removeAll { $0.node == node }
-        if member.lastHeard + detection <= tick { member.returnedAt = tick }
+        let lags = member.status != nil && member.caughtUpAt + detection <= tick
+        if member.lastHeard + detection <= tick || lags { member.returnedAt = tick }
         // This is its first status, or the first after a silence: its lag is measured from now on.
         if member.status == nil || member.lastHeard + detection <= tick { member.caughtUpAt = tick }
         // A process that is about to stop does not change its mind. An older status that arrives late changes nothing.

@@ -14,6 +14,8 @@ struct AssignerTests {
         /// The status of each node; nil for those that are silent.
         var statuses: [NodeID: NodeStatus] = [:]
         var silent: Set<NodeID> = []
+        /// The nodes that answer, but apply nothing.
+        var lagging: Set<NodeID> = []
         var term: Term = 1
 
         init() {
@@ -39,7 +41,7 @@ struct AssignerTests {
                 for assignment in plan.assignments { statuses[assignment.node]!.served |= assignment.range.bit }
             }
             for node in statuses.keys.sorted() where !silent.contains(node) {
-                statuses[node]!.applied = index
+                if !lagging.contains(node) { statuses[node]!.applied = index }
                 assigner.heard(statuses[node]!, from: node)
             }
             return plan
@@ -137,6 +139,23 @@ struct AssignerTests {
             }
             #expect(Set(leader.tick().assignments.map(\.range)) == Set(RangeMask(mine)))
         }
+    }
+
+    /// Found by `simulate run --seed 1226090253 --profile all`: two nodes got ranges and lost them again and again.
+    @Test("A node that has lagged gets ranges only after it has kept up for a while")
+    func caughtUp() {
+        var leader = Leader()
+        let node = NodeID(3)
+        leader.lagging = [node]
+        leader.index += 1
+        for _ in 0..<40 { _ = leader.tick() }
+        #expect(leader.served(by: node) == 0)
+        leader.lagging = []
+        leader.statuses[node]!.served = 0
+        for _ in 0..<leader.assigner.detection * Assigner.detectionsUntilSteady {
+            #expect(leader.tick().handOvers.isEmpty)
+        }
+        #expect(!leader.tick().handOvers.isEmpty)
     }
 
     @Test("A node that is heard after all keeps its ranges")
