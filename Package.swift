@@ -52,7 +52,8 @@ func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
 
 /// The standard library only.
 let ring0: [Target] = [
-    library("Basics"),
+    // The standard library has no function for a prefetch.
+    .target(name: "Basics", swiftSettings: settings + [.enableExperimentalFeature("BuiltinModule")]),
     library("Descriptors", ["Basics"]),
     library("LimiterCore", ["Basics", "Descriptors"]),
     library("Raft", ["Basics"]),
@@ -266,7 +267,7 @@ let testTargets: [Target] = [
     tests("ObservationsTests", ["Basics", "LimiterCore", "Observations", "TestSupport"]),
     tests("QuotasTests", ["Basics", "LimiterCore", "Quotas", "TestSupport"]),
     tests("RESPTests", ["Basics", "LimiterCore", "RESP", "TestSupport"]),
-    tests("FrontendBudgetTests", ["FrontendBudget", "TestSupport", nioCore, nioEmbedded]),
+    tests("FrontendBudgetTests", ["FrontendBudget", "LimiterCore", "TestSupport", nioCore, nioEmbedded]),
     tests(
         "RESPFrontendTests",
         [

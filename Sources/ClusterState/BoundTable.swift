@@ -25,6 +25,8 @@ package struct BoundTable: ~Copyable {
         return max(AxisTime(ns: table[at]), floor)
     }
 
+    package func prefetch(_ id: BucketID) { table.prefetch(id) }
+
     /// Raises a bucket's bound. Bounds up to `axis` are no longer needed: nobody can hand out anything before it.
     mutating func raise(_ id: BucketID, to time: AxisTime, axis: AxisTime) {
         if let at = table.find(id) {

@@ -4,7 +4,7 @@ import Synchronization
 
 /// Carries requests and decisions between the connections of one event loop and the runtime.
 ///
-/// All requests of one turn of the event loop are submitted as one batch. Decisions arrive on any thread, and wake the
+/// The requests of one turn of the event loop are submitted in batches. Decisions arrive on any thread, and wake the
 /// event loop once for a batch. A front end overrides ``receive(_:)``.
 ///
 /// `@unchecked Sendable`: a lock protects ``inbox``. The other mutable properties, including those of subclasses, are
@@ -15,24 +15,26 @@ open class LoopMailbox: DecisionSink, @unchecked Sendable {
     private final let inbox = Mutex<[(number: UInt64, decision: Decision)]>([])
     private final var outbox: [PendingRequest] = []
 
+    /// This many requests do not wait for the end of the turn. So the runtime works while the front end still reads.
+    package static let fullBatch = 128
+
     public init(eventLoop: any EventLoop, handler: any PendingRequestHandler) {
         self.eventLoop = eventLoop
         self.handler = handler
     }
 
-    /// Takes the requests of a connection. At the end of this turn of the event loop, they are submitted with those of
-    /// others.
+    /// Takes the requests of a connection. They are submitted with those of others, at the latest at the end of this
+    /// turn of the event loop.
     public final func submit(_ requests: [PendingRequest]) {
         eventLoop.preconditionInEventLoop()
         guard !requests.isEmpty else { return }
         if outbox.isEmpty { eventLoop.execute { self.flush() } }
         outbox.append(contentsOf: requests)
+        if outbox.count >= LoopMailbox.fullBatch { flush() }
     }
 
     private final func flush() {
-        let batch = outbox
-        outbox = []
-        handler.submit(batch, to: self)
+        if !outbox.isEmpty { handler.submit(outbox.takeAll(), to: self) }
     }
 
     public final func deliver(_ decisions: [(number: UInt64, decision: Decision)]) {

@@ -70,11 +70,10 @@ extension Holder {
         var items: [ReportItem] = []
         let taken = roomForKeys(in: conversations[i].queue, maximumCount: Report.maximumItems / 2)
         // Grouped by bucket, so that equal requests for one bucket get consecutive tickets and travel as one group.
-        var order = Array(conversations[i].queue.prefix(taken))
-        conversations[i].queue.removeFirst(taken)
-        if taken > 1 { order = order.groupedByBucket() }
+        defer { conversations[i].queue.removeFirst(taken) }
         items.reserveCapacity(taken)
-        for var waiting in order {
+        for k in conversations[i].queue.placesByBucket(ofFirst: taken) {
+            var waiting = conversations[i].queue[k]
             let ticket = nextTicket
             nextTicket += 1
             waiting.askedOf = conversations[i].tenant
@@ -196,13 +195,13 @@ extension ReportItem {
 }
 
 extension [Holder.Waiting] {
-    /// The same requests, grouped by bucket, critical ones first. Otherwise they keep their order.
-    func groupedByBucket() -> [Holder.Waiting] {
+    /// The places of the first requests, grouped by bucket, critical ones first. Otherwise they keep their order.
+    func placesByBucket(ofFirst count: Int) -> [Int] {
         // Requests are large, so only their keys are sorted.
-        let keys = indices.map { i in
+        let keys = (0..<count).map { i in
             let id = self[i].request.bucket.id
             return (id.high, id.low, self[i].request.bucket.priority == .critical ? 0 : 1, place: i)
         }
-        return keys.sorted { $0 < $1 }.map { self[$0.place] }
+        return keys.sorted { $0 < $1 }.map(\.place)
     }
 }

@@ -4,6 +4,12 @@ public import LimiterCore
 // Requests that the table could not decide, on their way to an owner and to their decision.
 
 extension Holder {
+    /// Takes requests that the table could not decide.
+    public mutating func submit(_ requests: [PendingRequest], sink: Int, now: ClockTime) {
+        for i in requests.indices { keys.prefetch(requests[i].bucket.id) }
+        for request in requests { submit(request, sink: sink, now: now) }
+    }
+
     /// Takes a request that the table could not decide.
     public mutating func submit(_ request: PendingRequest, sink: Int, now: ClockTime) {
         counters.requests += 1

@@ -24,10 +24,9 @@ extension Holder {
     /// Returns the requests that must wait for the next report, because their settlements need a reading of the axis.
     mutating func settleAhead(_ i: Int, store: some AllowanceStore, now: ClockTime) -> [Waiting] {
         var unread: Set<BucketID> = []
-        let next = conversations[i].queue.prefix(Report.maximumItems / 2).filter {
-            $0.request.cost == 0 || $0.request.gathers || $0.request.purpose == .giveBack
-        }
-        for waiting in next where !waiting.wasHeldBack {
+        for k in conversations[i].queue.indices.prefix(Report.maximumItems / 2)
+        where conversations[i].queue[k].followsSettlements {
+            let waiting = conversations[i].queue[k]
             let (id, range) = (waiting.request.bucket.id, waiting.request.bucket.range)
             for settled in store.withTable(for: id, { $0.takeSettled() }) { settle(settled, now: now) }
             if waiting.request.purpose == .giveBack { settleSpent(of: id, returnsRest: true, store: store, now: now) }
@@ -109,5 +108,12 @@ extension Holder {
                     start: isWhole ? settled.span.start : rest.start, end: rest.end, used: isWhole ? settled.used : 0))
             items[place].settlement = settlement
         }
+    }
+}
+
+extension Holder.Waiting {
+    /// Whether the owner should hear of its bucket's ended reservations first.
+    fileprivate var followsSettlements: Bool {
+        !wasHeldBack && (request.cost == 0 || request.gathers || request.purpose == .giveBack)
     }
 }

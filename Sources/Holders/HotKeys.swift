@@ -1,3 +1,4 @@
+import Basics
 import LimiterCore
 
 /// The busiest keys of a holder, with their demand.
@@ -7,19 +8,20 @@ import LimiterCore
 /// busy keys would often share it.
 struct HotKeys {
     struct Entry {
-        var bucket: RequestedBucket
+        // Each quiet key reads the first seven fields of two entries, so they are together.
         var key: [UInt8]
         /// The demand relative to the refill rate: at 1, tokens are requested as fast as they refill.
-        var demand: Double
+        var demand: Double = 0
         /// The virtual time asked for since ``updatedAt``.
         var asked: Amount
         var updatedAt: ClockTime
         /// Decisions in the current second, and rates in the last one.
         var windowStart: ClockTime
-        var admitted: Amount
-        var refused: Amount
-        var admittedPerSecond: Double
-        var refusedPerSecond: Double
+        var refused = Amount.zero
+        var refusedPerSecond: Double = 0
+        var admitted = Amount.zero
+        var admittedPerSecond: Double = 0
+        var bucket: RequestedBucket
         /// The bucket's time to refill according to the last verdict, and when that verdict arrived.
         var refill: (time: Int64, since: ClockTime)
         /// The total weight of the node's hungry clients, and when it was reported.
@@ -89,6 +91,19 @@ struct HotKeys {
         return ids[first] == id ? first : ids[first ^ 1] == id ? first ^ 1 : nil
     }
 
+    /// Makes a later ``ask(_:key:asked:now:)`` faster.
+    func prefetch(_ id: BucketID) {
+        let first = cell(id) & ~1
+        ids.withUnsafeBufferPointer { UnsafeRawPointer($0.baseAddress! + first).prefetch() }
+        entries.withUnsafeBufferPointer { entries in
+            for cell in first...first + 1 {
+                let entry = UnsafeRawPointer(entries.baseAddress! + cell)
+                entry.prefetch()
+                (entry + 55).prefetch()
+            }
+        }
+    }
+
     /// The place for a new key: a free one, or else that of the key that has been idle longer; nil if both are busy.
     private func room(for id: BucketID, now: ClockTime) -> Int? {
         let first = cell(id)
@@ -135,8 +150,7 @@ struct HotKeys {
         let longAgo = now + -2 * HotKeys.hungerLasts
         ids[cell] = bucket.id
         entries[cell] = Entry(
-            bucket: bucket.with(.normal), key: key, demand: 0, asked: Amount(asked), updatedAt: now, windowStart: now,
-            admitted: .zero, refused: .zero, admittedPerSecond: 0, refusedPerSecond: 0,
+            key: key, asked: Amount(asked), updatedAt: now, windowStart: now, bucket: bucket.with(.normal),
             refill: (0, now), weighedAt: longAgo, refusedAt: longAgo)
     }
 

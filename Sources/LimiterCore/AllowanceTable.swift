@@ -98,9 +98,10 @@ public struct AllowanceTable: ~Copyable, Sendable {
     /// reservations stay with this holder.
     public static let maximumSettled = 1_024
 
-    /// An empty shard for at most `capacity` buckets. It allocates all its memory now.
+    /// An empty shard for at most `capacity` buckets. Its records get more memory as they are installed, never during a
+    /// decision. A small table stays in the processor's cache, where a quiet key learns quickly that it has no record.
     public init(capacity: Int) {
-        table = KeyedTable(capacity: capacity, reserved: capacity)
+        table = KeyedTable(capacity: capacity)
         let extraCount = min(Int(UInt16.max) - 1, max(8, capacity / 4))
         extras = (0..<extraCount).map { i in
             ExtraSpan(start: 0, end: 0, base: 0, tag: 0, next: i + 1 < extraCount ? UInt16(i + 2) : 0)

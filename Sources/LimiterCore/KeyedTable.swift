@@ -1,9 +1,11 @@
+public import Basics
+
 /// A hash table of bounded capacity from bucket identities to small plain values.
 ///
 /// Open addressing with linear probing and backward-shift removal: there are no tombstones, and most look-ups touch one
 /// cache line. The keys are keyed hashes already and are used as they are. It holds at most `capacity` values at a load
-/// of three quarters. The caller chooses whether the memory is allocated at once or by doubling, and what happens when
-/// the table is full (see ``sweep(_:removing:)``).
+/// of three quarters. It grows by doubling. The caller chooses what happens when the table is full (see
+/// ``sweep(_:removing:)``).
 public struct KeyedTable<Value: BitwiseCopyable>: ~Copyable {
     @usableFromInline
     struct Cell {
@@ -29,22 +31,15 @@ public struct KeyedTable<Value: BitwiseCopyable>: ~Copyable {
     /// How many values fit.
     public let capacity: Int
 
-    /// An empty table for up to `capacity` values (at least 1). It preallocates room for `reserved` of them.
-    public init(capacity: Int, reserved: Int = 0) {
+    /// An empty table for up to `capacity` values (at least 1).
+    public init(capacity: Int) {
         precondition(capacity >= 1, "a table needs room for at least one value")
         self.capacity = capacity
-        let size = KeyedTable.cellCount(for: min(capacity, max(reserved, 6)))
-        mask = size - 1
-        cells = KeyedTable.emptyCells(size)
+        mask = 7
+        cells = KeyedTable.emptyCells(mask + 1)
     }
 
     deinit { UnsafeMutableRawPointer(cells).deallocate() }
-
-    private static func cellCount(for values: Int) -> Int {
-        var size = 8
-        while size / 4 * 3 < values { size *= 2 }
-        return size
-    }
 
     @usableFromInline
     static func emptyCells(_ size: Int) -> UnsafeMutablePointer<Cell> {
@@ -69,6 +64,14 @@ public struct KeyedTable<Value: BitwiseCopyable>: ~Copyable {
             if there.high == 0 { return nil }
             i = (i &+ 1) & mask
         }
+    }
+
+    /// Makes a later ``find(_:)`` faster.
+    @inlinable @inline(__always)
+    public func prefetch(_ id: BucketID) {
+        let cell = UnsafeRawPointer(cells + home(id))
+        cell.prefetch()
+        (cell + 64).prefetch()
     }
 
     /// The value at a position that ``find(_:)`` or ``insert(_:_:)`` returned.

@@ -188,7 +188,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// caller.
     public mutating func submit(_ requests: [PendingRequest], sink: Int, now: ClockTime) {
         precondition(sink >= 0, "sinks count from 0: \(Holder.clientSink) is the lender's")
-        for request in requests { holder.submit(request, sink: sink, now: now) }
+        holder.submit(requests, sink: sink, now: now)
     }
 
     /// Takes a caller's request for a slot, or about one. Its answer will have the same number.

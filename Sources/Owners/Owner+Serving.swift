@@ -23,6 +23,10 @@ extension Owner {
         var seenRanges: UInt64 = 0
         var items: [AnswerItem] = []
         items.reserveCapacity(report.items.count)
+        for i in report.items.indices {
+            tenures[report.items[i].range].buckets.prefetch(report.items[i].id)
+            state[report.items[i].range].bounds.prefetch(report.items[i].id)
+        }
         for var item in report.items {
             guard tenures[item.range].phase == .serving else {
                 for group in item.waiting { give(Verdict(.notOwner, for: group), to: report.conversation) }

@@ -13,28 +13,26 @@ struct KeyedTableTests {
     @Test(
         "a table accepts as many values as fit, and no more", arguments: [1, 2, 5, 6, 7, 12, 13, 100, 1000])
     func capacity(_ capacity: Int) {
-        for reserved in [0, capacity] {
-            var table = KeyedTable<Int64>(capacity: capacity, reserved: reserved)
-            for i in 0..<capacity {
-                #expect(table.isFull == false)
-                #expect(table.insert(id(home: i * 7, serial: i), Int64(i)) != nil)
-            }
-            table.checkInvariants()
-            #expect(table.isFull == true)
-            #expect(table.count == capacity)
-            #expect(table.insert(id(home: 3, serial: capacity), 0) == nil)
-            #expect(table.find(id(home: 3, serial: capacity)) == nil)
-            for i in 0..<capacity { #expect(table.find(id(home: i * 7, serial: i)).map { table[$0] } == Int64(i)) }
-            let first = table.find(id(home: 0, serial: 0))
-            if let first { table.remove(at: first) }
+        var table = KeyedTable<Int64>(capacity: capacity)
+        for i in 0..<capacity {
             #expect(table.isFull == false)
-            #expect(table.find(id(home: 0, serial: 0)) == nil)
-            #expect(table.insert(id(home: 3, serial: capacity), 5) != nil)
-            table.checkInvariants()
-            table.removeAll()
-            table.checkInvariants()
-            #expect(table.count == 0 && table.find(id(home: 3, serial: capacity)) == nil)
+            #expect(table.insert(id(home: i * 7, serial: i), Int64(i)) != nil)
         }
+        table.checkInvariants()
+        #expect(table.isFull == true)
+        #expect(table.count == capacity)
+        #expect(table.insert(id(home: 3, serial: capacity), 0) == nil)
+        #expect(table.find(id(home: 3, serial: capacity)) == nil)
+        for i in 0..<capacity { #expect(table.find(id(home: i * 7, serial: i)).map { table[$0] } == Int64(i)) }
+        let first = table.find(id(home: 0, serial: 0))
+        if let first { table.remove(at: first) }
+        #expect(table.isFull == false)
+        #expect(table.find(id(home: 0, serial: 0)) == nil)
+        #expect(table.insert(id(home: 3, serial: capacity), 5) != nil)
+        table.checkInvariants()
+        table.removeAll()
+        table.checkInvariants()
+        #expect(table.count == 0 && table.find(id(home: 3, serial: capacity)) == nil)
     }
 
     /// How identities are drawn: far apart, or by an adversary who knows the table's layout but not how to make equal
@@ -57,7 +55,7 @@ struct KeyedTableTests {
     func twin(layout: Layout, seed: UInt64) {
         var random = SplitMix64(seed: seed)
         let capacity = random.pick([1, 3, 6, 20, 96, 200])
-        var table = KeyedTable<Int64>(capacity: capacity, reserved: random.chance(oneIn: 2) ? capacity : 0)
+        var table = KeyedTable<Int64>(capacity: capacity)
         var twin: [BucketID: Int64] = [:]
         for step in 0..<1500 {
             let id = KeyedTableTests.draw(layout, &random)
@@ -119,7 +117,7 @@ struct KeyedTableTests {
     func handWraps() {
         var random = SplitMix64(seed: 3)
         for _ in 0..<200 {
-            var table = KeyedTable<Int64>(capacity: 48, reserved: 48)  // 64 slots
+            var table = KeyedTable<Int64>(capacity: 48)  // 64 slots
             for i in 0..<48 { _ = table.insert(id(home: random.pick([0, 60, 62, 63]), serial: i), Int64(i % 2)) }
             for _ in 0..<random.below(64) { _ = table.sweep(1) { _, _ in false } }
             for _ in 0..<16 { _ = table.sweep(4) { _, value in value == 1 } }

@@ -27,7 +27,7 @@ import Testing
     ]
 
     /// Modules that come with the toolchain.
-    static let standardLibrary: Set<String> = ["Swift", "Synchronization"]
+    static let standardLibrary: Set<String> = ["Builtin", "Swift", "Synchronization"]
 
     static func ring(of module: String) -> Int? { rings.firstIndex { $0.contains(module) } }
 
