@@ -19,8 +19,8 @@ public final class TLSIdentity: Sendable {
         /// What the files contained.
         var source: Source
         var contexts: Contexts
-        /// What they contained when they were last read, so that a problem is reported only once.
-        var lastRead: Source?
+        /// The last contents that could not be used, so that their problem is reported only once.
+        var rejected: Source?
     }
 
     private struct Source: Equatable {
@@ -72,15 +72,11 @@ public final class TLSIdentity: Sendable {
     ///
     /// - Parameter host: where the other nodes reach this one.
     public func reload(host: String, now: Date = Date()) async -> Change {
+        // Outside the lock: event loops take it for each new connection, and a disk may hang.
+        let source: Source
+        do { source = try Self.read(files) } catch { return .unusable(error) }
+        guard source != state.withLock({ $0.source }) else { return .none }
         do throws(InvalidCertificate) {
-            // Outside the lock: event loops take it for each new connection, and a disk may hang.
-            let source = try Self.read(files)
-            let isNew = state.withLock { state in
-                defer { state.lastRead = source }
-                return source != state.source && source != state.lastRead
-            }
-            // The certificate and its key cannot be replaced at the same instant, so a good pair may follow a mismatch.
-            guard isNew else { return .none }
             let new = try Self.contexts(source, files, relayKey, now)
             // Only a working certificate is worth keeping.
             if let fault = await new.relays?.ownFault(at: host), await contexts.relays?.ownFault(at: host) == nil {
@@ -89,7 +85,11 @@ public final class TLSIdentity: Sendable {
             state.withLock { $0 = State(source: source, contexts: new) }
             return .replaced(expires: new.expires)
         } catch {
-            return .unusable(error)
+            // The same files are tried again next time, because a certificate may not be valid yet.
+            return state.withLock { state in
+                defer { state.rejected = source }
+                return state.rejected == source ? .none : .unusable(error)
+            }
         }
     }
 

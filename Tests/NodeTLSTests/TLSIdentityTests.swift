@@ -87,6 +87,18 @@ final class TLSIdentityTests {
         }
     }
 
+    @Test("Files that were refused are tried again, since time passes")
+    func laterRenewal() async throws {
+        let identity = try TLSIdentity(try files(authority.make()))
+        _ = try files(authority.make(lasting: 3_600))
+        let wrongTime = Date() + 7_200
+        guard case .unusable = await identity.reload(host: "localhost", now: wrongTime) else {
+            return #expect(Bool(false), "the certificate is not valid at that time")
+        }
+        #expect(await identity.reload(host: "localhost", now: wrongTime) == .none)
+        #expect(await identity.reload(host: "localhost") == .replaced(expires: identity.expires))
+    }
+
     @Test("A certificate covers its names, with a star for one label, and its addresses")
     func names() {
         let star = CertificateName.host("*.example.org")
