@@ -48,7 +48,7 @@ final class ClientLink {
     var ownBytes: Int { output.ownBytes + ownBytesInChannel }
 
     /// Reports how much memory the client uses. False if the node does not have that much.
-    func updateShare(evict: () -> @Sendable () -> Void) -> Bool {
+    func updateAllotment(evict: () -> @Sendable () -> Void) -> Bool {
         allotment.hold(unfinishedBytes + ownBytes, evict: evict)
     }
 

@@ -12,7 +12,7 @@ package struct FrameDecoder {
 
     /// The capacity that an empty buffer keeps between reads, in bytes. It is small, since there may be many strangers
     /// and embedded clients.
-    package var retainedCapacity = 16 << 10
+    package var retainedCapacity = 2 << 10
 
     package init(maximumFrameBytes: Int) {
         self.maximumFrameBytes = maximumFrameBytes
@@ -52,7 +52,7 @@ package struct FrameDecoder {
 
     /// Drops the frames that were returned. If somebody still holds a slice of them, the array moves to a new buffer by
     /// itself.
-    private mutating func reclaim() {
+    package mutating func reclaim() {
         guard position > 0 else { return }
         if position < bytes.count {
             bytes.removeSubrange(..<position)

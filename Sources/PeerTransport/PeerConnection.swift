@@ -213,8 +213,9 @@ final class PeerConnection: ChannelInboundHandler {
         switch state {
         case .established(let peer): peer.statistics.bytesReceived += UInt64(buffer.readableBytes)
         case .client(let client):
+            decoder.reclaim()
             client.unfinishedBytes = decoder.buffered
-            transport.updateShare(of: client)
+            transport.updateAllotment(of: client)
         default: break
         }
     }

@@ -27,7 +27,7 @@ extension PeerTransport {
         }
         client.queue(message, sharing: rest)
         totals.clientMessagesSent += 1
-        updateShare(of: client)
+        updateAllotment(of: client)
         guard !client.isDirty else { return }
         client.isDirty = true
         dirtyClients.append(client)
@@ -119,9 +119,9 @@ extension PeerTransport {
 
     /// Counts the memory that a client uses. If the node is short of memory, the client that uses the most is
     /// disconnected.
-    func updateShare(of client: ClientLink) {
+    func updateAllotment(of client: ClientLink) {
         let id = client.id
-        let isGranted = client.updateShare {
+        let isGranted = client.updateAllotment {
             let bound = NIOLoopBound(self, eventLoop: loop)
             // Another connection needs the memory, perhaps on another thread.
             return { [loop] in loop.execute { bound.value.evict(id) } }

@@ -31,6 +31,10 @@ extension PeerTransport {
             .childChannelOption(.writeBufferWaterMark, value: .init(low: 1, high: 1))
             .childChannelInitializer { channel in
                 Self.hastenRetransmission(channel)
+                // There may be a thousand clients, so each keeps only a small buffer.
+                do { if audience == .clients { try ReadBuffers.use(for: channel, keptBytes: 1 << 10) } } catch {
+                    return channel.eventLoop.makeFailedFuture(error)
+                }
                 return bound.value.initialise(accepted: channel, from: audience)
             }
         for (option, value) in socketOptions { bootstrap = bootstrap.childChannelOption(option, value: value) }

@@ -111,7 +111,7 @@ extension PeerTransport {
     func drained(_ client: ClientLink) {
         guard !isInCall else { return }
         inCall { client.drained() }
-        updateShare(of: client)
+        updateAllotment(of: client)
     }
 
     func drained(_ peer: Peer) {

@@ -314,7 +314,7 @@ public final class PeerTransport {
             for client in dirtyClients {
                 client.isDirty = false
                 client.write()
-                updateShare(of: client)
+                updateAllotment(of: client)
             }
             dirtyClients.removeAll(keepingCapacity: true)
             for peer in dirty {

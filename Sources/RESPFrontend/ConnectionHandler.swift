@@ -209,7 +209,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
             // Sending may have found the connection closed.
             if isInputClosed || self.context == nil { withdrawSlots() }
         }
-        if !holdShare(context) { return evict() }
+        if !holdAllotment(context) { return evict() }
         if isInputClosed, !isStalled { session.end() }
         if session.isEnding, session.isSettled { close(context) }
         if isReadWanted, !isStalled, isWritable {
@@ -249,7 +249,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
     // MARK: Memory
 
     /// Reports to the budget how many bytes the node holds for this client. False if it is too much.
-    private func holdShare(_ context: ChannelHandlerContext) -> Bool {
+    private func holdAllotment(_ context: ChannelHandlerContext) -> Bool {
         var held = input.readableBytes + session.heldBytes
         // A writable channel holds less than its watermark. Asking it each time would slow down every command.
         if !isWritable { held += (try? context.channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0 }

@@ -16,6 +16,8 @@ extension IntegrationTests {
                     ("HTTP", node.httpPort, Array(get.utf8), #""ok"}"#),
                     // The message that says OK.
                     ("gRPC", node.grpcPort, Self.call, "\u{8}\u{1}\u{12}"),
+                    // The frame that welcomes it.
+                    ("embedded clients", node.clientPort, Self.greeting, "\u{0}\u{7}"),
                 ] {
                     // The first ones fill the gaps in the heap, and pay for what is needed only once.
                     let sizes = try (0..<6).map { _ in
@@ -37,6 +39,12 @@ extension IntegrationTests {
                 }
                 withExtendedLifetime(sockets) {}
             }
+        }
+
+        /// The hello of an embedded client without a name or a token, and 15 KB of probes.
+        private static var greeting: [UInt8] {
+            let hello = [6] + Array("MILLRACE".utf8) + [2, 0] + [UInt8](repeating: 0, count: 8)
+            return [UInt8(hello.count), 0, 0, 0] + hello + repeatElement([1, 0, 0, 0, 5], count: 3_000).joined()
         }
 
         /// The beginning of an HTTP/2 connection, and a call of `ShouldRateLimit`.
