@@ -298,7 +298,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         case .refused(.tooManyUncommittedBytes):
             complete(number, .notProposed("too many changes are in progress: try again in a moment"))
         case .refused(.tooLarge):
-            complete(number, .notProposed("the change is larger than a log entry may be: apply it in parts"))
+            complete(number, .refused("the change is larger than a log entry may be: apply it in parts"))
         }
         return number
     }

@@ -44,7 +44,7 @@ public struct Completion: Equatable, Sendable {
     public enum Result: Equatable, Sendable {
         /// The change was committed and applied at this index.
         case applied(LogIndex)
-        /// The change was committed but refused for this reason. Nothing changed.
+        /// The change was refused for this reason, and trying again will not help. Nothing changed.
         case refused(String)
         /// The change was not proposed, because there is no leader or there are too many proposals. Try again.
         case notProposed(String)
