@@ -10,8 +10,8 @@ package struct FrameDecoder {
     /// Where the next frame starts.
     private var position = 0
 
-    /// The capacity that an empty buffer keeps between reads, in bytes. It is small, since there may be many strangers
-    /// and embedded clients.
+    /// The capacity that a nearly empty buffer keeps between reads, in bytes. It is small, since there may be many
+    /// strangers and embedded clients.
     package var retainedCapacity = 2 << 10
 
     package init(maximumFrameBytes: Int) {
@@ -54,12 +54,11 @@ package struct FrameDecoder {
     /// itself.
     package mutating func reclaim() {
         guard position > 0 else { return }
-        if position < bytes.count {
-            bytes.removeSubrange(..<position)
-        } else if bytes.capacity > retainedCapacity {
-            bytes = []
+        // One byte of the next frame must not keep the memory of a long one.
+        if bytes.capacity > max(retainedCapacity, 2 * buffered) {
+            bytes = Array(bytes[position...])
         } else {
-            bytes.removeAll(keepingCapacity: true)
+            bytes.removeSubrange(..<position)
         }
         position = 0
     }

@@ -53,7 +53,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
     private var turn: Scheduled<Void>?
     private var idleCheck: Scheduled<Void>?
 
-    /// The maximum capacity that an empty ``input`` keeps, in bytes.
+    /// The maximum capacity that a nearly empty ``input`` keeps, in bytes.
     private static let keptInput = 4 << 10
     /// How long a client may take to close its side after the last reply.
     private static let farewellTime = TimeAmount.seconds(1)
@@ -168,12 +168,12 @@ final class ConnectionHandler: ChannelDuplexHandler {
         let taken = input.withUnsafeReadableBytes { session.consume($0) }
         isStalled = session.isBlocked
         input.moveReaderIndex(forwardBy: taken)
-        if input.readableBytes > 0 {
-            input.discardReadBytes()
-        } else if input.capacity > ConnectionHandler.keptInput {
-            input = ByteBuffer()
+        guard taken > 0 else { return }
+        // One byte of the next command must not keep the memory of a long one.
+        if input.capacity > max(ConnectionHandler.keptInput, 2 * input.readableBytes) {
+            input = input.readableBytes == 0 ? ByteBuffer() : ByteBuffer(bytes: input.readableBytesView)
         } else {
-            input.clear()
+            input.discardReadBytes()
         }
     }
 

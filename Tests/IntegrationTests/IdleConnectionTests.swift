@@ -13,11 +13,16 @@ extension IntegrationTests {
                 let get = "GET /healthz HTTP/1.1\r\nHost: localhost\r\nX: \(long.prefix(12_000))\r\n\r\n"
                 for (name, port, request, end) in [
                     ("RESP", node.respPort, RESPClient.command(["nonsense", long]), "\r\n"),
+                    (
+                        "RESP, within a command", node.respPort, RESPClient.command(["nonsense", long, long]) + [42],
+                        "\r\n"
+                    ),
                     ("HTTP", node.httpPort, Array(get.utf8), #""ok"}"#),
                     // The message that says OK.
                     ("gRPC", node.grpcPort, Self.call, "\u{8}\u{1}\u{12}"),
                     // The frame that welcomes it.
                     ("embedded clients", node.clientPort, Self.greeting, "\u{0}\u{7}"),
+                    ("embedded clients, within a frame", node.clientPort, Self.greeting + [1], "\u{0}\u{7}"),
                 ] {
                     // The first ones fill the gaps in the heap, and pay for what is needed only once.
                     let sizes = try (0..<6).map { _ in
@@ -41,10 +46,10 @@ extension IntegrationTests {
             }
         }
 
-        /// The hello of an embedded client without a name or a token, and 15 KB of probes.
+        /// The hello of an embedded client without a name or a token, and a probe of 30 KB.
         private static var greeting: [UInt8] {
             let hello = [6] + Array("MILLRACE".utf8) + [2, 0] + [UInt8](repeating: 0, count: 8)
-            return [UInt8(hello.count), 0, 0, 0] + hello + repeatElement([1, 0, 0, 0, 5], count: 3_000).joined()
+            return [UInt8(hello.count), 0, 0, 0] + hello + [1, 120, 0, 0, 5] + repeatElement(0, count: 120 << 8)
         }
 
         /// The beginning of an HTTP/2 connection, and a call of `ShouldRateLimit`.
