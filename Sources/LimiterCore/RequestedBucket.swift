@@ -4,7 +4,7 @@ public struct RequestedBucket: Sendable {
     public var range: RangeID
     public let terms: BucketTerms
     /// The number of tokens in the whole bucket, as its rule says.
-    private let wholeBurst: Int64
+    @usableFromInline let wholeBurst: Int64
     /// The priority of the request.
     public private(set) var priority = Priority.normal
     /// How long a request over the limit may wait, in nanoseconds.
@@ -43,7 +43,7 @@ public struct RequestedBucket: Sendable {
     }
 
     /// The maximum number of tokens that such a request can have at a time.
-    @inline(__always)
+    @inlinable @inline(__always)
     public var burst: Int64 { isPartlyClosed ? wholeBurst &- terms.tokens(in: terms.criticalReserve) : wholeBurst }
 
     /// What this request can use of the bucket, in nanoseconds of virtual time.
@@ -56,7 +56,7 @@ public struct RequestedBucket: Sendable {
     public func time(of cost: Int64) -> Int64? { terms.time(of: cost, for: priority) }
 
     /// Whether part of the bucket is reserved for critical requests and so closed to this one.
-    @inline(__always)
+    @inlinable @inline(__always)
     public var isPartlyClosed: Bool { terms.criticalReserve > 0 && priority == .normal }
 
     /// Whether this request may wait for its turn. Requests that wait use future tokens, which would use up a reserve.

@@ -26,28 +26,35 @@ extension MillraceClient {
         /// The key.
         public let key: String
         private let client: MillraceClient
-        /// The bucket under the rules at the time of creation. Reading it needs no lock as long as those are in force.
-        private let first: Found
-        /// The bucket under the rules that came later.
-        private let later: Mutex<Found>
+        /// The bucket under the rules at the time of creation. Reading it needs no lock, and no copy.
+        private let first: RequestedBucket
+        private let firstDrift: DriftBound
+        /// The generation of those rules; nil if they have no such rule, or if the bucket is watched.
+        private let firstGeneration: Int?
+        /// The bucket under the rules that were last seen, for all other cases.
+        private let latest: Mutex<Found>
+
+        /// What ``first`` is if there was no such rule. It is never used.
+        private static let placeholder = RequestedBucket(
+            id: BucketID(high: 1, low: 0), range: RangeID(0),
+            terms: BucketTerms(emissionInterval: 1, tolerance: 1, unit: 1, isExact: false))
 
         init(client: MillraceClient, rule: String, key: String) {
             self.client = client
             self.rule = rule
             self.key = key
-            first = Bucket.look(client, rule, key, client.lookup.generation)
-            later = Mutex(first)
+            let found = Bucket.look(client, rule, key, client.lookup.generation)
+            (first, firstDrift) = found.bucket ?? (Bucket.placeholder, .standard)
+            firstGeneration = found.bucket?.0.isWatched == false ? found.generation : nil
+            latest = Mutex(found)
         }
 
         /// Does the same as ``MillraceClient/tryAcquireNow(_:key:cost:priority:)``.
         public func tryAcquireNow(
             cost: Int = 1, priority: Priority = .normal
         ) throws(MillraceClientError) -> Decision? {
-            // The usual case is apart, so that it need not keep a copy of the bucket or the decision.
-            if priority == .normal, first.generation == client.lookup.generation, let (bucket, drift) = first.bucket,
-                !bucket.isWatched
-            {
-                return try client.decide(bucket, drift, rule, key: key, cost: Int64(cost), priority: .normal)
+            if firstGeneration == client.lookup.generation {
+                return try client.decide(first, firstDrift, rule, key: key, cost: Int64(cost), priority: priority)
             }
             return try decide(cost: cost, priority: priority)
         }
@@ -81,15 +88,9 @@ extension MillraceClient {
         /// Does the same as ``MillraceClient/peek(_:key:)``.
         public func peek() async throws -> Decision { try await client.peek(rule, key: key) }
 
-        @inline(__always)
         private func find() -> (RequestedBucket, DriftBound)? {
             let generation = client.lookup.generation
-            return first.generation == generation ? first.bucket : findLater(generation)
-        }
-
-        @inline(never)
-        private func findLater(_ generation: Int) -> (RequestedBucket, DriftBound)? {
-            later.withLock { found in
+            return latest.withLock { found in
                 if found.generation != generation { found = Bucket.look(client, rule, key, generation) }
                 return found.bucket
             }
