@@ -47,7 +47,7 @@ public struct Gathering: Sendable {
     /// Takes what the allowances can supply. The remaining permits are ``missing``. No cost may exceed its burst,
     /// because such a request must not take any tokens.
     ///
-    /// One refusal fails the whole request, unless the caller has a rule of its own. `failsWith` gets the table's
+    /// One refusal fails the whole request, unless the caller decides otherwise. `failsWith` gets the table's
     /// refusal of each permit, or nil. If it returns true, all costs become 0, and the buckets are only read.
     public init(
         _ permits: [Permit], from store: some AllowanceStore, drift: DriftBound, now: ClockTime,

@@ -140,13 +140,13 @@ public final class OutgoingLimiter: Sendable {
     }
 
     /// The longest pause that a service can ask for.
-    public static let longestPause: Duration = .seconds(3_600)
+    public static let maximumPause: Duration = .seconds(3_600)
 
     /// `Retry-After` in seconds (RFC 9110, section 10.2.3). Dates are not supported and count as one second.
     static func retryAfter(_ response: HTTPResponse) -> Duration? {
         guard let text = response.headerFields[.retryAfter] else { return nil }
         guard let seconds = Int64(text), seconds >= 0 else { return .seconds(1) }
-        return min(.seconds(seconds), longestPause)
+        return min(.seconds(seconds), maximumPause)
     }
 }
 

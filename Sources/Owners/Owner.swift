@@ -200,7 +200,7 @@ public struct Owner: ~Copyable {
                 if isOurs(state.owner(of: range)) { takeOver(range, state: state, now: now) }
             case .covered(let range):
                 anchors.covered(range, epoch: state.epoch(of: range), stamp: state.stamp(of: range), clock: now)
-                // A cover that counted belongs to the current epoch, and so does this tenure, if there is one.
+                // Only covers of the current epoch take effect. So this one is for our tenure, if we have one.
                 guard tenures[range].phase == .serving else { continue }
                 noteCover(of: range, now: now)
                 tenures[range].isCovered = true

@@ -51,7 +51,7 @@ package struct ProtectionFailure: Error, Equatable, CustomStringConvertible {
     }
 
     package static func unexpected(_ kind: Frame.Kind) -> ProtectionFailure {
-        let text = "a frame of kind '\(kind)' where an encrypted one is due"
+        let text = "a frame of kind '\(kind)' arrived, but an encrypted one was expected"
         return ProtectionFailure(text, telling: Refusal(.violation, text))
     }
 
