@@ -23,6 +23,9 @@ public final class InputPacer: ChannelDuplexHandler {
     /// Whether the client has closed its side, and the decoder does not know it yet.
     private var isEndHeld = false
 
+    /// A buffer of about this size is not worth a copy.
+    private static let smallBytes = 1 << 10
+
     public init(for reader: any PacedReader, budget: FrontendBudget) {
         self.reader = reader
         allotment = FrontendBudget.Allotment(of: budget)
@@ -82,7 +85,11 @@ public final class InputPacer: ChannelDuplexHandler {
             let portion = length > 0 ? rest.readSlice(length: length) : nil
             input = rest.readableBytes > 0 ? rest : nil
             hasPortion = portion != nil && input != nil
-            return portion
+            // A decoder may keep a few bytes of the last portion, and nobody would count the storage behind them.
+            guard let portion, input == nil, portion.storageCapacity > 2 * max(length, Self.smallBytes) else {
+                return portion
+            }
+            return ByteBuffer(bytes: portion.readableBytesView)
         } catch {
             stop()
             error.close(context.channel)

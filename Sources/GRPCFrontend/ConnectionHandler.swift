@@ -228,7 +228,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
 
     func takePortion(of input: ByteBuffer) throws(Dismissal) -> Int { try frames.takePortion(of: input, now: .now()) }
 
-    var decodedBytes: Int { frames.longestPortion }
+    var decodedBytes: Int { frames.longestPortion + 2 * frames.openBlockBytes }
 
     /// Stops reading while the client does not read its answers.
     func read(context: ChannelHandlerContext) { if isWritable { context.read() } else { isReadWanted = true } }

@@ -15,6 +15,7 @@ struct FrameCutter {
     // RFC 9113, sections 3.4, 4 and 6.
     static let (prefaceBytes, headerBytes, settingBytes, maximumPayloadBytes) = (24, 9, 6, 1 << 14)
     static let (headersType, resetType, settingsType, continuationType): (UInt32, UInt32, UInt32, UInt32) = (1, 3, 4, 9)
+    static let endHeadersFlag: UInt8 = 4
 
     /// The longest portion so far, in bytes. The decoder keeps a buffer of this size.
     private(set) var longestPortion = 0
@@ -22,6 +23,8 @@ struct FrameCutter {
     private(set) var peakFrames = 0
     /// The length of all header fields so far, in bytes. The decoder keeps the newest ones in a table.
     private(set) var fieldBytes = 0
+    /// The length of a header block whose last frame has not arrived, in bytes. The decoder keeps it until then.
+    private(set) var openBlockBytes = 0
     private var cost = 0
     private var periodEnd = NIODeadline.distantPast
 
@@ -40,7 +43,11 @@ struct FrameCutter {
             guard end <= input.readableBytes, length == 0 || end <= Self.portionBytes else { break }
             if type == Self.resetType { cost += 1 }
             if type == Self.settingsType { cost += payload / Self.settingBytes * Self.settingCost }
-            if type == Self.headersType || type == Self.continuationType { fieldBytes += payload }
+            if type == Self.headersType || type == Self.continuationType {
+                fieldBytes += payload
+                let flags = input.getInteger(at: input.readerIndex + length + 4, as: UInt8.self) ?? 0
+                openBlockBytes = flags & Self.endHeadersFlag == 0 ? openBlockBytes + payload : 0
+            }
             length = end
             count += 1
         }

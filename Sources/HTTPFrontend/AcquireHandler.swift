@@ -120,7 +120,9 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
 
     func takePortion(of input: ByteBuffer) throws(Dismissal) -> Int {
         guard undecodedBytes < Self.maximumUndecodedBytes else { throw .excess }
-        let length = min(input.readableBytes, Self.portionBytes)
+        var length = min(input.readableBytes, Self.portionBytes)
+        // The decoder frees its buffer only when it is empty. So a long head must end together with a portion.
+        if undecodedBytes >= Self.portionBytes { length = input.endOfLastEmptyLine(within: length) ?? length }
         undecodedBytes += length
         return length
     }
@@ -332,5 +334,19 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
         }
         context.write(data, promise: promise)
         readIfWanted(context)
+    }
+}
+
+extension ByteBuffer {
+    /// Where the last line ends that may be empty, among the first `count` readable bytes; nil if there is none.
+    fileprivate func endOfLastEmptyLine(within count: Int) -> Int? {
+        let (newline, carriageReturn) = (UInt8(ascii: "\n"), UInt8(ascii: "\r"))
+        return withUnsafeReadableBytes { bytes in
+            let last = (0..<count).last { i in
+                let start = i > 0 && bytes[i - 1] == carriageReturn ? i - 1 : i
+                return bytes[i] == newline && (start == 0 || bytes[start - 1] == newline)
+            }
+            return last.map { $0 + 1 }
+        }
     }
 }

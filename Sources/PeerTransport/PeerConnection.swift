@@ -378,6 +378,11 @@ final class PeerConnection: ChannelInboundHandler {
         transport.handshakeEnded(self)
         decoder.maximumFrameBytes = transport.configuration.maximumFrameBytes
         decoder.retainedCapacity = 1 << 20
+        // These fail only if the channel is closed.
+        let options = context?.channel.syncOptions
+        try? options?.setOption(.maxMessagesPerRead, value: 4)
+        try? options?.setOption(
+            .recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: PeerTransport.readBytes))
         state = .established(peer)
         transport.established(self, peer, hello, identity)
     }

@@ -27,12 +27,11 @@ extension PeerTransport {
                         })
                 }
             }
-            .childChannelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: Self.readBytes))
             .childChannelOption(.writeBufferWaterMark, value: .init(low: 1, high: 1))
             .childChannelInitializer { channel in
                 Self.hastenRetransmission(channel)
-                // There may be a thousand clients, so each keeps only a small buffer.
-                do { if audience == .clients { try ReadBuffers.use(for: channel, keptBytes: 1 << 10) } } catch {
+                // There may be many strangers and clients, so only a known peer gets a large buffer.
+                do { try ReadBuffers.use(for: channel, keptBytes: 1 << 10) } catch {
                     return channel.eventLoop.makeFailedFuture(error)
                 }
                 return bound.value.initialise(accepted: channel, from: audience)

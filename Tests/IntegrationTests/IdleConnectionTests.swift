@@ -18,6 +18,7 @@ extension IntegrationTests {
                         "\r\n"
                     ),
                     ("HTTP", node.httpPort, Array(get.utf8), #""ok"}"#),
+                    ("HTTP, within a request", node.httpPort, Array((get + "GET /he").utf8), #""ok"}"#),
                     // The message that says OK.
                     ("gRPC", node.grpcPort, Self.call, "\u{8}\u{1}\u{12}"),
                     // The frame that welcomes it.
