@@ -55,6 +55,8 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     /// The number of bytes that the decoder has got since it last found a part of a request.
     private var undecodedBytes = 0
     private var longestHead = 0
+    /// Whether the decoder may ignore all further input. Then it never frees its buffer.
+    private var mayHaveStopped = false
     /// Whether Hummingbird has sent its last answer.
     private var isFinished = false
 
@@ -131,6 +133,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
         let requests = passed + held.count / 2 + (request == nil ? 0 : 1)
         // Half a head is in the decoder's buffer, which doubles, and in a string for each field.
         return 3 * undecodedBytes + requests * (Self.requestBytes + longestHead)
+            + (mayHaveStopped ? 2 * longestHead : 0)
     }
 
     /// Tells the client why its connection is about to be closed, unless it waits for another answer.
@@ -165,7 +168,10 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
         take(.part(part), context)
     }
 
-    func errorCaught(context: ChannelHandlerContext, error: any Error) { take(.error(error), context) }
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        mayHaveStopped = true
+        take(.error(error), context)
+    }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         if let reason = event as? Dismissal { explain(reason, context) } else { take(.event(event), context) }
@@ -198,6 +204,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
             }
             passed += 1
             if !head.isKeepAlive { passesAll = true }
+            if passesAll || head.method == .CONNECT || head.headers.contains(name: "upgrade") { mayHaveStopped = true }
         case .body(var part):
             if request != nil { return request!.add(&part) }
         case .end:

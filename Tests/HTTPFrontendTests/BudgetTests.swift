@@ -19,7 +19,7 @@ import Testing
             try await Client.connect(port: bench.port) { greedy in
                 try await greedy.send(Self.beginning(500))
                 while budget.heldBytes < 490 << 10 { try await Task.sleep(nanoseconds: 1_000_000) }
-                #expect(try await bench.acquire(AcquireTests.call).status == 200, "small requests need no share")
+                #expect(try await bench.acquire(AcquireTests.call).status == 200, "small requests need no allotment")
                 let rule = #"{"rate":{"tokens":1,"per":"1s"}}"# + String(repeating: " ", count: 200 << 10)
                 #expect(try await bench.call("PUT", "/v1/rules/a", rule).status == 200)
                 let answer = try await greedy.answer()
@@ -27,6 +27,20 @@ import Testing
                 #expect(answer.body.contains("short of memory"))
             }
             while budget.heldBytes > 0 { try await Task.sleep(nanoseconds: 1_000_000) }
+        }
+    }
+
+    @Test func aLongHeadStillCountsWhenTheDecoderHasStopped() async throws {
+        let budget = FrontendBudget()
+        try await Bench.run(.init(port: 0, budget: budget)) { bench in
+            try await Client.connect(port: bench.port) { client in
+                let head = "GET /healthz HTTP/1.1\r\nHost: localhost\r\nX:" + String(repeating: " ", count: 60_000)
+                try await client.send(Array((head + "a\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\nx\n\n").utf8))
+                #expect(try await client.answer().status == 200)
+                // By the end of another request, the first one no longer counts for itself.
+                #expect(try await bench.call("GET", "/healthz").status == 200)
+                #expect(budget.heldBytes > 100_000)
+            }
         }
     }
 
