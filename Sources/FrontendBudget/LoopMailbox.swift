@@ -15,7 +15,7 @@ open class LoopMailbox: DecisionSink, @unchecked Sendable {
     private final let inbox = Mutex<[(number: UInt64, decision: Decision)]>([])
     private final var outbox: [PendingRequest] = []
 
-    /// This many requests do not wait for the end of the turn. So the runtime works while the front end still reads.
+    /// A batch of this size is submitted at once, so the runtime can work while the front end is still reading.
     package static let fullBatch = 128
 
     public init(eventLoop: any EventLoop, handler: any PendingRequestHandler) {

@@ -345,7 +345,8 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
 }
 
 extension ByteBuffer {
-    /// Where the last line ends that may be empty, among the first `count` readable bytes; nil if there is none.
+    /// The offset just past the last empty line in the first `count` readable bytes; nil if there is none. A line break
+    /// at the very start counts too, because the bytes before it are unknown.
     fileprivate func endOfLastEmptyLine(within count: Int) -> Int? {
         let (newline, carriageReturn) = (UInt8(ascii: "\n"), UInt8(ascii: "\r"))
         return withUnsafeReadableBytes { bytes in

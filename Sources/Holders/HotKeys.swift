@@ -8,7 +8,7 @@ import LimiterCore
 /// busy keys would often share it.
 struct HotKeys {
     struct Entry {
-        // Each quiet key reads the first seven fields of two entries, so they are together.
+        // Placing a new key reads only the first seven fields, so keep them together.
         var key: [UInt8]
         /// The demand relative to the refill rate: at 1, tokens are requested as fast as they refill.
         var demand: Double = 0
@@ -96,6 +96,7 @@ struct HotKeys {
         let first = cell(id) & ~1
         ids.withUnsafeBufferPointer { UnsafeRawPointer($0.baseAddress! + first).prefetch() }
         entries.withUnsafeBufferPointer { entries in
+            // The first seven fields take 56 bytes, which may lie in two cache lines.
             for cell in first...first + 1 {
                 let entry = UnsafeRawPointer(entries.baseAddress! + cell)
                 entry.prefetch()

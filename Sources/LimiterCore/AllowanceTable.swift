@@ -98,8 +98,8 @@ public struct AllowanceTable: ~Copyable, Sendable {
     /// reservations stay with this holder.
     public static let maximumSettled = 1_024
 
-    /// An empty shard for at most `capacity` buckets. Its records get more memory as they are installed, never during a
-    /// decision. A small table stays in the processor's cache, where a quiet key learns quickly that it has no record.
+    /// An empty shard for at most `capacity` buckets. It grows when records are installed, never during a decision.
+    /// A small table stays in the processor's cache, so looking up a quiet key is fast.
     public init(capacity: Int) {
         table = KeyedTable(capacity: capacity)
         let extraCount = min(Int(UInt16.max) - 1, max(8, capacity / 4))

@@ -35,7 +35,7 @@ public final class RuleDirectory: Sendable {
     private let compiled: [Compiled]
     /// A bucket for each rule, and then for each override. Only its range and its identity are missing.
     @usableFromInline let templates: [RequestedBucket]
-    /// For each rule. The key itself is compared on a hit.
+    /// The overrides of each rule. The key itself is compared on a hit.
     private let overrides: [Overrides]
     /// All names, one after the other.
     private let names: [UInt8]
@@ -185,7 +185,7 @@ public final class RuleDirectory: Sendable {
 
     @inline(__always)
     private func index(ofRule name: RawSpan) -> Int? {
-        // The processor guesses the result of a comparison and hashes the key meanwhile. For a hash it has to wait.
+        // A scan is faster for a few rules, because the processor predicts the match and starts hashing the key early.
         if compiled.count <= RuleDirectory.fewRules {
             for index in compiled.indices where isName(name, ofRule: index) { return index }
             return nil

@@ -34,7 +34,7 @@ extension MillraceClient {
         /// The bucket under the rules that were last seen, for all other cases.
         private let latest: Mutex<Found>
 
-        /// What ``first`` is if there was no such rule. It is never used.
+        /// Stands in for ``first`` if there was no such rule. No decision uses it.
         private static let placeholder = RequestedBucket(
             id: BucketID(high: 1, low: 0), range: RangeID(0),
             terms: BucketTerms(emissionInterval: 1, tolerance: 1, unit: 1, isExact: false))

@@ -68,8 +68,8 @@ extension PeerTransport {
     var refusalOfTooManyClients: Refusal {
         Refusal(
             .tooManyClients,
-            "node \(configuration.node) has \(configuration.maximumClients) clients, which is the maximum, and no address has"
-                + " many more than this one: connect to another node")
+            "node \(configuration.node) has reached its limit of \(configuration.maximumClients) clients: connect to another node"
+        )
     }
 
     var refusalOfClientAtPeersPort: Refusal {
