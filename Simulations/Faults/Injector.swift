@@ -273,11 +273,12 @@ enum Injector {
     /// Takes the disks of a majority away for a while. No cluster may form without them, and nobody may be elected.
     private static func unmount(_ fault: Fault, from node: Int, _ cluster: SimulatedCluster) {
         let count = cluster.nodes.count
-        guard cluster.canLoseDisk(of: node), cluster.nodes.allSatisfy({ $0.process != nil && !$0.isDamaged }) else {
-            return
-        }
+        let isOneOfTwo = cluster.isOneOfTwoVoters(node)
+        guard isOneOfTwo || cluster.canLoseDisk(of: node),
+            cluster.nodes.allSatisfy({ $0.process != nil && !$0.isDamaged })
+        else { return }
         cluster.marks.reach(.disksUnmounted)
-        let disks = (0...count / 2).map { offset in
+        let disks = (0...(isOneOfTwo ? 0 : count / 2)).map { offset in
             let i = (node + offset) % count
             cluster.crash(i)
             return (node: i, disk: cluster.nodes[i].disk)

@@ -37,7 +37,7 @@ package struct Fault: Codable, Equatable, Sendable {
         /// again with empty disks.
         case leave
         /// The disks of a majority, beginning with this node, are missing for `duration`, as if nobody had mounted
-        /// them. Their nodes run with empty folders meanwhile.
+        /// them. Their nodes run with empty folders meanwhile. If only two voters are left, one missing disk is enough.
         case unmount
         /// The node restarts at another address.
         case move

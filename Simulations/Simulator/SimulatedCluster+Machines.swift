@@ -107,6 +107,18 @@ extension SimulatedCluster {
         }
     }
 
+    /// Whether the cluster has shrunk to this node and one other, and both have the disks that the log names. Nothing
+    /// is committed without either of them.
+    package func isOneOfTwoVoters(_ i: Int) -> Bool {
+        guard let leader, let process = nodes[leader].process, view(leader).members.all.count == 2,
+            nodes.indices.allSatisfy({ nodes[$0].disk.durable.hardState.term <= process.vitals.term })
+        else { return false }
+        let members = process.runtime.committedMembership
+        return members == process.runtime.membership && members == Membership(voters: members.voters)
+            && members.voters.count == 2 && members.contains(NodeID(UInt32(i + 1)))
+            && members.voters.allSatisfy { nodes[Int($0.id.rawValue) - 1].disk.durable.hardState.disk == $0.disk }
+    }
+
     /// Whether all other nodes are up, connected, and have the whole log on their disks. Only then may a node get an
     /// older copy of its disk, since nothing distinguishes such a copy from the current disk.
     package func isWell(without i: Int) -> Bool {
