@@ -23,14 +23,18 @@ final class Monitor<State: ~Copyable>: @unchecked Sendable {
         mutex.deallocate()
     }
 
-    /// Runs `body` with the value. Then wakes all waiting threads, so that they look at it again.
+    /// Runs `body` with the value, and wakes nobody. Use it to read, or for a change that no thread waits for.
     func withLock<Result>(_ body: (inout State) -> Result) -> Result {
         pthread_mutex_lock(mutex)
-        defer {
-            pthread_cond_broadcast(condition)
-            pthread_mutex_unlock(mutex)
-        }
+        defer { pthread_mutex_unlock(mutex) }
         return body(&state)
+    }
+
+    /// Runs `body` with the value. Then wakes all waiting threads, so that they look at it again.
+    func change<Result>(_ body: (inout State) -> Result) -> Result {
+        // Unlock first. Otherwise a thread may wake up only to wait for the lock.
+        defer { pthread_cond_broadcast(condition) }
+        return withLock(body)
     }
 
     /// Runs `body` whenever the value may have changed, until it returns something.

@@ -72,7 +72,7 @@ public final class WriteAheadLog: Sendable {
 
     deinit {
         // If `close()` was not called, the thread writes the queue and then ends on its own.
-        monitor.withLock { state in
+        monitor.change { state in
             state.isClosing = true
             state.thread?.detach()
         }
@@ -104,7 +104,7 @@ public final class WriteAheadLog: Sendable {
     /// Writes the queued batches, records a clean shutdown, ends the thread, and unlocks the folder. Blocks until that
     /// is done. Further calls do nothing.
     public func close() {
-        let (thread, unstarted) = monitor.withLock { state in
+        let (thread, unstarted) = monitor.change { state in
             let taken = (state.thread, state.store)
             state.isClosing = true
             state.thread = nil
@@ -127,7 +127,7 @@ public final class WriteAheadLog: Sendable {
     ///   again.
     public func submit(_ batch: LogBatch) throws(WALError) {
         try batch.check(entryByteLimit: options.entryByteLimit)
-        let refusal = monitor.withLock { state -> WALError? in
+        let refusal = monitor.change { state -> WALError? in
             precondition(batch.number > state.lastNumber, "batch \(batch.number) after batch \(state.lastNumber)")
             // Expected between an error and the end of the process. The batch is never reported as durable.
             guard !state.hasFailed, !state.isClosing else { return nil }
@@ -152,7 +152,7 @@ public final class WriteAheadLog: Sendable {
     /// after the older one. The snapshot must not cover more entries than were submitted. A newer snapshot replaces a
     /// waiting one.
     public func saveSnapshot(_ snapshot: Snapshot) {
-        monitor.withLock { state in
+        monitor.change { state in
             guard !state.hasFailed, !state.isClosing else { return }
             state.snapshot = snapshot
         }
