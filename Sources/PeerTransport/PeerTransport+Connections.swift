@@ -29,8 +29,8 @@ extension PeerTransport {
         let id = ObjectIdentifier(connection)
         let loser =
             switch connection.state {
-            case .awaitingHello: handshakes.begin(id, from: connection.remoteHost)
-            case .awaitingClientHello: clientHandshakes.begin(id, from: connection.remoteHost)
+            case .awaitingHello: handshakes.begin(id, from: connection.countedAddress)
+            case .awaitingClientHello: clientHandshakes.begin(id, from: connection.countedAddress)
             default: nil as ObjectIdentifier?
             }
         guard let loser else { return }
