@@ -172,6 +172,7 @@ public final class Node: Service {
         if !options.members.isEmpty { peers.oldName = options.members.map(\.description).joined(separator: ",") }
         let limits = ConnectionLimits(files: options.maximumFiles)
         peers.scaleTimes(percent: options.timescale)
+        peers.sharedClock = { SystemClock.wall() }
         peers.clientListen = options.clients
         if !options.secrets.isEmpty { peers.protection = SharedSecret(options.secrets) }
         if options.usesDatagrams { peers.datagrams = SealedDatagrams() }

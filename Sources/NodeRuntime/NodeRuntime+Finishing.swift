@@ -64,8 +64,10 @@ extension NodeRuntime {
             role: raft.role, term: raft.term, commitIndex: raft.commitIndex, lastIndex: raft.lastIndex,
             served: owner.served)
         swap(&result, &outputs)
-        // A node that is about to stop must not be slow to hand its ranges over.
-        result.ticksAtOnce = rest.note(result, mayRest: lastLeader != nil && !isDraining, at: ticks)
+        // A node that is about to stop must not be slow to hand its ranges over. Resting nodes wake up at the same
+        // moments, so they would often stand for election together and split the votes.
+        let mayRest = lastLeader != nil && !isDraining && !raft.missesHeartbeats
+        result.ticksAtOnce = rest.note(result, mayRest: mayRest, at: ticks)
     }
 
     private mutating func advanceRaft(now: ClockTime) -> Bool {

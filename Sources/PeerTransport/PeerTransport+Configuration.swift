@@ -61,6 +61,9 @@ extension PeerTransport {
 
         /// How often connected peers tell each other that they are alive.
         public var pulseInterval: Duration = .milliseconds(50)
+        /// A clock that reads about the same on all nodes, in nanoseconds. With it, they pulse at the same moments, so
+        /// an idle node sleeps longer at a time. Nothing else depends on it.
+        public var sharedClock: (@Sendable () -> Int64)?
         /// A connected peer that is silent for this long counts as unreachable. Messages for it then go through other
         /// nodes, and it is dialled again. The time leaves room for a pulse and a heartbeat within 400 ms, when the
         /// leader gives a silent node's ranges to others.

@@ -1,12 +1,22 @@
 import Logging
-import NIOCore
+package import NIOCore
 import Basics
 
 // Finds out which connections still work, long before the kernel does.
 
 extension PeerTransport {
+    /// The time until the next pulse: the first multiple of `interval` on the shared clock that is more than half an
+    /// interval away. So a timer that fires a little early causes no second pulse.
+    package static func timeToPulse(at reading: Int64, interval: TimeAmount) -> TimeAmount {
+        let step = interval.nanoseconds
+        let phase = (reading % step + step + step / 2) % step
+        return .nanoseconds(step / 2 + step - phase)
+    }
+
     func schedulePulse() {
-        nextPulse = loop.now + TimeAmount(configuration.pulseInterval)
+        let interval = TimeAmount(configuration.pulseInterval)
+        let wait = configuration.sharedClock.map { Self.timeToPulse(at: $0(), interval: interval) }
+        nextPulse = loop.now + (wait ?? interval)
         pulseTimer = loop.assumeIsolated().scheduleTask(deadline: nextPulse) { [weak self] in
             guard let self, !isStopped else { return }
             pulse()

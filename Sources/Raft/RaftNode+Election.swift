@@ -269,6 +269,11 @@ extension RaftNode {
 
     // MARK: - Time
 
+    /// Whether this follower has missed two heartbeats of its leader, so that an election may be near.
+    package var missesHeartbeats: Bool {
+        role == .follower && now - lastLeaderContact > 2 * configuration.heartbeatTicks
+    }
+
     mutating func drawElectionTimeout() {
         electionTimeout = configuration.electionTicks + generator.next(below: configuration.electionTicks)
         electionDeadline = now + electionTimeout

@@ -1,6 +1,7 @@
 import Basics
 import LimiterCore
 import NodeRuntime
+import Raft
 import Simulator
 import Testing
 
@@ -42,6 +43,15 @@ import Testing
             others.reduce(0) { $0 | cluster.nodes[$1].process!.runtime.served } == UInt64.max
         }
         #expect(isReplaced)
+    }
+
+    @Test(arguments: 1...5 as ClosedRange<UInt64>)
+    func followersOfASilentLeaderStopRestingBeforeAnyElection(seed: UInt64) throws {
+        let cluster = try restingCluster(seed: seed)
+        cluster.crash(cluster.leader!, parts: 0)
+        cluster.run(for: 170 * millisecond)
+        #expect(cluster.living.allSatisfy { cluster.nodes[$0].process!.vitals.role == .follower })
+        #expect(cluster.resting.isEmpty)
     }
 
     @Test func theEndOfAProcessEndsTheRest() throws {
