@@ -34,10 +34,11 @@ extension Holder {
         return due
     }
 
-    /// How long the report in flight waits for its answer before it is repeated. Each wait is as long as all earlier
-    /// waits combined, so that a slow owner is not flooded.
+    /// How long the report in flight waits for its answer before it is repeated. The first repeats come quickly,
+    /// because a packet may be lost. Later waits are a quarter of the time so far, so that a slow owner is not flooded.
     private func repeatAfter(_ i: Int) -> Int64 {
-        min(Holder.maximumRepeatAfter, max(Holder.repeatAfter, conversations[i].lastSent - conversations[i].firstSent))
+        let unanswered = conversations[i].lastSent - conversations[i].firstSent
+        return min(Holder.maximumRepeatAfter, max(Holder.repeatAfter, unanswered / 4))
     }
 
     /// Whether an empty report is due. An owner pushes a verdict once and repeats it only in answers, so the holder

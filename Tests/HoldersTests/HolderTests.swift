@@ -119,6 +119,18 @@ struct HolderTests {
         #expect(test.isIsolated(bucket.range), "it is still silent")
     }
 
+    @Test("A report is repeated quickly at first, because it may be lost, and then less and less often")
+    func repeatsSlowDown() throws {
+        let test = TestHolder()
+        test.submit(test.bucket(try Limit(tokens: 10, per: Self.second, burst: 10)))
+        try #require(test.reports().count == 1)
+        let repeats = stride(from: 10, to: 1_000, by: 10).filter { _ in
+            test.pass(10_000_000)
+            return !test.reports().isEmpty
+        }
+        #expect(repeats == [60, 120, 180, 240, 310, 390, 490, 620, 780, 980])
+    }
+
     /// If a machine was suspended without noticing it, its bracket is as late as its own clock.
     @Test("A reading beyond the bracket replaces it; one below narrows it")
     func contradictedBrackets() throws {
