@@ -111,7 +111,9 @@ enum Injector {
         // the current voters are unknown.
         let isWhole =
             cluster.marks[.memberLeft] == 0
-            && cluster.nodes.indices.allSatisfy { !cluster.nodes[$0].isDamaged && cluster.isKnownVoter($0) }
+            && cluster.nodes.indices.allSatisfy {
+                !cluster.nodes[$0].isDamaged && cluster.isKnownVoter($0) && !cluster.hasOlderCopy($0)
+            }
         for i in cluster.nodes.indices {
             cluster.nodes[i].disk.setFull(false)
             if isWhole, lost.contains(i) {

@@ -11,14 +11,18 @@ final class ElectionSafety: Invariant {
     }
 
     @exclusivity(unchecked) private var leaders: [Term: Int] = [:]
-    /// The nodes that have sent each candidate their vote.
+    /// The nodes that have voted for each candidate, itself included.
     private var votes: [Candidacy: Set<Int>] = [:]
 
     init() { super.init("ElectionSafety", actions: true, messages: true) }
 
     override func said(_ message: PeerMessage, by node: Int, to: Int, _ cluster: SimulatedCluster) {
-        guard case .raft(let message) = message, case .voteResponse(granted: true) = message.body else { return }
-        votes[Candidacy(node: to, term: message.term), default: []].insert(node)
+        guard case .raft(let message) = message else { return }
+        switch message.body {
+        case .vote: votes[Candidacy(node: node, term: message.term), default: []].insert(node)
+        case .voteResponse(granted: true): votes[Candidacy(node: to, term: message.term)]?.insert(node)
+        default: break
+        }
     }
 
     override func acted(_ node: Int, _ cluster: SimulatedCluster) {
@@ -33,7 +37,8 @@ final class ElectionSafety: Invariant {
     }
 
     private func checkVotes(for winner: Candidacy, _ members: Membership, at time: Int64) {
-        let supporters = votes[winner, default: []].union([winner.node])
+        // A test may add the invariants after the election.
+        guard let supporters = votes[winner] else { return }
         for group in [members.voters, members.outgoing] where !group.isEmpty {
             let count = group.count { supporters.contains(Int($0.id.rawValue) - 1) }
             guard count <= group.count / 2 else { continue }

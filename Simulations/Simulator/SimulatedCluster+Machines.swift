@@ -73,7 +73,8 @@ extension SimulatedCluster {
     /// Gives a machine without a process another disk: an empty one, or an older copy.
     package func replaceDisk(_ i: Int, with copy: SimulatedDisk? = nil) {
         precondition(nodes[i].process == nil, "node \(i + 1) is up")
-        if copy == nil { lostDisks[nodes[i].disk.durable.hardState.disk] = nodes[i].disk }
+        let number = nodes[i].disk.durable.hardState.disk
+        if copy == nil { lostDisks[number] = nodes[i].disk } else { overwrittenLogs[number] = nodes[i].disk.lastIndex }
         if let copy { nodes[i].disk = copy } else { nodes[i].disk.wipe() }
         nodes[i].refusesToStart = false
         nodes[i].isDamaged = false
@@ -105,6 +106,12 @@ extension SimulatedCluster {
                         $0.id == NodeID(UInt32(other + 1)) && $0.disk == nodes[other].disk.durable.hardState.disk
                     }
         }
+    }
+
+    /// Whether the node runs on an older copy of its disk that still has the disk's number. It loses its vote as soon
+    /// as the leader notices.
+    package func hasOlderCopy(_ i: Int) -> Bool {
+        nodes[i].disk.lastIndex < overwrittenLogs[nodes[i].disk.durable.hardState.disk, default: 0]
     }
 
     /// Whether the cluster has shrunk to this node and one other, and both have the disks that the log names. Nothing

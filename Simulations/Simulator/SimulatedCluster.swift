@@ -71,6 +71,8 @@ package final class SimulatedCluster {
     @exclusivity(unchecked) var decisionTimes = DecisionTimes()
     /// Disks that were replaced by empty ones, by their numbers.
     package internal(set) var lostDisks: [UInt64: SimulatedDisk] = [:]
+    /// The last entries of disks that were replaced by older copies, by the disks' numbers.
+    var overwrittenLogs: [UInt64: LogIndex] = [:]
     /// The newest log entry whose rules are in the trace.
     var tracedRules: LogIndex = 0
     /// The invariants to check. They see every event.
