@@ -94,11 +94,7 @@ extension SimulatedCluster {
         guard let leader, let members = nodes[leader].process?.runtime.committedMembership, !members.isJoint,
             members.wanted == nil, members.learners.isEmpty, view(leader).members.all.count == nodes.count
         else { return false }
-        // A leader that was paused may not know that a later one has removed members.
-        let term = nodes[leader].process!.vitals.term
-        if marks[.memberLeft] > 0, nodes.indices.contains(where: { nodes[$0].disk.durable.hardState.term > term }) {
-            return false
-        }
+        if marks[.memberLeft] > 0, isBehindInTerm(leader) { return false }
         return nodes.indices.allSatisfy { other in
             other == i
                 || !nodes[other].isDamaged
@@ -106,6 +102,13 @@ extension SimulatedCluster {
                         $0.id == NodeID(UInt32(other + 1)) && $0.disk == nodes[other].disk.durable.hardState.disk
                     }
         }
+    }
+
+    /// Whether any disk has a later term than this leader. A leader that was paused may not know that a later one has
+    /// removed members.
+    private func isBehindInTerm(_ leader: Int) -> Bool {
+        let term = nodes[leader].process!.vitals.term
+        return nodes.indices.contains { nodes[$0].disk.durable.hardState.term > term }
     }
 
     /// Whether the node runs on an older copy of its disk that still has the disk's number. It loses its vote as soon
@@ -118,7 +121,7 @@ extension SimulatedCluster {
     /// is committed without either of them.
     package func isOneOfTwoVoters(_ i: Int) -> Bool {
         guard let leader, let process = nodes[leader].process, view(leader).members.all.count == 2,
-            nodes.indices.allSatisfy({ nodes[$0].disk.durable.hardState.term <= process.vitals.term })
+            !isBehindInTerm(leader)
         else { return false }
         let members = process.runtime.committedMembership
         return members == process.runtime.membership && members == Membership(voters: members.voters)

@@ -71,7 +71,7 @@ package final class SimulatedCluster {
     @exclusivity(unchecked) var decisionTimes = DecisionTimes()
     /// Disks that were replaced by empty ones, by their numbers.
     package internal(set) var lostDisks: [UInt64: SimulatedDisk] = [:]
-    /// The last entries of disks that were replaced by older copies, by the disks' numbers.
+    /// The last log index of each disk that was replaced by an older copy, by disk number.
     var overwrittenLogs: [UInt64: LogIndex] = [:]
     /// The newest log entry whose rules are in the trace.
     var tracedRules: LogIndex = 0

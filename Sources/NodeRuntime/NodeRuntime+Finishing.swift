@@ -64,8 +64,8 @@ extension NodeRuntime {
             role: raft.role, term: raft.term, commitIndex: raft.commitIndex, lastIndex: raft.lastIndex,
             served: owner.served)
         swap(&result, &outputs)
-        // A node that is about to stop must not be slow to hand its ranges over. Resting nodes wake up at the same
-        // moments, so they would often stand for election together and split the votes.
+        // A node that is about to stop must not be slow to hand its ranges over. A follower stops resting before an
+        // election, because resting nodes wake up together and would often split the vote.
         let mayRest = lastLeader != nil && !isDraining && !raft.missesHeartbeats
         result.ticksAtOnce = rest.note(result, mayRest: mayRest, at: ticks)
     }
