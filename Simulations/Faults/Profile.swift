@@ -92,7 +92,21 @@ package enum Profile: String, CaseIterable, Sendable {
         var draws = Draws(seed: seed ^ 0x3E3B_E125)
         if draws.chance(permille: 500, .reads) { schedule.conditions.readsPerSecond = 10 }
         changeMembers(in: &schedule, &draws)
+        if workload == nil { Profile.driveOneNode(in: &schedule) }
         return schedule
+    }
+
+    /// In some schedules, one node gets the whole load. The leader should then give it all ranges.
+    private static func driveOneNode(in schedule: inout Schedule) {
+        var draws = Draws(seed: schedule.seed ^ 0x501E_0D0E)
+        guard draws.chance(permille: 120, .schedule) else { return }
+        let survivors = (0..<schedule.nodes).filter { !schedule.conditions.lost.contains($0) }
+        let node = survivors[draws.below(survivors.count, .schedule)]
+        for i in schedule.workload.loads.indices {
+            schedule.workload.loads[i].onlyNode = node
+            schedule.workload.loads[i].perSecond *= Double(schedule.nodes)
+        }
+        schedule.conditions.minimumMissesOfSoleOwner = 4
     }
 
     /// In some schedules, nodes also leave and return, move, or lose their disks.

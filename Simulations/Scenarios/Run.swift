@@ -107,6 +107,8 @@ package struct Run: Sendable {
     }
 
     private static func noteMarks(_ cluster: SimulatedCluster) {
+        // The cluster has healed long ago, so nothing else can have brought all ranges together.
+        if cluster.living.count > 1, cluster.servedCounts.contains(RangeID.count) { cluster.marks.reach(.soleOwner) }
         for i in cluster.living {
             let runtime = cluster.nodes[i].process!
             let (owner, holder) = (runtime.runtime.ownerCounters, runtime.runtime.holderCounters)

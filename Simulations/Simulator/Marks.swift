@@ -6,6 +6,8 @@ package struct Marks: Sendable {
         /// Two processes served one range at the same time.
         case zombie
         case handOver, ruleChange
+        /// A run ended with all ranges at one node, which had nearly all misses.
+        case soleOwner
         /// A rule was deleted, and added again.
         case ruleReplaced
         /// A bucket was forgotten because the table was full.

@@ -45,6 +45,8 @@ extension Schedule {
         package var checkQuorum = true
         /// Heartbeats, elections, detection, request timeouts and isolation, in percent of their defaults.
         package var timingPercent: Int64 = 100
+        /// The misses a second from which a node can get all ranges; nil for the default, which few workloads reach.
+        package var minimumMissesOfSoleOwner: UInt32?
 
         package init() {}
     }

@@ -38,6 +38,7 @@ extension SimulatedCluster {
         /// Sets a node's configuration, except for the limits of its tables.
         func configure(_ configuration: inout NodeConfiguration) {
             configuration.compactAfterEntries = conditions.compactAfterEntries
+            if let misses = conditions.minimumMissesOfSoleOwner { configuration.minimumMissesOfSoleOwner = misses }
             configuration.raft.maximumRetainedBytes = conditions.retainedBytes
             configuration.raft.usesPreVote = conditions.preVote
             configuration.raft.checksQuorum = conditions.checkQuorum

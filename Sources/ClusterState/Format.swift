@@ -18,6 +18,8 @@ public enum Format: UInt8, CaseIterable, Comparable, Sendable {
     /// The turns of clients follow their weights.
     /// Nodes with this format also know receipts, and settlements of spans that were used up.
     case offers = 9
+    /// Nodes tell the leader how many misses they have. The entries are the same as before.
+    case misses = 10
 
     /// The newest format that this program knows.
     public static let newest = Format.allCases.last!

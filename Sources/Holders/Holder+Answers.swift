@@ -146,9 +146,7 @@ extension Holder {
             start: end - time, end: end, base: bracket.base, tag: bracket.tag, generation: generation)
     }
 
-    private mutating func decision(_ request: PendingRequest, _ verdict: Verdict, number: UInt64, now: ClockTime)
-        -> Decision
-    {
+    mutating func decision(_ request: PendingRequest, _ verdict: Verdict, number: UInt64, now: ClockTime) -> Decision {
         let bucket = request.bucket
         let time = request.time ?? 0
         guard number < UInt64(verdict.admitted) else {

@@ -105,9 +105,7 @@ extension Holder {
     }
 
     /// The buckets that the key had under earlier versions of its rule, and that may not have refilled yet.
-    private func predecessors(
-        of bucket: RequestedBucket, key: [UInt8], now: ClockTime
-    ) -> [RuleDirectory.Predecessor] {
+    func predecessors(of bucket: RequestedBucket, key: [UInt8], now: ClockTime) -> [RuleDirectory.Predecessor] {
         let axis = bracket(of: bucket.range).map { AxisTime(ns: $0.base + drift.longest(now.ns)) }
         return directory?.predecessors(of: bucket, key: key, axis: axis ?? .never) ?? []
     }
@@ -133,16 +131,21 @@ extension Holder {
         conversations[i].usage.removeFirst(used)
     }
 
-    /// The allowance that a holder would like to have: the expected demand of the next tenth of a second, less what it
-    /// still has. It is 0 for keys that are asked for less than twice in that time.
+    /// The virtual time that a key will be asked for in the next tenth of a second. Nil if that is less than two
+    /// tokens, which are too few for an allowance.
+    mutating func expectedSpending(of id: BucketID, _ terms: BucketTerms, now: ClockTime) -> Double? {
+        guard let demand = keys.demand(for: id, now: now) else { return nil }
+        // In a small bucket, the axis would overtake a long-lived allowance.
+        let window = min(Holder.demandWindow, Double(terms.room(for: .normal) / role.allowanceDivisor))
+        let ahead = min(demand * window, Double(terms.room(for: .normal)))
+        return ahead >= Double(2 * terms.emissionInterval) ? ahead : nil
+    }
+
+    /// The allowance that a holder would like to have: what it expects to spend, less what it still has.
     private mutating func want(_ item: ReportItem, store: some AllowanceStore, scaled: Int64, now: ClockTime) -> Int64 {
-        guard let demand = keys.demand(for: item.id, now: now) else { return 0 }
+        guard let ahead = expectedSpending(of: item.id, item.terms, now: now) else { return 0 }
         // Returned tokens are for everybody, and must not come straight back as an allowance.
         if item.settlement?.spans.contains(where: { $0.used < $0.end - $0.start }) == true { return 0 }
-        // In a small bucket, the axis would overtake a long-lived allowance.
-        let window = min(Holder.demandWindow, Double(item.terms.room(for: .normal) / role.allowanceDivisor))
-        let ahead = min(demand * window, Double(item.terms.room(for: .normal)))
-        guard ahead >= Double(2 * item.terms.emissionInterval) else { return 0 }
         if let bucket = keys.bucket(item.id), directory?.isNeverLent(bucket) == true { return 0 }
         let (held, spans) = store.withTable(for: item.id) { table in
             (table.held(item.id, scaled: scaled), table.contents(of: item.id)?.spans ?? [])

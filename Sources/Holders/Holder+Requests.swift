@@ -4,35 +4,39 @@ public import LimiterCore
 // Requests that the table could not decide, on their way to an owner and to their decision.
 
 extension Holder {
-    /// Takes requests that the table could not decide.
-    public mutating func submit(_ requests: [PendingRequest], sink: Int, now: ClockTime) {
-        for i in requests.indices { keys.prefetch(requests[i].bucket.id) }
-        for request in requests { submit(request, sink: sink, now: now) }
-    }
-
     /// Takes a request that the table could not decide.
     public mutating func submit(_ request: PendingRequest, sink: Int, now: ClockTime) {
+        guard accept(request, sink: sink, now: now) != nil else { return }
+        route(waiting(request, sink: sink, now: now), now: now)
+    }
+
+    /// Counts a request, and returns its cost in virtual time. If no owner can be asked, it decides the request and
+    /// returns nil.
+    mutating func accept(_ request: PendingRequest, sink: Int, now: ClockTime) -> Int64? {
         counters.requests += 1
-        let waiting = Waiting(
-            request: request, sink: sink, deadline: now + requestTimeout, notBefore: now, askedOf: nil)
         guard waitingCount < Holder.maximumWaiting else {
-            decide(waiting, .unavailable(.overloaded, limit: request.bucket.burst))
-            return
+            decide(waiting(request, sink: sink, now: now), .unavailable(.overloaded, limit: request.bucket.burst))
+            return nil
         }
         guard let time = request.time else {
             // Such a request comes from a trial rule whose burst is smaller than the active rule's.
             keys.ask(request.bucket, key: request.key, asked: 0, now: now)
             keys.count(request.bucket.id, admitted: 0, refused: 1)
-            decide(waiting, Decision(outcome: .limited, limit: request.bucket.burst))
-            return
+            decide(waiting(request, sink: sink, now: now), Decision(outcome: .limited, limit: request.bucket.burst))
+            return nil
         }
         if isIsolated(request.bucket.range, now: now) {
-            decideAlone(waiting, now: now)
-            return
+            decideAlone(waiting(request, sink: sink, now: now), now: now)
+            return nil
         }
         let asked = request.purpose == .take && request.isDemand ? time : 0
         keys.ask(request.bucket, key: request.key, asked: asked, now: now)
-        route(waiting, now: now)
+        return time
+    }
+
+    /// The record of a request that has just arrived.
+    func waiting(_ request: PendingRequest, sink: Int, now: ClockTime) -> Waiting {
+        Waiting(request: request, sink: sink, deadline: now + requestTimeout, notBefore: now, askedOf: nil)
     }
 
     /// Puts a request into the queue for its owner.
@@ -41,7 +45,10 @@ extension Holder {
             unrouted.append(waiting)
             return
         }
-        conversations[conversation(with: owner, now: now)].queue.append(waiting)
+        let i = conversation(with: owner, now: now)
+        if conversations[i].queue.isEmpty { conversations[i].queued = BucketFilter() }
+        conversations[i].queued.insert(waiting.request.bucket.id)
+        conversations[i].queue.append(waiting)
     }
 
     /// The owner to ask for this request; nil if none is available.

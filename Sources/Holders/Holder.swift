@@ -36,6 +36,8 @@ public struct Holder: ~Copyable {
         var unansweredSince: ClockTime?
         /// Requests for the next report.
         var queue: [Waiting] = []
+        /// The buckets that were routed here since the queue was last empty.
+        var queued = BucketFilter()
         /// Buckets with usage for the next report.
         var usage: [AllowanceTable.Usage] = []
         /// Reservations that have ended, for the next reports.
@@ -93,7 +95,8 @@ public struct Holder: ~Copyable {
     /// The process that answers for each range, as far as is known: for a node the range's owner, for a client the node
     /// that it is connected to.
     var owners: [Tenant?]
-    var ownerlessSince: [ClockTime?]
+    /// When each range lost its owner; nil while it has one.
+    package internal(set) var ownerlessSince: [ClockTime?]
     /// The newest epoch of each range in this node's own log; a client has none.
     var epochs = [UInt64](repeating: 0, count: RangeID.count)
     var brackets = Array(repeating: Bracket(), count: RangeID.count)
@@ -151,6 +154,8 @@ public struct Holder: ~Copyable {
     /// How far an axis may be ahead of its bracket before the bracket is replaced, in nanoseconds. What a client hears
     /// from its node is only an upper limit, and may lie a little above the client's own.
     static let maximumClockError: Int64 = 10_000_000
+    /// How old a range's bracket may get before a request for an own key goes into a report, in nanoseconds.
+    static let bracketRenewal: Int64 = 10_000_000_000
     /// How far ahead an allowance should cover demand, in nanoseconds.
     static let demandWindow: Double = 100_000_000
 

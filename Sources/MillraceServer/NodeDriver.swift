@@ -312,6 +312,9 @@ final class NodeDriver: @unchecked Sendable {
         // Write the decision log before answering. Then it has every answer, even if the process is killed in between.
         for admission in outputs.admissions { decisionLog?.note(admission) }
         for admission in outputs.clientAdmissions { decisionLog?.note(admission) }
+        if let directory = outputs.directory { path.setDirectory(directory) }
+        // Callers come first, so that the front ends can answer while this thread writes to sockets.
+        if !outputs.decided.isEmpty { deliver(outputs.decided) }
         for write in outputs.writes { submit(write) }
         if let image = outputs.image { encode(image) }
         if let snapshot = outputs.snapshot { wal.saveSnapshot(snapshot) }
@@ -324,8 +327,6 @@ final class NodeDriver: @unchecked Sendable {
             transport.flush()
         }
         sendToClients(outputs)
-        if let directory = outputs.directory { path.setDirectory(directory) }
-        if !outputs.decided.isEmpty { deliver(outputs.decided) }
         for completion in outputs.completions {
             // There is no promise if the caller has stopped waiting.
             changes.removeValue(forKey: completion.number)?.succeed(completion.result)

@@ -20,6 +20,8 @@ public struct NodeConfiguration: Sendable {
     public var compactAfterEntries: UInt64 = 50_000
     /// The log is also compacted when the entries since the last snapshot have this many bytes.
     public var compactAfterBytes: Int = 64 << 20
+    /// A node with nearly all of the cluster's misses gets all ranges, if it has at least this many a second.
+    public var minimumMissesOfSoleOwner: UInt32 = 2_000
 
     /// Times that scale together, in nanoseconds.
     public struct Timing: Sendable, Equatable {

@@ -55,13 +55,18 @@ extension NodeRuntime {
     }
 
     private var ownStatus: NodeStatus {
-        NodeStatus(
+        var status = NodeStatus(
             incarnation: configuration.incarnation, applied: state.applied, served: owner.held, isDraining: isDraining,
             address: configuration.address)
+        status.misses = reportedMisses
+        return status
     }
 
+    /// A leader of an older version could not read a status with misses.
+    private var reportedMisses: UInt32 { state.format >= .misses ? missRate.perSecond : 0 }
+
     mutating func updateStatus() {
-        let changing = (state.applied, owner.held, isDraining)
+        let changing = (state.applied, owner.held, isDraining, reportedMisses)
         if let lastStatus, lastStatus == changing { return }
         lastStatus = changing
         raft.heartbeatContext = ownStatus.encoded()

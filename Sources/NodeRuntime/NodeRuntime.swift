@@ -48,6 +48,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var ticks: UInt64 = 0
     var tickDue = false
     var rest: Rest
+    var missRate: MissRate
     var isDraining = false
     var appliedBytes = 0
     /// Whether a copy of the state is being encoded.
@@ -64,7 +65,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var isRemoved = false
     var contacts = Contacts()
     /// The parts of the last status for the leader that can change.
-    var lastStatus: (applied: LogIndex, served: UInt64, isDraining: Bool)?
+    var lastStatus: (applied: LogIndex, served: UInt64, isDraining: Bool, misses: UInt32)?
     /// The numbers of the newest write that was handed out, and of the newest one that is durable.
     var lastWrite: UInt64 = 0
     var lastDurable: UInt64 = 0
@@ -83,6 +84,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         self.configuration = configuration
         self.store = store
         rest = Rest(configuration.timing)
+        missRate = MissRate(configuration.timing)
         var seeds = SplitMix64(seed: configuration.seed)
         let isNew = restored.snapshot == nil && restored.entries.isEmpty
         // The log names the voters, unless it comes from a version whose members never changed.
@@ -99,7 +101,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             requestTimeout: configuration.timing.requestTimeout, isolationAfter: configuration.timing.isolation)
         slotDesk = SlotDesk(incarnation: configuration.incarnation)
         assigner = Assigner(
-            node: configuration.node, detectionTicks: Int(configuration.timing.ticks(configuration.timing.detection)))
+            node: configuration.node, detectionTicks: Int(configuration.timing.ticks(configuration.timing.detection)),
+            minimumMisses: configuration.minimumMissesOfSoleOwner)
         // Batches of covers and rule changes are both numbered. The batches count from 1.
         nextChange = 1 << 62
         state = ReplicatedState()
@@ -127,6 +130,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     public mutating func tick(now: ClockTime) {
         ticks += 1
         tickDue = true
+        missRate.tick(ticks, misses: holder.counters.requests)
         raft.tick()
     }
 
@@ -188,7 +192,19 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// caller.
     public mutating func submit(_ requests: [PendingRequest], sink: Int, now: ClockTime) {
         precondition(sink >= 0, "sinks count from 0: \(Holder.clientSink) is the lender's")
-        holder.submit(requests, sink: sink, now: now)
+        for i in requests.indices {
+            holder.prefetch(requests[i].bucket.id)
+            owner.prefetch(requests[i].bucket.id, in: requests[i].bucket.range, state: state)
+        }
+        // A span lends the requests. An array would copy each.
+        let requests = requests.span
+        for i in requests.indices { submit(requests[i], sink: sink, now: now) }
+    }
+
+    private mutating func submit(_ request: PendingRequest, sink: Int, now: ClockTime) {
+        guard let group = holder.submit(request, sink: sink, beside: owner.tenant, now: now) else { return }
+        let verdict = owner.admit(group, to: request.bucket, state: state, now: now)
+        holder.finish(request, sink: sink, verdict: verdict, now: now)
     }
 
     /// Takes a caller's request for a slot, or about one. Its answer will have the same number.

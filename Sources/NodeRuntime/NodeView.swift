@@ -83,10 +83,18 @@ extension NodeRuntime {
         if directory == nil { return "the cluster has not been formed yet" }
         // Whoever restarts nodes one by one must wait here, or a second lost disk would end the cluster.
         if raft.isReplacingDisk { return "this node has a new disk and does not vote yet: keep the others running" }
-        let ownerless = RangeID.all.count { state.owner(of: $0) == nil }
+        let ownerless = RangeID.all.count { state.owner(of: $0) == nil && !isChangingHands($0, now: now) }
         if ownerless > 0 { return "\(ownerless) of \(RangeID.count) key ranges have no owner yet" }
         let isolated = RangeID.all.count { holder.isIsolated($0, now: now) }
         if isolated > 0 { return "the owners of \(isolated) key ranges do not answer" }
         return nil
+    }
+
+    /// Whether a range was given back a moment ago, under a settled leader. Its requests only wait for a few commits,
+    /// and a load balancer must not eject the node for that.
+    private func isChangingHands(_ range: RangeID, now: ClockTime) -> Bool {
+        let detection = configuration.timing.detection
+        guard let since = holder.ownerlessSince[range.index] else { return false }
+        return now - since < detection && ticks >= leaderChangedAt + 2 * configuration.timing.ticks(detection)
     }
 }

@@ -14,6 +14,8 @@ public struct NodeStatus: Hashable, Sendable {
     public var newestFormat: Format
     /// Where the other nodes reach it; nil if an older version does not send it.
     public var address: Address?
+    /// How many requests a second its allowance table cannot decide; 0 if an older version does not send it.
+    public var misses: UInt32 = 0
 
     public init(
         incarnation: UInt64, applied: LogIndex, served: UInt64, isDraining: Bool, newestFormat: Format = .newest,
@@ -79,15 +81,18 @@ public struct Assigner: Sendable {
     private var ended: [(node: NodeID, ticks: UInt64)] = []
     private var settledSince: UInt64 = 0
     private var lastHandOver: UInt64 = 0
+    private var soleOwner: SoleOwner
 
     /// How long a node is left out of load balancing after a silence or a lag, in detection times.
     static let detectionsUntilSteady: UInt64 = 5
-    /// The maximum number of ranges that move at a time to balance the load.
+    /// The maximum number of ranges that one owner gives up at a time to balance the load.
     static let maximumMoves = 4
 
-    public init(node: NodeID, detectionTicks: Int) {
+    /// A node that has nearly all misses gets all ranges, if it has at least `minimumMisses` a second.
+    public init(node: NodeID, detectionTicks: Int, minimumMisses: UInt32) {
         self.node = node
         detection = UInt64(max(1, detectionTicks))
+        soleOwner = SoleOwner(minimumMisses: minimumMisses, detectionTicks: detection)
     }
 
     /// The leader's plan: the assignments to propose, and the owners to ask for a handover.
@@ -139,6 +144,7 @@ public struct Assigner: Sendable {
             commits = []
             pending = [:]
             members = VoterMap()
+            soleOwner.forget()
         }
         for voter in voters where members[voter] == nil {
             members[voter] = Member(status: nil, lastHeard: tick, caughtUpAt: tick)
@@ -218,6 +224,7 @@ public struct Assigner: Sendable {
         // answers, up to the detection time.
         let everybody = voters.allSatisfy { members[$0]?.status != nil || hasEnded($0) }
         guard everybody || tick >= leaderSince + detection else { return plan }
+        followMisses()
         let standings = members.entries.map {
             Standing(node: $0.key, isAlive: isAlive($0.key), status: $0.value.status)
         }
@@ -232,6 +239,20 @@ public struct Assigner: Sendable {
         }
         balance(load, state: state, into: &plan)
         return plan
+    }
+
+    private mutating func followMisses() {
+        if let node = soleOwner.node, !isEligible(node) || !isSteady(node) { soleOwner.forget() }
+        var busiest: (node: NodeID, misses: UInt32)?
+        var total: UInt64 = 0
+        for member in members.entries {
+            guard let misses = member.value.status?.misses, misses > 0, isAlive(member.key) else { continue }
+            total += UInt64(misses)
+            if misses > busiest?.misses ?? 0, isEligible(member.key), isSteady(member.key) {
+                busiest = (member.key, misses)
+            }
+        }
+        soleOwner.tick(tick, busiest: busiest, total: total)
     }
 
     private func division(_ standings: [Standing], state: borrowing ReplicatedState) -> Division {
@@ -264,12 +285,8 @@ public struct Assigner: Sendable {
         var loads = witnesses.entries.isEmpty ? load : witnesses
         pending = pending.filter { tick < $0.value.since + detection && state.epoch(of: $0.key) == $0.value.replaces }
         for range in orphans where pending[range] == nil {
-            // Pick the node with the fewest ranges. Ties go to the range's last owner, then to the lowest number.
-            let last = state.owner(of: range)?.node
-            guard
-                let target = loads.entries.min(by: { a, b in
-                    (a.value, a.key == last ? 0 : 1, a.key) < (b.value, b.key == last ? 0 : 1, b.key)
-                })?.key, let incarnation = members[target]?.status?.incarnation
+            guard let target = heir(among: loads, lastOwner: state.owner(of: range)?.node),
+                let incarnation = members[target]?.status?.incarnation
             else { continue }
             loads[target]! += 1
             load[target]! += 1
@@ -278,6 +295,15 @@ public struct Assigner: Sendable {
             plan.assignments.append(
                 Assignment(range: range, replaces: epoch, node: target, incarnation: incarnation))
         }
+    }
+
+    /// The sole owner, or else the node with the fewest ranges. Ties go to the range's last owner, then to the lowest
+    /// number.
+    private func heir(among loads: VoterMap<Int>, lastOwner last: NodeID?) -> NodeID? {
+        if let node = soleOwner.node, loads[node] != nil { return node }
+        return loads.entries.min { a, b in
+            (a.value, a.key == last ? 0 : 1, a.key) < (b.value, b.key == last ? 0 : 1, b.key)
+        }?.key
     }
 
     /// How the leader sees a node.
@@ -308,21 +334,33 @@ public struct Assigner: Sendable {
         }
     }
 
-    /// When all ranges have been served for a while, asks the most loaded owner for a few, so that a node that has
-    /// rejoined gets its share.
+    /// When all ranges have been served for a while, asks for a few of those that another node should have.
     private mutating func balance(_ load: VoterMap<Int>, state: borrowing ReplicatedState, into plan: inout Plan) {
-        guard plan.assignments.isEmpty, tick >= settledSince + detection, tick >= lastHandOver + detection / 4,
-            let busiest = load.entries.max(by: { ($0.value, $0.key) < ($1.value, $1.key) }),
+        guard plan.assignments.isEmpty, tick >= settledSince + detection, tick >= lastHandOver + detection / 4
+        else { return }
+        for (node, count) in surplus(of: load) {
+            lastHandOver = tick
+            var left = min(Assigner.maximumMoves, count)
+            for range in RangeID.all where left > 0 && state.owner(of: range)?.node == node {
+                plan.handOvers.append((node, range, state.epoch(of: range)))
+                left -= 1
+            }
+        }
+    }
+
+    /// The nodes that should give up ranges, and how many. Without a sole owner, the most loaded node gives some up, so
+    /// that a node that has rejoined gets its share.
+    private func surplus(of load: VoterMap<Int>) -> [(node: NodeID, count: Int)] {
+        if let node = soleOwner.node {
+            guard soleOwner.isBusy else { return [] }
+            return load.entries.filter { $0.key != node && $0.value > 0 }.map { ($0.key, $0.value) }
+        }
+        guard !soleOwner.hasCandidate, let busiest = load.entries.max(by: { ($0.value, $0.key) < ($1.value, $1.key) }),
             let idlest = load.entries.filter({ isSteady($0.key) }).min(by: {
                 ($0.value, $0.key) < ($1.value, $1.key)
             }), busiest.value - idlest.value >= 2
-        else { return }
-        lastHandOver = tick
-        var left = min(Assigner.maximumMoves, (busiest.value - idlest.value) / 2)
-        for range in RangeID.all where left > 0 && state.owner(of: range)?.node == busiest.key {
-            plan.handOvers.append((busiest.key, range, state.epoch(of: range)))
-            left -= 1
-        }
+        else { return [] }
+        return [(busiest.key, (busiest.value - idlest.value) / 2)]
     }
 }
 

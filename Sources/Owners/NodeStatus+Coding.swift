@@ -15,6 +15,8 @@ extension NodeStatus {
         writer.write(newestFormat.rawValue)
         writer.write(address?.host ?? "")
         writer.write(UInt16(address?.port ?? 0))
+        // Older versions cannot read this. So it is 0 until all nodes know ``Format/misses``.
+        if misses > 0 { writer.write(misses) }
         return writer.bytes
     }
 
@@ -31,6 +33,7 @@ extension NodeStatus {
             let host = try reader.readString(limit: Address.maximumHostBytes)
             let port = Int(try reader.read(UInt16.self))
             if !host.isEmpty, port > 0 { address = Address(host: host, port: port) }
+            if reader.remaining > 0 { misses = try reader.read() }
             try reader.finish()
         } catch {
             return nil

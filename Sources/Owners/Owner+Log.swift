@@ -190,11 +190,14 @@ extension Owner {
 
     // MARK: Planned handover
 
+    /// The number of buckets in the releases in flight.
+    private var releasedBuckets: Int { releases.values.flatMap(\.chunks).reduce(0) { $0 + $1.tats.count } }
+
     /// Stops granting in a range for good, and proposes its exact state. Returns false if this process does not serve
-    /// the range.
+    /// the range, or if too much is in flight. The leader will ask again.
     @discardableResult
     public mutating func release(_ range: RangeID, state: borrowing ReplicatedState, now: ClockTime) -> Bool {
-        guard tenures[range].phase == .serving else { return false }
+        guard tenures[range].phase == .serving, releasedBuckets < Owner.maximumReleasedBuckets else { return false }
         tenures[range].phase = .releasing
         stopServing(range)
         let axis = tenures[range].axis(at: now)

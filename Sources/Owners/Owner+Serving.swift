@@ -23,10 +23,7 @@ extension Owner {
         var seenRanges: UInt64 = 0
         var items: [AnswerItem] = []
         items.reserveCapacity(report.items.count)
-        for i in report.items.indices {
-            tenures[report.items[i].range].buckets.prefetch(report.items[i].id)
-            state[report.items[i].range].bounds.prefetch(report.items[i].id)
-        }
+        for i in report.items.indices { prefetch(report.items[i].id, in: report.items[i].range, state: state) }
         for var item in report.items {
             guard tenures[item.range].phase == .serving else {
                 for group in item.waiting { give(Verdict(.notOwner, for: group), to: report.conversation) }
@@ -113,7 +110,7 @@ extension Owner {
                 return false
             }
             let taken = tenures[range].takeBack(min(given, waiter.terms.tolerance), to: &bucket, axis: axis)
-            if taken > 0 { trace(-taken, waiter, shown: axis, end: axis, in: range, now: now) }
+            if taken > 0 { trace(-taken, waiter.group, of: bucket, shown: axis, in: range, at: now) }
         }
         guard waiter.group.time > 0, waiter.group.purpose != .giveBack else {  // read-only
             let (group, tat) = (waiter.group, tenures[range].shownTat(of: bucket, axis: axis))
@@ -150,10 +147,7 @@ extension Owner {
         let shown = tenures[range].shownTat(of: bucket, axis: axis)
         let tat = group.needsOwnSpans && (ruling.admitted > 0 || !group.gathers) ? bucket.tat : shown
         let standing = group.gathers ? shown : tat
-        if ruling.admitted > 0 {
-            count { $0.admitted += UInt64(ruling.admitted) }
-            trace(ruling, waiter, shown: tat, in: range, now: now)
-        }
+        if ruling.admitted > 0 { noteAdmitted(ruling, group, of: bucket, shown: tat, in: range, now: now) }
         if ruling.admitted > 0 || ruling.waiting == 0 {
             count { $0.refused += UInt64(ruling.waiting == 0 ? ruling.refused : 0) }
             // If some must wait for the log, those over the limit wait behind them. They may still pass by then.
@@ -197,7 +191,7 @@ extension Owner {
             let shown = tenures[range].shownTat(of: bucket, axis: axis)
             bucket.record.mayFall = true
             count { $0.admitted += 1 }
-            trace(waiter.group.time, waiter, shown: shown, end: axis, in: range, now: now)
+            trace(waiter.group.time, waiter.group, of: bucket, shown: shown, in: range, at: now)
             // The spans may not be adjacent, so each gets its own verdict.
             var verdict = Verdict(
                 firstTicket: waiter.group.firstTicket, count: 1, outcome: .decided, admitted: 1, axis: axis, tat: end)
@@ -224,7 +218,7 @@ extension Owner {
         waitingCount += 1
     }
 
-    private mutating func requestNextBound(
+    mutating func requestNextBound(
         _ bucket: inout OwnedBucket, in range: RangeID, state: borrowing ReplicatedState, axis: AxisTime
     ) {
         let need = tenures[range].requestNextBound(for: &bucket, log: state[range], axis: axis, commitTime: commitTime)
@@ -288,29 +282,31 @@ extension Owner {
         tenures[range].update(bucket)
     }
 
-    /// Records the admitted requests of a group for the decision log. `shown` is the `tat` that their holder hears.
-    private mutating func trace(
-        _ ruling: Tenure.Ruling, _ waiter: Tenure.Waiter, shown: AxisTime, in range: RangeID, now: ClockTime
+    /// Counts the admitted requests of a group, and records them for the decision log. `shown` is the `tat` that their
+    /// holder hears.
+    mutating func noteAdmitted(
+        _ ruling: Tenure.Ruling, _ group: WaitingGroup, of bucket: OwnedBucket, shown: AxisTime, in range: RangeID,
+        now: ClockTime
     ) {
+        count { $0.admitted += UInt64(ruling.admitted) }
         // A charge is not an admission, so the promise does not cover it.
-        guard isTracing, waiter.group.purpose == .take else { return }
-        let time = waiter.group.time
+        guard isTracing, group.purpose == .take else { return }
         for i in 1...ruling.admitted {
-            let later = (ruling.admitted - i) * time
-            trace(time, waiter, shown: shown - later, end: shown - later, in: range, now: now)
+            let end = shown - (ruling.admitted - i) * group.time
+            // Due when its span ends within the burst.
+            let due = max(0, end - bucket.terms.tolerance - tenures[range].axis(at: now))
+            trace(group.time, group, of: bucket, shown: end, in: range, at: now + due)
         }
     }
 
-    /// Records one admission whose span ends at `end`. A negative `time` means that tokens were returned.
+    /// Records one admission. A negative `time` means that tokens were returned.
     private mutating func trace(
-        _ time: Int64, _ waiter: Tenure.Waiter, shown: AxisTime, end: AxisTime, in range: RangeID, now: ClockTime
+        _ time: Int64, _ group: WaitingGroup, of bucket: OwnedBucket, shown: AxisTime, in range: RangeID, at: ClockTime
     ) {
         guard isTracing else { return }
-        // Due when its span ends within the burst.
-        let due = max(0, end - waiter.terms.tolerance - tenures[range].axis(at: now))
         admissions.append(
             Admission(
-                id: waiter.id, epoch: tenures[range].epoch, terms: waiter.terms, purpose: waiter.group.purpose,
-                time: time, priority: waiter.group.priority, start: shown - time, at: now + due))
+                id: bucket.id, epoch: tenures[range].epoch, terms: bucket.terms, purpose: group.purpose, time: time,
+                priority: group.priority, start: shown - time, at: at))
     }
 }

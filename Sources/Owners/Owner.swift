@@ -119,6 +119,9 @@ public struct Owner: ~Copyable {
     /// report after 50 ms. Without this limit, a flood of small reports would make a node send a flood of large
     /// answers.
     static let minimumRepeatPause: Int64 = 25_000_000
+    /// No further release begins while those in flight have this many buckets. Releasing all full ranges at once would
+    /// stall the node for seconds, and none of them would serve meanwhile.
+    static let maximumReleasedBuckets = 65_536
     /// The maximum number of cover batches in flight.
     static let maximumBatches = 2
     /// How long a bound that is not urgent may wait to be batched.

@@ -57,10 +57,10 @@ struct CommandCodingTests {
 
     @Test("The error for a newer format or kind says to upgrade; for an older format it says what to do instead")
     func unknown() {
-        #expect(failure([10, 1]) == "log entries of format 10 are not known to this version of Millrace: upgrade it")
+        #expect(failure([11, 1]) == "log entries of format 11 are not known to this version of Millrace: upgrade it")
         #expect(
             failure([3, 1])
-                == "log entries of format 3 were written by an earlier version of Millrace, and this one reads format 9: run "
+                == "log entries of format 3 were written by an earlier version of Millrace, and this one reads format 10: run "
                 + "that version; a single node of a running cluster may be given an empty data folder instead (docs/operations.md)"
         )
         #expect(failure([4, 9]) == "log entries of kind 9 are not known to this version of Millrace: upgrade it")

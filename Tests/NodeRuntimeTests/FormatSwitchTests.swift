@@ -44,6 +44,18 @@ struct FormatSwitchTests {
         #expect(listed == (1...4).map { NodeID($0) })
     }
 
+    @Test(arguments: [Format.offers, .misses])
+    func aNodeReportsMissesOnlyIfEveryLeaderCanReadThem(format: Format) throws {
+        var reported: UInt32 = 0
+        let terms = try limit(1, burst: 1)
+        let bucket = RequestedBucket(id: BucketID(high: 1, low: 1), range: RangeID(0), limit: terms)
+        _ = try self.format(of: Membership(voters: voters), [2: .newest, 3: format]) { node in
+            node.submit([PendingRequest(bucket: bucket, key: [], cost: 0, number: 0)], sink: 0, now: ClockTime(ns: 0))
+            reported = NodeStatus(decoding: node.raft.heartbeatContext)?.misses ?? 0
+        }
+        #expect(reported == (format == .misses ? 100 : 0))
+    }
+
     /// The format after node 1 has led an old log for a while. Only `followers` answer, each with its newest format.
     private func format(
         of members: Membership, _ followers: [UInt32: Format],

@@ -8,7 +8,7 @@ import Testing
 struct AssignerTests {
     /// Node 1 of three. It leads and has formed the cluster. All nodes answer at every tick.
     private struct Leader: ~Copyable {
-        var assigner = Assigner(node: NodeID(1), detectionTicks: 8)
+        var assigner = Assigner(node: NodeID(1), detectionTicks: 8, minimumMisses: 1_000)
         var state = ReplicatedState()
         var index: LogIndex = 1
         /// The status of each node; nil for those that are silent.
@@ -46,6 +46,15 @@ struct AssignerTests {
             }
             return plan
         }
+
+        /// Ticks during which the nodes report these misses a second, and give back what they are asked for.
+        mutating func run(ticks: Int, misses: [UInt32]) {
+            for (i, count) in misses.enumerated() { statuses[NodeID(UInt32(i + 1))]!.misses = count }
+            for _ in 0..<ticks { for handOver in tick().handOvers { release(handOver.range) } }
+        }
+
+        /// The number of ranges of each node.
+        var counts: [Int] { (1...3).map { served(by: NodeID($0)).nonzeroBitCount } }
 
         /// The entry with which a node gives a range back.
         mutating func release(_ range: RangeID) {
@@ -165,5 +174,73 @@ struct AssignerTests {
         leader.assigner.processEnded(of: node)
         leader.assigner.heard(leader.statuses[node]!, from: node)
         for _ in 0..<20 { #expect(leader.tick().assignments.isEmpty) }
+    }
+
+    @Test(
+        "A node gets all ranges from the minimum of misses on, and from seven eighths of all misses on",
+        arguments: [
+            ([0, 1_000, 0], true), ([0, 999, 0], false), ([500, 7_000, 500], true), ([500, 7_000, 501], false),
+            ([.max, .max, .max], false),
+        ] as [([UInt32], Bool)])
+    func soleOwner(misses: [UInt32], isChosen: Bool) {
+        var leader = Leader()
+        let before = leader.counts
+        leader.run(ticks: 100, misses: misses)
+        #expect(leader.counts == (isChosen ? [0, 64, 0] : before))
+    }
+
+    @Test func shortBurstsMoveNoRanges() {
+        var leader = Leader()
+        let entries = leader.index
+        for _ in 0..<10 {
+            leader.run(ticks: 15, misses: [0, 5_000, 0])
+            leader.run(ticks: 1, misses: [0, 0, 0])
+        }
+        #expect(leader.index == entries)
+    }
+
+    @Test func noMoreRangesMoveOnceABurstIsOver() {
+        var leader = Leader()
+        leader.run(ticks: 20, misses: [0, 5_000, 0])
+        leader.run(ticks: 2, misses: [0, 0, 0])
+        let counts = leader.counts
+        #expect((25...32).contains(counts[1]))
+        leader.run(ticks: 150, misses: [0, 0, 0])
+        #expect(leader.counts == counts)
+    }
+
+    @Test func aNewLeaderLeavesTheRangesWithTheSoleOwner() {
+        var leader = Leader()
+        leader.run(ticks: 100, misses: [0, 5_000, 0])
+        let entries = leader.index
+        leader.term = 2
+        leader.run(ticks: 100, misses: [0, 5_000, 0])
+        #expect(leader.index == entries)
+    }
+
+    @Test func aSoleOwnerStaysWithTwoThirdsOfTheMisses() {
+        var leader = Leader()
+        leader.run(ticks: 100, misses: [0, 5_000, 0])
+        leader.run(ticks: 500, misses: [250, 500, 0])
+        #expect(leader.counts == [0, 64, 0])
+        leader.run(ticks: 500, misses: [251, 500, 0])
+        #expect(leader.counts.sorted() == [21, 21, 22])
+    }
+
+    @Test func aLoadThatMovesIsFollowedAfterAWhile() {
+        var leader = Leader()
+        leader.run(ticks: 100, misses: [0, 5_000, 0])
+        leader.run(ticks: 190, misses: [0, 0, 5_000])
+        #expect(leader.counts == [0, 64, 0])
+        leader.run(ticks: 200, misses: [0, 0, 5_000])
+        #expect(leader.counts == [0, 0, 64])
+    }
+
+    @Test func aSoleOwnerThatDrainsGivesAllRangesAway() {
+        var leader = Leader()
+        leader.run(ticks: 100, misses: [0, 5_000, 0])
+        leader.statuses[NodeID(2)]!.isDraining = true
+        leader.run(ticks: 100, misses: [0, 5_000, 0])
+        #expect(leader.counts == [32, 0, 32])
     }
 }

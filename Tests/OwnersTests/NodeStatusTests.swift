@@ -42,6 +42,16 @@ import TestSupport
         #expect(NodeStatus(decoding: old.dropLast() + [2]) == nil)
     }
 
+    @Test("Misses come last, and a status without any is as older leaders expect it")
+    func misses() {
+        var status = NodeStatus(incarnation: 7, applied: 9, served: 3, isDraining: false)
+        let older = status.encoded()
+        status.misses = 258
+        #expect(status.encoded() == older + [2, 1, 0, 0])
+        #expect(NodeStatus(decoding: status.encoded()) == status)
+        #expect(NodeStatus(decoding: status.encoded().dropLast()) == nil)
+    }
+
     @Test func changedReportsNeverTrap() {
         var (generator, taken) = (SplitMix64(seed: 1), 0)
         let corpus = (0..<50).map { _ in status(&generator).encoded() }

@@ -1,3 +1,4 @@
+import Basics
 @testable import ClusterState
 import LimiterCore
 @testable import Owners
@@ -28,6 +29,32 @@ struct ReleaseTests {
             proposed += proposals.count { if case .release = $0 { true } else { false } }
         }
         return proposed
+    }
+
+    @Test("A release waits while those in flight have too many buckets", arguments: [65_535, 65_536])
+    func pacing(buckets: Int) {
+        var owner = Owner(tenant: Tenant(node: NodeID(1), incarnation: 7))
+        var state = ReplicatedState()
+        let (first, second, now) = (RangeID(1), RangeID(2), ClockTime(ns: 1_000))
+        let genesis = Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters())
+        owner.applied(state.apply(.genesis(genesis), at: 1), state: state, now: now)
+        let ours = [first, second].map { Assignment(range: $0, replaces: 0, node: NodeID(1), incarnation: 7) }
+        owner.applied(state.apply(.assign(ours), at: 2), state: state, now: now)
+        let later = AxisTime(ns: 1 << 40)
+        let bounds = (1...UInt64(buckets)).map {
+            Bound(id: BucketID(high: SplitMix64.mix($0), low: SplitMix64.mix(~$0)), time: later)
+        }
+        let cover = Cover(range: first, epoch: 2, stamp: AxisTime(ns: 0), horizon: later, bounds: bounds)
+        _ = state.apply(.covers([cover], RequestID(incarnation: 7, number: 1)), at: 3)
+        owner.release(first, state: state, now: now)
+        owner.release(second, state: state, now: now)
+        #expect(owner.served == (buckets < Owner.maximumReleasedBuckets ? 0 : second.bit))
+        // It goes ahead once the log has the first release.
+        for (i, command) in owner.flush(state: state, now: now, isTick: false).proposals.enumerated() {
+            owner.applied(state.apply(command, at: 4 + UInt64(i)), state: state, now: now)
+        }
+        owner.release(second, state: state, now: now)
+        #expect(owner.served == 0)
     }
 
     @Test func aReleaseIsProposedUntilTheLogHasIt() {

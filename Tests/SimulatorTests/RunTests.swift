@@ -23,7 +23,7 @@ import Testing
             "the simulator or what it runs has changed: record anew")
     }
 
-    static let recorded = "4963e5fbe249ca8"
+    static let recorded = "cfc57169829d61d0"
 
     @Test func aSavedScheduleIsTheSameRun() throws {
         let schedule = Profile.split.schedule(seed: 21, seconds: 2)

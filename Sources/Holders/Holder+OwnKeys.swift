@@ -1,0 +1,45 @@
+package import Basics
+package import LimiterCore
+
+// Requests for quiet keys that this process owns. The owner can admit them without a report (decision 24).
+
+extension Holder {
+    /// Takes a request like ``submit(_:sink:now:)``, unless `owner` may admit it without a report. In that case it
+    /// returns the request as a group of one, and the caller must call ``finish(_:sink:verdict:now:)``.
+    package mutating func submit(
+        _ request: PendingRequest, sink: Int, beside owner: Tenant, now: ClockTime
+    ) -> WaitingGroup? {
+        guard let time = accept(request, sink: sink, now: now) else { return nil }
+        guard needsNoReport(request, to: owner, now: now) else {
+            route(waiting(request, sink: sink, now: now), now: now)
+            return nil
+        }
+        return WaitingGroup(firstTicket: 0, count: 1, time: time, maximumWait: 0, priority: request.bucket.priority)
+    }
+
+    /// Takes the owner's verdict. Without one, the request goes into the next report.
+    package mutating func finish(_ request: PendingRequest, sink: Int, verdict: Verdict?, now: ClockTime) {
+        let waiting = waiting(request, sink: sink, now: now)
+        guard let verdict else { return route(waiting, now: now) }
+        decide(waiting, decision(request, verdict, number: 0, now: now))
+    }
+
+    /// Makes later calls for this bucket faster.
+    package func prefetch(_ id: BucketID) { keys.prefetch(id) }
+
+    /// Whether the request only takes tokens, and a report would tell the owner nothing more.
+    private mutating func needsNoReport(_ request: PendingRequest, to owner: Tenant, now: ClockTime) -> Bool {
+        guard owners[request.bucket.range.index] == owner, request.purpose == .take, request.cost > 0,
+            !request.gathers, request.closed == 0
+        else { return false }
+        // Only answers narrow the bracket, which says whether the buckets of earlier rules have refilled.
+        guard let readAt = bracket(of: request.bucket.range)?.readAt, now - readAt < Holder.bracketRenewal else {
+            return false
+        }
+        // It must not overtake a request for the same bucket that is still in a queue.
+        for i in conversations.indices
+        where !conversations[i].queue.isEmpty && conversations[i].queued.mayContain(request.bucket.id) { return false }
+        return expectedSpending(of: request.bucket.id, request.bucket.terms, now: now) == nil
+            && predecessors(of: request.bucket, key: request.key, now: now).isEmpty
+    }
+}

@@ -1,0 +1,34 @@
+package import ClusterState
+package import Holders
+package import LimiterCore
+
+// Requests of this process's own holder that need no report (decision 24).
+
+extension Owner {
+    /// Admits a single request. Returns nil and spends nothing if the request cannot pass at once, or if its holder
+    /// needs an answer about the bucket. The holder then asks in a report.
+    package mutating func admit(
+        _ group: WaitingGroup, to requested: RequestedBucket, state: borrowing ReplicatedState, now: ClockTime
+    ) -> Verdict? {
+        let range = requested.range
+        guard tenures[range].phase == .serving else { return nil }
+        let axis = tenures[range].axis(at: now)
+        var bucket = tenures[range].bucket(requested.id, requested.terms, after: [], log: state[range], axis: axis)
+        guard bucket.record.contention == 0, !bucket.record.mayFall else { return nil }
+        let ruling = tenures[range].admit(group, to: &bucket, closed: 0, log: state[range], axis: axis)
+        guard ruling.admitted > 0 else { return nil }
+        bucket.record.request = group.typicalRequest(after: bucket.record.request)
+        let shown = tenures[range].shownTat(of: bucket, axis: axis)
+        noteAdmitted(ruling, group, of: bucket, shown: shown, in: range, now: now)
+        requestNextBound(&bucket, in: range, state: state, axis: axis)
+        tenures[range].update(bucket)
+        return Verdict(firstTicket: 0, count: 1, outcome: .decided, admitted: 1, axis: axis, tat: shown)
+    }
+
+    /// Makes a later decision about this bucket faster.
+    package func prefetch(_ id: BucketID, in range: RangeID, state: borrowing ReplicatedState) {
+        guard tenures[range].phase == .serving else { return }
+        tenures[range].buckets.prefetch(id)
+        state[range].bounds.prefetch(id)
+    }
+}
