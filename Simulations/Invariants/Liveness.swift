@@ -166,7 +166,7 @@ package struct Liveness {
         // The token itself takes time to refill. The span that the log covered may be lost, but it ends soon after the
         // point where the bucket is empty, except with exact rules.
         let reserved = ledger.terms.isExact ? ledger.terms.tolerance / 25 : 0
-        let due = ledger.terms.emissionInterval * load.maximumCost + reserved + 2_000_000_000
+        let due = (Amount(ledger.terms.emissionInterval) * load.maximumCost + reserved + 2_000_000_000).value
         guard due < Liveness.recovery + Liveness.measured, terms.tokens > 0 else { return }
         if ledger.firstGrant(after: healed) == nil {
             problems.append((cluster.time, "no grant for '\(load.rule)' since healing"))

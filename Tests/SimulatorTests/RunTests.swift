@@ -94,6 +94,14 @@ import Testing
         #expect(result.marks[.forgedReport] == 2 && result.marks[.everybodyDown] > 0)
     }
 
+    /// Found by `simulate run --seed 1226950005 --profile extremes`: the check of liveness overflowed.
+    @Test func theLargestCostsAtOneNodeAreJudged() throws {
+        var schedule = Profile.extremes.schedule(seed: 1_226_950_005, seconds: 1)
+        (schedule.faults, schedule.faultTime) = ([], 1_000_000_000)
+        try #require(schedule.conditions.minimumMissesOfSoleOwner != nil)
+        #expect(try Run.run(schedule).isFine)
+    }
+
     @Test func clocksBeyondThePromiseAreLabelled() {
         #expect(Profile.all.schedule(seed: 1).label == nil)
         #expect((1...20).contains { Profile.beyond.schedule(seed: $0).label != nil })
