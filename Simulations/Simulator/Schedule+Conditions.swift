@@ -45,7 +45,7 @@ extension Schedule {
         package var checkQuorum = true
         /// Heartbeats, elections, detection, request timeouts and isolation, in percent of their defaults.
         package var timingPercent: Int64 = 100
-        /// The misses a second from which a node can get all ranges; nil for the default, which few workloads reach.
+        /// How many misses a second a node needs to get all ranges; nil for the default, which few workloads reach.
         package var minimumMissesOfSoleOwner: UInt32?
 
         package init() {}

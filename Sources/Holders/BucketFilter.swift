@@ -1,6 +1,6 @@
 import LimiterCore
 
-/// A set of buckets of fixed size. It never misses a member, but may mistake another bucket for one.
+/// A fixed-size set of buckets, like a Bloom filter: it can give false positives, but no false negatives.
 struct BucketFilter {
     private var words = InlineArray<16, UInt64>(repeating: 0)
 

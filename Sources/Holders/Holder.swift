@@ -154,7 +154,7 @@ public struct Holder: ~Copyable {
     /// How far an axis may be ahead of its bracket before the bracket is replaced, in nanoseconds. What a client hears
     /// from its node is only an upper limit, and may lie a little above the client's own.
     static let maximumClockError: Int64 = 10_000_000
-    /// How old a range's bracket may get before a request for an own key goes into a report, in nanoseconds.
+    /// Once a range's bracket is this old, the next request goes into a report to renew it. In nanoseconds.
     static let bracketRenewal: Int64 = 10_000_000_000
     /// How far ahead an allowance should cover demand, in nanoseconds.
     static let demandWindow: Double = 100_000_000

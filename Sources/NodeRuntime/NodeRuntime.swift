@@ -196,7 +196,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             holder.prefetch(requests[i].bucket.id)
             owner.prefetch(requests[i].bucket.id, in: requests[i].bucket.range, state: state)
         }
-        // A span lends the requests. An array would copy each.
+        // Indexing a `Span` borrows each request instead of copying it.
         let requests = requests.span
         for i in requests.indices { submit(requests[i], sink: sink, now: now) }
     }

@@ -352,7 +352,8 @@ public struct Assigner: Sendable {
     /// that a node that has rejoined gets its share.
     private func surplus(of load: VoterMap<Int>) -> [(node: NodeID, count: Int)] {
         if let node = soleOwner.node {
-            guard soleOwner.isBusy else { return [] }
+            // It gets more ranges only while its load lasts.
+            guard soleOwner.confirmedAt == tick else { return [] }
             return load.entries.filter { $0.key != node && $0.value > 0 }.map { ($0.key, $0.value) }
         }
         guard !soleOwner.hasCandidate, let busiest = load.entries.max(by: { ($0.value, $0.key) < ($1.value, $1.key) }),

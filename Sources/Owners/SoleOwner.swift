@@ -8,12 +8,10 @@ struct SoleOwner: Sendable {
     /// The chosen node; nil while the ranges should be spread evenly.
     private(set) var node: NodeID?
     /// The last tick at which the chosen node had most of the misses.
-    private var confirmedAt: UInt64 = 0
+    private(set) var confirmedAt: UInt64 = 0
     /// The node that has had nearly all misses at every tick since `since`.
     private var candidate: (node: NodeID, since: UInt64)?
 
-    /// Whether the chosen node still had most of the misses at the last tick. Otherwise it gets no more ranges.
-    private(set) var isBusy = false
     /// Whether a node may be chosen soon. Then no ranges should move, since they might have to move again.
     var hasCandidate: Bool { candidate != nil }
 
@@ -45,13 +43,11 @@ struct SoleOwner: Sendable {
             node = candidate.node
             confirmedAt = tick
         }
-        isBusy = node != nil && confirmedAt == tick
     }
 
     /// Drops the choice at once, because the node cannot own ranges now or the leader has changed.
     mutating func forget() {
         node = nil
         candidate = nil
-        isBusy = false
     }
 }
