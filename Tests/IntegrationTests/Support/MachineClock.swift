@@ -10,6 +10,9 @@ enum MachineClock {
         return read(CLOCK_MONOTONIC_RAW) + (away > 1_000_000 ? away : 0)
     }
 
+    /// The processor time of all threads of this process, in nanoseconds.
+    static func processorTime() -> Int64 { read(CLOCK_PROCESS_CPUTIME_ID) }
+
     private static func read(_ clock: clockid_t) -> Int64 {
         var time = timespec()
         clock_gettime(clock, &time)
@@ -29,6 +32,15 @@ func eventually(within seconds: Double, every interval: Double = 0.02, _ conditi
         pause(seconds: interval)
     }
     return try condition()
+}
+
+/// Waits until the other tests of this process leave the processors alone, but not beyond `deadline`.
+func waitForOtherTests(until deadline: Int64) {
+    while MachineClock.now() < deadline {
+        let before = MachineClock.processorTime()
+        pause(seconds: 1)
+        if MachineClock.processorTime() - before < 250_000_000 { return }
+    }
 }
 
 /// The time in milliseconds, as text for people.
