@@ -45,8 +45,10 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     private var isReadWanted = false
     private var isWritable = true
     private var isResuming = false
-    /// What has happened since the end of the last read: parts arrived, answers were written, or parts were passed on.
-    private var (hasHeard, hasWritten, hasPassed) = (false, false, false)
+    /// What has happened since the end of the last read: parts arrived, or parts were passed on.
+    private var (hasHeard, hasPassed) = (false, false)
+    /// Whether answers have been written, but not flushed.
+    private var hasWritten = false
     private var isReading = false
     private var lastActive = NIODeadline.now()
     private var idleCheck: Scheduled<Void>?
@@ -137,10 +139,10 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     }
 
     /// Tells the client why its connection is about to be closed, unless it waits for another answer.
-    private func explain(_ reason: Dismissal, _ context: ChannelHandlerContext) {
-        guard passed == 0, asked == nil, !passesAll else { return }
-        write(ByteBuffer(string: Problem.dismissed(reason).finalAnswer))
-        finish(context)
+    private func explain(_ reason: Dismissal) {
+        if passed == 0, asked == nil, !passesAll { write(ByteBuffer(string: Problem.dismissed(reason).finalAnswer)) }
+        // This also saves earlier answers.
+        flushAnswers()
     }
 
     // MARK: Reading
@@ -148,24 +150,29 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     /// Whether the next request has to wait.
     private var isBlocked: Bool { asked != nil || passed == 0 && !isWritable }
 
+    /// Whether new input has to wait.
+    private var mustHold: Bool { isBlocked || !held.isEmpty }
+
     private var wantsInput: Bool { held.isEmpty && passed < Self.maximumPassed }
 
     func read(context: ChannelHandlerContext) { if wantsInput { context.read() } else { isReadWanted = true } }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         hasHeard = true
-        var part = unwrapInboundIn(data)
-        if case .head(var head) = part, head.headers.contains(where: { $0.value.hasTooManyMarks }) {
-            // No field that the node reads can have such a value, so any other invalid one gets the same answer.
-            head.headers = HTTPHeaders(head.headers.map { ($0.name, $0.value.hasTooManyMarks ? "?" : $0.value) })
-            part = .head(head)
-        }
         longestHead = max(longestHead, undecodedBytes)
         undecodedBytes = 0
-        if strangerSeat != nil, case .head(let head) = part, router.knows(head.headers.first(name: "authorization")) {
-            strangerSeat.take()?.recognize()
+        var part = unwrapInboundIn(data)
+        if case .head(var head) = part {
+            if head.headers.contains(where: { $0.value.hasTooManyMarks }) {
+                // No field that the node reads can have such a value, so any other invalid one gets the same answer.
+                head.headers = HTTPHeaders(head.headers.map { ($0.name, $0.value.hasTooManyMarks ? "?" : $0.value) })
+                part = .head(head)
+            }
+            if strangerSeat != nil, router.knows(head.headers.first(name: "authorization")) {
+                strangerSeat.take()?.recognize()
+            }
         }
-        take(.part(part), context)
+        if mustHold { held.append(.part(part)) } else { handle(part, context) }
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
@@ -174,11 +181,11 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
-        if let reason = event as? Dismissal { explain(reason, context) } else { take(.event(event), context) }
+        if let reason = event as? Dismissal { explain(reason) } else { take(.event(event), context) }
     }
 
     private func take(_ next: Held, _ context: ChannelHandlerContext) {
-        if isBlocked || !held.isEmpty { held.append(next) } else { handle(next, context) }
+        if mustHold { held.append(next) } else { handle(next, context) }
     }
 
     private func handle(_ next: Held, _ context: ChannelHandlerContext) {
@@ -219,19 +226,22 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
         // An incomplete head does not count as activity. Otherwise a client could take hours to send one.
         if hasHeard { lastActive = .now() }
         hasHeard = false
-        finish(context)
+        if hasWritten { mailbox.flushSoon(self) }
+        completePassing(context)
     }
 
-    /// Ends a read, or what was done instead of one.
-    private func finish(_ context: ChannelHandlerContext) {
-        if hasWritten {
-            hasWritten = false
-            context.flush()
-        }
-        if hasPassed {
-            hasPassed = false
-            context.fireChannelReadComplete()
-        }
+    /// Sends the answers that have been written.
+    func flushAnswers() {
+        guard hasWritten else { return }
+        hasWritten = false
+        context?.flush()
+    }
+
+    /// Tells Hummingbird that no more parts follow for now.
+    private func completePassing(_ context: ChannelHandlerContext) {
+        guard hasPassed else { return }
+        hasPassed = false
+        context.fireChannelReadComplete()
     }
 
     // MARK: Passing on
@@ -256,6 +266,8 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     }
 
     func close(context: ChannelHandlerContext, mode: CloseMode, promise: EventLoopPromise<Void>?) {
+        // Closing would drop the answers of this turn, although their tokens are spent.
+        flushAnswers()
         guard case .output = mode else { return context.close(mode: mode, promise: promise) }
         isFinished = true
         // If the client has closed its side, NIO would drop the answers that the client has not read.
@@ -312,7 +324,8 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
         isResuming = true
         repeat {
             while !isBlocked, let next = held.popFirst() { handle(next, context) }
-            finish(context)
+            flushAnswers()
+            completePassing(context)
         } while !isBlocked && !held.isEmpty
         isResuming = false
         // A burst needs much memory. Thousands of idle connections must not keep it.

@@ -2,10 +2,20 @@ import FrontendBudget
 import LimiterCore
 import NIOCore
 
-/// The requests of one event loop that wait for a decision of the runtime: at most one for each connection.
+/// The requests of one event loop that wait for a decision of the runtime: at most one for each connection. It also
+/// knows the connections whose answers have not been flushed yet.
 final class AcquireMailbox: LoopMailbox, @unchecked Sendable {
     private var waiting: [UInt64: AcquireHandler] = [:]
     private var lastNumber: UInt64 = 0
+    private var unflushed: [AcquireHandler] = []
+
+    /// Flushes a connection at the end of this turn of the event loop. A client with several connections then gets its
+    /// answers together, and wakes up only once.
+    func flushSoon(_ connection: AcquireHandler) {
+        eventLoop.preconditionInEventLoop()
+        if unflushed.isEmpty { eventLoop.execute { for next in self.unflushed.takeAll() { next.flushAnswers() } } }
+        unflushed.append(connection)
+    }
 
     /// Submits the request of a connection, with a number of its own.
     func submit(_ request: PendingRequest, for connection: AcquireHandler) {

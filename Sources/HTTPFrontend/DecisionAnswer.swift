@@ -34,7 +34,7 @@ struct DecisionAnswer {
         let body = body(decision, isProblem: isProblem, waited: waited, rule: decidedBy, reservation: reservation)
         return Response(
             status: decision.isAllowed ? .ok : .tooManyRequests, headers: fields,
-            body: ResponseBody(byteBuffer: ByteBuffer(bytes: body.bytes)))
+            body: ResponseBody(byteBuffer: body.buffer))
     }
 
     /// The same response as text, for a request that neither waited nor had several permits.
@@ -42,7 +42,7 @@ struct DecisionAnswer {
         let isProblem = !decision.isAllowed && acceptsProblem
         var text = ResponseText(decision.isAllowed ? .ok : .tooManyRequests)
         addFields(of: decision, isProblem: isProblem, to: &text)
-        return text.end(body(decision, isProblem: isProblem).bytes, date: date)
+        return text.end(body(decision, isProblem: isProblem), date: date)
     }
 
     private func body(
@@ -50,10 +50,10 @@ struct DecisionAnswer {
         reservation: String? = nil
     ) -> TextBytes {
         var body = TextBytes(capacity: isProblem ? 512 : 128)
-        body += "{"
+        body.add("{")
         if isProblem { writeProblem(into: &body) }
         let retryAfter = decision.isAllowed ? 0 : decision.retryAfter
-        body += decision.isAllowed ? #""allowed":true"# : #""allowed":false"#
+        body.add(decision.isAllowed ? #""allowed":true"# : #""allowed":false"#)
         body.add(#","limit":"#, decision.limit)
         body.add(#","remaining":"#, decision.remaining)
         body.add(#","retryAfterMs":"#, DecisionAnswer.ceiling(retryAfter, 1_000_000))
@@ -61,22 +61,22 @@ struct DecisionAnswer {
         if waited > 0 { body.add(#","waitedMs":"#, DecisionAnswer.ceiling(waited, 1_000_000)) }
         if let decidedBy { body.add(#","rule":"#, quoted: decidedBy) }
         if let reservation { body.add(#","id":"#, quoted: reservation) }
-        if decision.isShadowed { body += #","shadow":true"# }
-        if decision.isIsolated { body += #","isolated":true"# }
-        body += "}"
+        if decision.isShadowed { body.add(#","shadow":true"#) }
+        if decision.isIsolated { body.add(#","isolated":true"#) }
+        body.add("}")
         return body
     }
 
     /// The members of the problem type `quota-exceeded` in draft-ietf-httpapi-ratelimit-headers.
     private func writeProblem(into body: inout TextBytes) {
         body.add(#""type":"#, quoted: Problem.registered + "quota-exceeded")
-        body += #","title":"The request is over the limit","status":429"#
+        body.add(#","title":"The request is over the limit","status":429"#)
         body.add(#","violated-policies":["#, quoted: rule)
-        body += "],"
+        body.add("],")
     }
 
     /// Adds the header fields, in their order.
-    private func addFields(of decision: Decision, isProblem: Bool, to fields: inout some FieldWriter) {
+    private func addFields(of decision: Decision, isProblem: Bool, to fields: inout some FieldWriter & ~Copyable) {
         let resetSeconds = DecisionAnswer.ceiling(decision.resetAfter, 1_000_000_000)
         // At least a second. With 0, clients would try again at once.
         let retrySeconds = max(1, DecisionAnswer.ceiling(decision.retryAfter, 1_000_000_000))

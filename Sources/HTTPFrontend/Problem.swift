@@ -35,7 +35,9 @@ struct Problem: Error, Equatable {
         var text = ResponseText(status)
         text.add(.contentType) { $0 += Problem.contentType }
         for field in headers { text.add(field.name) { $0 += field.value } }
-        return text.end(body.readableBytesView, date: date)
+        var content = TextBytes(capacity: 512)
+        content += String(buffer: body)
+        return text.end(content, date: date)
     }
 
     /// The complete response as text, for connections that are refused and closed.

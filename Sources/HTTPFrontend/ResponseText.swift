@@ -2,7 +2,7 @@ import HTTPTypes
 import NIOCore
 
 /// Takes the header fields of a response.
-protocol FieldWriter {
+protocol FieldWriter: ~Copyable {
     /// Adds a field. `write` appends its value.
     mutating func add(_ name: HTTPField.Name, _ write: (inout TextBytes) -> Void)
 }
@@ -16,29 +16,31 @@ extension HTTPFields: FieldWriter {
 }
 
 /// Writes a response with the same bytes as NIO's encoder would, but without its objects.
-struct ResponseText: FieldWriter {
+struct ResponseText: ~Copyable, FieldWriter {
     private var text = TextBytes(capacity: 512)
 
     init(_ status: HTTPResponse.Status) {
         text.add("HTTP/1.1 ", Int64(status.code))
-        text += " "
+        text.add(" ")
         text += status.reasonPhrase
-        text += "\r\n"
+        text.add("\r\n")
     }
 
+    @inline(__always)
     mutating func add(_ name: HTTPField.Name, _ write: (inout TextBytes) -> Void) {
         text += name.rawName
-        text += ": "
+        text.add(": ")
         write(&text)
-        text += "\r\n"
+        text.add("\r\n")
     }
 
     /// Adds the last fields, which all responses have, and the body. Returns the whole response.
-    consuming func end(_ body: some Collection<UInt8>, date: String) -> ByteBuffer {
-        add(.contentLength) { $0 += Int64(body.count) }
+    consuming func end(_ body: consuming TextBytes, date: String) -> ByteBuffer {
+        let length = Int64(body.count)
+        add(.contentLength) { $0 += length }
         add(.date) { $0 += date }
-        text += "\r\n"
-        text.add(bytes: body)
-        return ByteBuffer(bytes: text.bytes)
+        text.add("\r\n")
+        text += body
+        return text.buffer
     }
 }

@@ -1,43 +1,81 @@
-/// Builds text from many short pieces, without a temporary `String` or a call into NIO for each one.
-struct TextBytes {
-    private(set) var bytes: [UInt8] = []
+import NIOCore
 
-    init(capacity: Int) { bytes.reserveCapacity(capacity) }
+/// Builds text from many short pieces, without a temporary `String` or a call into NIO for each one.
+///
+/// It owns raw memory, because an array would check for uniqueness with each of the sixty pieces of a response.
+struct TextBytes: ~Copyable {
+    /// Its first ``count`` bytes are the text.
+    private var storage: UnsafeMutableRawBufferPointer
+    private(set) var count = 0
+
+    /// An empty text with room for `capacity` bytes. It grows if it needs more.
+    init(capacity: Int) { storage = .allocate(byteCount: capacity, alignment: 1) }
+
+    deinit { storage.deallocate() }
+
+    private var bytes: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: storage.baseAddress, count: count) }
 
     var string: String { String(decoding: bytes, as: UTF8.self) }
 
-    static func += (text: inout TextBytes, piece: String) {
-        var piece = piece
-        piece.withUTF8 { text.bytes.append(contentsOf: $0) }
+    var buffer: ByteBuffer { ByteBuffer(bytes: bytes) }
+
+    /// Lengthens the text by `length` bytes, which the caller must fill in.
+    @inline(__always)
+    private mutating func extend(by length: Int) -> UnsafeMutableRawBufferPointer {
+        if length > storage.count - count { grow(toHold: count + length) }
+        defer { count += length }
+        return UnsafeMutableRawBufferPointer(rebasing: storage[count..<count + length])
     }
 
-    mutating func add(bytes piece: some Collection<UInt8>) { bytes.append(contentsOf: piece) }
+    @inline(never)
+    private mutating func grow(toHold length: Int) {
+        let larger = UnsafeMutableRawBufferPointer.allocate(byteCount: 2 * length, alignment: 1)
+        larger.copyMemory(from: bytes)
+        storage.deallocate()
+        storage = larger
+    }
+
+    /// Adds a constant. This is faster than `+=`, because the compiler knows its length.
+    @inline(__always)
+    mutating func add(_ constant: StaticString) {
+        constant.withUTF8Buffer { extend(by: $0.count).copyMemory(from: UnsafeRawBufferPointer($0)) }
+    }
+
+    static func += (text: inout TextBytes, piece: String) {
+        var piece = piece
+        piece.withUTF8 { text.extend(by: $0.count).copyMemory(from: UnsafeRawBufferPointer($0)) }
+    }
+
+    static func += (text: inout TextBytes, other: borrowing TextBytes) {
+        text.extend(by: other.count).copyMemory(from: other.bytes)
+    }
 
     /// Adds the number in decimal.
     static func += (text: inout TextBytes, number: Int64) {
-        if number < 0 { text += "-" }
-        withUnsafeTemporaryAllocation(of: UInt8.self, capacity: 20) { digits in
-            var (rest, start) = (number.magnitude, digits.count)
-            repeat {
-                start -= 1
-                digits[start] = UInt8(ascii: "0") + UInt8(rest % 10)
-                rest /= 10
-            } while rest > 0
-            text.bytes.append(contentsOf: UnsafeBufferPointer(rebasing: digits[start...]))
+        if number < 0 { text.add("-") }
+        var (rest, length) = (number.magnitude, 1)
+        while rest >= 10 { (rest, length) = (rest / 10, length + 1) }
+        let digits = text.extend(by: length)
+        rest = number.magnitude
+        for i in digits.indices.reversed() {
+            digits[i] = UInt8(ascii: "0") + UInt8(rest % 10)
+            rest /= 10
         }
     }
 
     /// Adds a label, and the number that follows it.
-    mutating func add(_ label: String, _ number: Int64) {
-        self += label
+    @inline(__always)
+    mutating func add(_ label: StaticString, _ number: Int64) {
+        add(label)
         self += number
     }
 
     /// Adds a label, and a name in quotes. The name must need no escapes.
-    mutating func add(_ label: String, quoted name: String) {
-        self += label
-        self += "\""
+    @inline(__always)
+    mutating func add(_ label: StaticString, quoted name: String) {
+        add(label)
+        add("\"")
         self += name
-        self += "\""
+        add("\"")
     }
 }

@@ -176,6 +176,31 @@ import Testing
         }
     }
 
+    /// Answers are flushed at the end of the event loop's turn, and a close may get there first.
+    @Test func closingSendsTheAnswersOfTheSameTurn() async throws {
+        final class Closer: ChannelInboundHandler {
+            typealias InboundIn = ByteBuffer
+
+            func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+                let endsRequest = unwrapInboundIn(data).readableBytesView.last == UInt8(ascii: "}")
+                if endsRequest {
+                    context.eventLoop.execute { [channel = context.channel] in channel.close(promise: nil) }
+                }
+                context.fireChannelRead(data)
+            }
+        }
+        var configuration = HTTPServer.Configuration(port: 0)
+        configuration.prepareConnection = { try $0.pipeline.syncOperations.addHandler(Closer()) }
+        try await Bench.run(configuration) { bench in
+            try Self.lend(bench, key: "user:42")
+            try await Client.connect(port: bench.port) { session in
+                try await session.send(Array(Self.plain.utf8))
+                let answer = try await session.answer()
+                #expect(answer.status == 200)
+            }
+        }
+    }
+
     @Test func idleConnectionsAreClosed() async throws {
         try await Bench.run(.init(port: 0, idleSeconds: 1)) { bench in
             bench.handler.hold()
