@@ -27,21 +27,16 @@ extension AllowanceStore {
     }
 
     @inline(__always)
-    func decideFromTable(_ bucket: borrowing RequestedBucket, cost: Int64, drift: DriftBound, now: ClockTime)
-        -> Decision?
-    {
+    func decideFromTable(_ bucket: RequestedBucket, cost: Int64, drift: DriftBound, now: ClockTime) -> Decision? {
         guard let time = bucket.time(of: cost) else { return nil }
-        let (scaled, tolerance) = (drift.longest(now.ns), bucket.room)
-        let id = bucket.id
-        let (rule, hash, isShadow) = (bucket.ruleIndex, bucket.ruleHash, bucket.isShadow)
-        let mayWait = bucket.maximumWait > 0
-        let finding = withTable(for: id) { table in
-            let finding = table.decide(id, time: time, tokens: cost, tolerance: tolerance, scaled: scaled)
+        let scaled = drift.longest(now.ns)
+        let finding = withTable(for: bucket.id) { table in
+            let finding = table.decide(bucket.id, time: time, tokens: cost, tolerance: bucket.room, scaled: scaled)
             switch finding {
-            case .allowed: table.decisions.noteAllowed(rule, hash)
+            case .allowed: table.decisions.noteAllowed(bucket.ruleIndex, bucket.ruleHash)
             // If it may wait for its turn, the owner decides, and the holder counts.
-            case .limited where mayWait: table.forgetRefusal(of: id)
-            case .limited: table.decisions.noteLimited(rule, hash, isShadowed: isShadow)
+            case .limited where bucket.maximumWait > 0: table.forgetRefusal(of: bucket.id)
+            case .limited: table.decisions.noteLimited(bucket.ruleIndex, bucket.ruleHash, isShadowed: bucket.isShadow)
             case .unknown: break
             }
             return finding

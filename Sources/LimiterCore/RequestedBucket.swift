@@ -1,14 +1,14 @@
 /// A bucket as one request sees it: its ``BucketTerms``, with the request's priority and the time that it may wait.
 public struct RequestedBucket: Sendable {
     public var id: BucketID
-    public var range: RangeID
     public let terms: BucketTerms
     /// The number of tokens in the whole bucket, as its rule says.
     @usableFromInline let wholeBurst: Int64
-    /// The priority of the request.
-    public private(set) var priority = Priority.normal
     /// How long a request over the limit may wait, in nanoseconds.
     public var maximumWait: Int64 = 0
+    public var range: RangeID
+    /// The priority of the request.
+    public private(set) var priority = Priority.normal
     public var onIsolation = OnIsolation.deny
     public var isShadow = false
     /// Whether its decisions are reported to watchers: see ``WatchedRequest``.

@@ -34,10 +34,10 @@ final class HotKeyBenchmark {
             throw LocalBench.Failure(description: "the benchmark's rule cannot be found")
         }
         let start = drift.longest(table_walk_clock_ns())
+        // The bucket stays full, because the answer for an empty one would skip a division.
         let installed = path.withTable(for: bucket.id) { table in
             table.install(
-                bucket.id, span: (AxisTime(ns: start), AxisTime(ns: 1 << 62)), tat: AxisTime(ns: 1 << 62), base: 0,
-                tag: 1,
+                bucket.id, span: (AxisTime(ns: start), AxisTime(ns: 1 << 62)), tat: .never, base: 0, tag: 1,
                 scaled: start)
         }
         guard installed else { throw LocalBench.Failure(description: "the benchmark's allowance found no room") }
@@ -49,8 +49,9 @@ final class HotKeyBenchmark {
         let (name, key) = (self.name, self.key)
         for _ in 0..<count {
             guard let bucket = directory.bucket(rule: name.span.bytes, key: key.span.bytes),
-                path.decide(bucket, cost: 1, drift: directory.drift, now: ClockTime(ns: table_walk_clock_ns()))?
-                    .isAllowed == true
+                let decision = path.decide(
+                    bucket, cost: 1, drift: directory.drift, now: ClockTime(ns: table_walk_clock_ns())),
+                decision.isAllowed, decision.remaining > 0
             else {
                 mistakes += 1
                 continue
