@@ -1,0 +1,53 @@
+import Testing
+
+extension IntegrationTests {
+    /// A node must decide thousands of requests a second to become the sole owner (decision 24). That depends on the
+    /// machine's speed, so these tests need `MILLRACE_LONG`.
+    @Suite(.timeLimit(.minutes(5)), .enabled(if: NetworkScenario.isLong, "needs MILLRACE_LONG"))
+    struct SoleOwnerTests {
+        /// Keys that are asked for more than they have, so that a refilled bucket would show.
+        private static let drained = (0..<6).map {
+            Stream(name: "drained-\($0)", tokens: 2, period: 1_000_000_000, burst: 10, perSecond: 5)
+        }
+
+        /// Many users who each send one request.
+        private static let quiet = Stream(
+            name: "user", tokens: 30, period: 60_000_000_000, burst: 16, perSecond: 4_000, keys: 1_000_000)
+
+        @Test(
+            "The node that has the callers gets all ranges, and the promise holds when it ends",
+            arguments: [false, true])
+        func soleOwnerEnds(isKilled: Bool) throws {
+            try ClusterHarness.run(nodes: 3) { cluster in
+                let leader = try cluster.leader()
+                let driven = try #require(cluster.nodes.first { $0.id != leader.id })
+                let everywhere = LoadGenerator(Self.drained, at: cluster.nodes)
+                let callers = LoadGenerator([Self.quiet], at: [driven])
+                let ownsAll = try eventually(within: 20, every: 0.2) { try owners(at: leader) == [driven.id] }
+                #expect(ownsAll)
+                pause(seconds: 1)
+                let moved = callers.stop()
+                #expect(moved.count(.admitted) == moved.outcomes.count, "\(moved.errors)")
+
+                if isKilled { cluster.kill(driven) } else { #expect(cluster.terminate(driven) == .exited(0)) }
+                let ended = MachineClock.now()
+                try cluster.waitUntilWhole()
+                pause(seconds: 3)
+                let record = everywhere.stop()
+                #expect(try owners(at: leader).count == 2)
+                #expect(Self.drained.indices.allSatisfy { record.firstAdmission(of: $0, after: ended) != nil })
+                #expect(record.violations.isEmpty)
+                try cluster.start(driven)
+                #expect(try eventually(within: 20, every: 0.2) { try owners(at: leader) == [1, 2, 3] })
+                #expect(try PromiseChecker.violations(cluster.admissions()).isEmpty)
+                #expect(cluster.fallen.isEmpty)
+            }
+        }
+
+        /// The nodes that own ranges, as `node` sees it.
+        private func owners(at node: ClusterHarness.Node) throws -> Set<Int?> {
+            let ranges = try #require(node.get("/v1/cluster").json["ranges"] as? [[String: Any]])
+            return Set(ranges.map { $0["owner"] as? Int })
+        }
+    }
+}
