@@ -103,8 +103,8 @@ extension Mutant {
             "coordination.release-forgets-slack",
             "A release names only the buckets with bounds, and not those that were granted slack (section 3).",
             .insert(
-                "if tats[id] == nil { return }",
-                before: "tats[id] = record.tat > axis ? record.tat - margin : nil", in: tenure)),
+                "if !bounds.contains(where: { $0.id == id }) { return }",
+                before: "if record.tat > axis { tats.append(", in: tenure)),
         Mutant(
             "coordination.release-forgets-floors",
             "A release does not hand over the floors of the forgotten buckets (section 3).",
@@ -208,6 +208,10 @@ extension Mutant {
             "An allowance does not move the bucket's `tat`, so that the same span is handed out again (section 3).",
             .remove(
                 "bucket.tat = start + time", in: granting)),
+        Mutant(
+            "coordination.own-keys-are-free",
+            "An owner that admits a request without a report does not store the bucket's new `tat` (decision 24).",
+            .remove("tenures[range].update(bucket)", in: "Sources/Owners/Owner+OwnKeys.swift")),
         Mutant(
             "coordination.takes-spans-back",
             "An owner takes back spans that a holder may still spend (section 3).",

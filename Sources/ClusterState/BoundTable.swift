@@ -64,7 +64,7 @@ package struct BoundTable: ~Copyable {
     }
 
     /// The bounds after `axis`, in any order.
-    func all(after axis: AxisTime = .never) -> [Bound] {
+    package func all(after axis: AxisTime = .never) -> [Bound] {
         var all: [Bound] = []
         all.reserveCapacity(count)
         table.forEach { id, time in if time > axis.ns { all.append(Bound(id: id, time: AxisTime(ns: time))) } }
@@ -72,7 +72,7 @@ package struct BoundTable: ~Copyable {
     }
 
     /// All bounds after `axis`, by identity.
-    package func sorted(after axis: AxisTime) -> [Bound] { all(after: axis).sorted { $0.id < $1.id } }
+    func sorted(after axis: AxisTime) -> [Bound] { all(after: axis).sorted { $0.id < $1.id } }
 
     /// Replaces everything. An empty list of floors means that no bucket was forgotten.
     mutating func replace(bounds: [Bound], floors: [AxisTime], axis: AxisTime) {

@@ -157,13 +157,13 @@ struct Tenure: ~Copyable {
     /// release. So subtract the margin here. Otherwise each handover would cost another margin.
     func exactState(log: borrowing RangeState, axis: AxisTime) -> (tats: [Bound], floors: [AxisTime]) {
         let margin = parameters.margin
-        var tats: [BucketID: AxisTime] = [:]
+        let bounds = log.bounds.all(after: axis - margin)
         // Without a record, a bucket starts at its bound.
-        for bound in log.bounds.sorted(after: axis - margin) { tats[bound.id] = bound.time }
-        buckets.forEach { id, record in tats[id] = record.tat > axis ? record.tat - margin : nil }
-        return (
-            tats.map { Bound(id: $0.key, time: $0.value) }.sorted { $0.id < $1.id },
-            zip(floors, log.bounds.floors).map { max($0 - margin, $1) }
-        )
+        var tats = bounds.filter { buckets.find($0.id) == nil }
+        buckets.forEach { id, record in
+            if record.tat > axis { tats.append(Bound(id: id, time: record.tat - margin)) }
+        }
+        tats.sort { $0.id < $1.id }
+        return (tats, zip(floors, log.bounds.floors).map { max($0 - margin, $1) })
     }
 }

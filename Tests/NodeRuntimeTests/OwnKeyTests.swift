@@ -1,3 +1,4 @@
+import ClusterState
 import Holders
 import LimiterCore
 import NodeRuntime
@@ -45,6 +46,13 @@ import Testing
         let number = try #require(cluster.request(0, rule: "user", key: key, cost: 50))
         #expect(cluster.decisions[number] == nil)
         #expect(cluster.run(atMost: second) { $0.decisions[number]?.remaining == 49 })
+    }
+
+    @Test func theFirstRequestAfterAChangeOfTheRuleFindsTheUsedTokens() throws {
+        #expect(cluster.decide(0, rule: "user", key: key, cost: 79)?.remaining == 20)
+        _ = cluster.change(0, [.put(try Rule(name: "user", limit: limit(1, per: 30 * second, burst: 200)))])
+        // Eighty of two hundred are used.
+        #expect(cluster.decide(0, rule: "user", key: key)?.remaining == 119)
     }
 
     @Test func aBusyKeyStillGetsAllowances() {
