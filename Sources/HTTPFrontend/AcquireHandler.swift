@@ -140,9 +140,9 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
 
     /// Tells the client why its connection is about to be closed, unless it waits for another answer.
     private func explain(_ reason: Dismissal) {
-        if passed == 0, asked == nil, !passesAll { write(ByteBuffer(string: Problem.dismissed(reason).finalAnswer)) }
-        // This also saves earlier answers.
-        flushAnswers()
+        guard passed == 0, asked == nil, !passesAll else { return }
+        // Closing the connection flushes it.
+        write(ByteBuffer(string: Problem.dismissed(reason).finalAnswer))
     }
 
     // MARK: Reading
@@ -150,29 +150,24 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     /// Whether the next request has to wait.
     private var isBlocked: Bool { asked != nil || passed == 0 && !isWritable }
 
-    /// Whether new input has to wait.
-    private var mustHold: Bool { isBlocked || !held.isEmpty }
-
     private var wantsInput: Bool { held.isEmpty && passed < Self.maximumPassed }
 
     func read(context: ChannelHandlerContext) { if wantsInput { context.read() } else { isReadWanted = true } }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         hasHeard = true
+        var part = unwrapInboundIn(data)
+        if case .head(var head) = part, head.headers.contains(where: { $0.value.hasTooManyMarks }) {
+            // No field that the node reads can have such a value, so any other invalid one gets the same answer.
+            head.headers = HTTPHeaders(head.headers.map { ($0.name, $0.value.hasTooManyMarks ? "?" : $0.value) })
+            part = .head(head)
+        }
         longestHead = max(longestHead, undecodedBytes)
         undecodedBytes = 0
-        var part = unwrapInboundIn(data)
-        if case .head(var head) = part {
-            if head.headers.contains(where: { $0.value.hasTooManyMarks }) {
-                // No field that the node reads can have such a value, so any other invalid one gets the same answer.
-                head.headers = HTTPHeaders(head.headers.map { ($0.name, $0.value.hasTooManyMarks ? "?" : $0.value) })
-                part = .head(head)
-            }
-            if strangerSeat != nil, router.knows(head.headers.first(name: "authorization")) {
-                strangerSeat.take()?.recognize()
-            }
+        if strangerSeat != nil, case .head(let head) = part, router.knows(head.headers.first(name: "authorization")) {
+            strangerSeat.take()?.recognize()
         }
-        if mustHold { held.append(.part(part)) } else { handle(part, context) }
+        take(.part(part), context)
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
@@ -185,7 +180,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     }
 
     private func take(_ next: Held, _ context: ChannelHandlerContext) {
-        if mustHold { held.append(next) } else { handle(next, context) }
+        if isBlocked || !held.isEmpty { held.append(next) } else { handle(next, context) }
     }
 
     private func handle(_ next: Held, _ context: ChannelHandlerContext) {
@@ -266,7 +261,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     }
 
     func close(context: ChannelHandlerContext, mode: CloseMode, promise: EventLoopPromise<Void>?) {
-        // Closing would drop the answers of this turn, although their tokens are spent.
+        // NIO drops unflushed answers on close, and their tokens are already spent.
         flushAnswers()
         guard case .output = mode else { return context.close(mode: mode, promise: promise) }
         isFinished = true

@@ -2,9 +2,9 @@ import NIOCore
 
 /// Builds text from many short pieces, without a temporary `String` or a call into NIO for each one.
 ///
-/// It owns raw memory, because an array would check for uniqueness with each of the sixty pieces of a response.
+/// It owns raw memory, because an array checks for uniqueness on every append, and a response has dozens.
 struct TextBytes: ~Copyable {
-    /// Its first ``count`` bytes are the text.
+    /// The first ``count`` bytes hold the text.
     private var storage: UnsafeMutableRawBufferPointer
     private(set) var count = 0
 

@@ -141,7 +141,7 @@ extension IntegrationTests {
         private func run(_ scenarios: [NetworkScenario], nodes: Int) throws {
             let network = try TestNetwork(nodes: nodes)
             network.delaysItself = Self.isLong
-            let endOfPatience = MachineClock.now() + 300_000_000_000
+            let deadline = MachineClock.now() + 300_000_000_000
             try ClusterHarness.run(nodes: nodes, in: network) { cluster in
                 for scenario in scenarios {
                     var results: [NetworkScenario.Result] = []
@@ -149,7 +149,7 @@ extension IntegrationTests {
                     // waits for those tests. A fault of ours misses the bars each time. A long run needs a quiet
                     // machine, and has no second try.
                     repeat {
-                        if !results.isEmpty { waitForOtherTests(until: endOfPatience) }
+                        if !results.isEmpty { waitForOtherTests(until: deadline) }
                         do {
                             let overtime = Self.isLong ? 5 : results.isEmpty ? 0.1 : 2
                             results.append(try scenario.run(Self.streams, on: cluster, in: network, overtime: overtime))

@@ -23,7 +23,7 @@ extension IntegrationTests {
                 let driven = try #require(cluster.nodes.first { $0.id != leader.id })
                 let everywhere = LoadGenerator(Self.drained, at: cluster.nodes)
                 let callers = LoadGenerator([Self.quiet], at: [driven])
-                let ownsAll = try eventually(within: 20, every: 0.2) { try owners(at: leader) == [driven.id] }
+                let ownsAll = try eventually(within: 20, every: 0.2) { try Set(leader.owners()) == [driven.id] }
                 #expect(ownsAll)
                 pause(seconds: 1)
                 let moved = callers.stop()
@@ -34,20 +34,14 @@ extension IntegrationTests {
                 try cluster.waitUntilWhole()
                 pause(seconds: 3)
                 let record = everywhere.stop()
-                #expect(try owners(at: leader).count == 2)
+                #expect(try Set(leader.owners()).count == 2)
                 #expect(Self.drained.indices.allSatisfy { record.firstAdmission(of: $0, after: ended) != nil })
                 #expect(record.violations.isEmpty)
                 try cluster.start(driven)
-                #expect(try eventually(within: 20, every: 0.2) { try owners(at: leader) == [1, 2, 3] })
+                #expect(try eventually(within: 20, every: 0.2) { try Set(leader.owners()) == [1, 2, 3] })
                 #expect(try PromiseChecker.violations(cluster.admissions()).isEmpty)
                 #expect(cluster.fallen.isEmpty)
             }
-        }
-
-        /// The nodes that own ranges, as `node` sees it.
-        private func owners(at node: ClusterHarness.Node) throws -> Set<Int?> {
-            let ranges = try #require(node.get("/v1/cluster").json["ranges"] as? [[String: Any]])
-            return Set(ranges.map { $0["owner"] as? Int })
         }
     }
 }

@@ -53,6 +53,11 @@ final class ClusterHarness {
             try RESPClient(host: host, port: respPort, timeout: timeout)
         }
 
+        /// The owner of each range, as this node sees it.
+        func owners() throws -> [Int?] {
+            (try get("/v1/cluster").json["ranges"] as? [[String: Any]] ?? []).map { $0["owner"] as? Int }
+        }
+
         /// The node's whole log output.
         var logText: String { Binary.text(of: log) }
 
@@ -174,10 +179,9 @@ final class ClusterHarness {
         let running = nodes.filter { $0.isRunning && !$0.isPaused }
         let isWhole = eventually(within: seconds, every: 0.05) {
             running.allSatisfy { node in
-                guard (try? node.get("/readyz"))?.status == 200, let status = try? node.get("/v1/cluster").json,
-                    let ranges = status["ranges"] as? [[String: Any]], ranges.count == 64
+                guard (try? node.get("/readyz"))?.status == 200, let owners = try? node.owners(), owners.count == 64
                 else { return false }
-                return ranges.allSatisfy { range in running.contains { $0.id == range["owner"] as? Int } }
+                return owners.allSatisfy { owner in running.contains { $0.id == owner } }
             }
         }
         if !isWhole {

@@ -34,12 +34,12 @@ func eventually(within seconds: Double, every interval: Double = 0.02, _ conditi
     return try condition()
 }
 
-/// Waits until the other tests of this process leave the processors alone, but not beyond `deadline`.
+/// Waits until the other tests in this process are nearly idle, or until `deadline`.
 func waitForOtherTests(until deadline: Int64) {
-    while MachineClock.now() < deadline {
+    _ = eventually(within: Double(deadline - MachineClock.now()) / 1e9) {
         let before = MachineClock.processorTime()
         pause(seconds: 1)
-        if MachineClock.processorTime() - before < 250_000_000 { return }
+        return MachineClock.processorTime() - before < 250_000_000
     }
 }
 
