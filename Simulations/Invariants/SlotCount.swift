@@ -14,8 +14,10 @@ final class SlotCount: Invariant {
     override func acted(_ node: Int, _ cluster: SimulatedCluster) {
         guard let process = cluster.nodes[node].process else { return }
         let applied = process.runtime.appliedIndex
-        for caller in cluster.slotsInUse where caller.generation / SlotTable.callersPerGrant <= applied {
-            guard process.runtime.grant(of: caller.id)?.slot != caller.slot else { continue }
+        let robbed = cluster.slotsInUse {
+            $0.generation / SlotTable.callersPerGrant <= applied && process.runtime.grant(of: $0.id)?.slot != $0.slot
+        }
+        for caller in robbed {
             violated("node \(node + 1) has freed slot \(caller.slot!) before its lease was over", at: cluster.time)
         }
     }

@@ -92,8 +92,11 @@ extension SimulatedCluster {
     }
 
     /// The callers that believe that they have a slot now.
-    package var slotsInUse: [SlotCaller] {
-        slotCallers.all.values.filter { hasSlot($0) }.sorted { $0.id < $1.id }
+    package var slotsInUse: [SlotCaller] { slotsInUse { _ in true } }
+
+    func slotsInUse(where matches: (SlotCaller) -> Bool) -> [SlotCaller] {
+        let callers = slotCallers.all.values.filter { hasSlot($0) && matches($0) }
+        return callers.isEmpty ? [] : callers.sorted { $0.id < $1.id }
     }
 
     /// Whether the lease is still valid by the caller's own clock.

@@ -17,6 +17,7 @@ package struct RangeState: ~Copyable {
     package internal(set) var bounds: BoundTable
     /// The parts of a release that have been applied so far.
     var release: PartialRelease?
+    private let inPlace = InPlace()
 
     /// A release of which some parts have arrived. They may come in any order, since each is proposed on its own.
     struct PartialRelease: Hashable, Sendable {

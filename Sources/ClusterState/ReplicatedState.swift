@@ -40,6 +40,7 @@ public struct ReplicatedState: ~Copyable {
     private var domainHistory = Domains()
     private var ranges: RangeMap<RangeState>
     public private(set) var slots = SlotTable()
+    private let inPlace = InPlace()
 
     public init() {
         let capacity = ClusterParameters().boundsPerRange
@@ -56,8 +57,9 @@ public struct ReplicatedState: ~Copyable {
 
     // MARK: What the log's state says about a range
 
+    /// It returns an address, because a `_read` accessor allocates memory when another module calls it.
     package subscript(range: RangeID) -> RangeState {
-        _read { yield ranges[range] }
+        unsafeAddress { ranges.address(of: range) }
     }
 
     public func epoch(of range: RangeID) -> UInt64 { ranges[range].epoch }
@@ -120,9 +122,13 @@ public struct ReplicatedState: ~Copyable {
             return assignments.filter { ranges[$0.range].assign($0, index: index) }.map { .assigned($0.range) }
         case .covers(let covers, let request):
             let margin = margin
-            return covers.filter { ranges[$0.range].cover($0, margin: margin) }.map { .covered($0.range) } + [
-                .done(request, refusal: nil)
-            ]
+            var effects: [Effect] = []
+            effects.reserveCapacity(covers.count + 1)
+            for cover in covers where ranges[cover.range].cover(cover, margin: margin) {
+                effects.append(.covered(cover.range))
+            }
+            effects.append(.done(request, refusal: nil))
+            return effects
         case .release(let chunk):
             return ranges[chunk.range].release(chunk, margin: margin) ? [.released(chunk.range)] : []
         case .members(let changes, let request):

@@ -201,6 +201,7 @@ extension ReportItem {
 extension [Holder.Waiting] {
     /// The places of the first requests, grouped by bucket, critical ones first. Otherwise they keep their order.
     func placesByBucket(ofFirst count: Int) -> [Int] {
+        guard count > 1 else { return [Int](0..<count) }
         // Requests are large, so only their keys are sorted.
         let keys = (0..<count).map { i in
             let id = self[i].request.bucket.id

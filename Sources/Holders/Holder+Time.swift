@@ -39,7 +39,7 @@ extension Holder {
         // and would never hear anything else.
         for i in conversations.indices
         where conversations[i].outstanding != nil && now - conversations[i].firstSent > requestTimeout { abandon(i) }
-        for i in conversations.indices {
+        for i in conversations.indices where !conversations[i].queue.isEmpty {
             for waiting in conversations[i].queue where waiting.deadline <= now { decideAlone(waiting, now: now) }
             conversations[i].queue.removeAll { $0.deadline <= now }
         }

@@ -44,6 +44,7 @@ extension Holder {
         var usage: [AllowanceTable.Usage] = []
         var ended: [SettledReservation] = []
         store.withEachTable { table in
+            guard !table.isEmpty else { return }
             // This comes first, so that the records with usage are still there below.
             table.clear(4, scaled: scaled)
             if table.hasUsage { table.takeUsage(limit: Report.maximumItems, scaled: scaled) { usage.append($0) } }

@@ -114,6 +114,7 @@ public struct Holder: ~Copyable {
     public internal(set) var counters = Counters()
     /// Decision counts by rule. They include verdicts, `onIsolation`, and this node's decisions for its clients.
     package var decisions = DecisionCounts()
+    private let inPlace = InPlace()
 
     public struct Counters: Hashable, Sendable {
         public var requests: UInt64 = 0

@@ -113,6 +113,10 @@ public struct AllowanceTable: ~Copyable, Sendable {
     /// How many buckets are in the table.
     public var count: Int { table.count }
 
+    /// Whether it has no buckets, and nothing to report.
+    @inline(__always)
+    public var isEmpty: Bool { table.count == 0 && dirtyCount == 0 && settled.isEmpty }
+
     /// Whether the bucket has a record.
     public func contains(_ id: BucketID) -> Bool { table.find(id) != nil }
 

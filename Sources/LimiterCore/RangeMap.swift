@@ -40,7 +40,12 @@ public struct RangeMap<Element: ~Copyable>: ~Copyable {
     }
 
     @inlinable public subscript(range: RangeID) -> Element {
-        _read { yield elements[range.index] }
-        _modify { yield &elements[range.index] }
+        unsafeAddress { address(of: range) }
+        unsafeMutableAddress { elements + range.index }
+    }
+
+    /// Where a range's value is stored. The address is valid for as long as this map exists.
+    @inlinable package func address(of range: RangeID) -> UnsafePointer<Element> {
+        UnsafePointer(elements + range.index)
     }
 }

@@ -63,16 +63,16 @@ extension NodeRuntime {
         vitals = NodeVitals(
             role: raft.role, term: raft.term, commitIndex: raft.commitIndex, lastIndex: raft.lastIndex,
             served: owner.served)
-        swap(&result, &outputs)
         // A node that is about to stop must not be slow to hand its ranges over. A follower stops resting before an
         // election, because resting nodes wake up together and would often split the vote.
         let mayRest = lastLeader != nil && !isDraining && !raft.missesHeartbeats
-        result.ticksAtOnce = rest.note(result, mayRest: mayRest, at: ticks)
+        outputs.ticksAtOnce = rest.note(isIdle: mayRest && outputs.hasOnlyHeartbeats, at: ticks)
+        swap(&result, &outputs)
     }
 
     private mutating func advanceRaft(now: ClockTime) -> Bool {
         var didSomething = false
-        while let ready = raft.takeReady() {
+        while raft.hasReady, let ready = raft.takeReady() {
             didSomething = true
             for message in ready.messages { outputs.messages.append(Outgoing(.raft(message), to: message.to)) }
             if let write = ready.write {

@@ -111,6 +111,7 @@ public struct Outputs: Sendable {
     public var clientAdmissions: [Lender.ClientAdmission] = []
     /// How many ticks the driver may let pass, and then count one after the other. More than 1 if the node rests.
     public var ticksAtOnce = 1
+    private let inPlace = InPlace()
 
     public init() {}
 

@@ -21,15 +21,15 @@ struct Rest {
     /// Ends the rest, although there may be nothing to do yet.
     mutating func end(at tick: UInt64) { busyAt = tick }
 
-    /// Records what a batch of events has caused. Returns the value for ``Outputs/ticksAtOnce``.
-    mutating func note(_ outputs: borrowing Outputs, mayRest: Bool, at tick: UInt64) -> Int {
-        if !mayRest || !outputs.hasOnlyHeartbeats { end(at: tick) }
+    /// Records whether a batch of events has left the node idle. Returns the value for ``Outputs/ticksAtOnce``.
+    mutating func note(isIdle: Bool, at tick: UInt64) -> Int {
+        if !isIdle { end(at: tick) }
         return tick - busyAt < idleTicks ? 1 : heartbeatTicks
     }
 }
 
 extension Outputs {
-    fileprivate var hasOnlyHeartbeats: Bool {
+    var hasOnlyHeartbeats: Bool {
         decided.isEmpty && writes.isEmpty && clientMessages.isEmpty && slotAnswers.isEmpty && events.isEmpty
             && messages.allSatisfy(\.isHeartbeat)
     }

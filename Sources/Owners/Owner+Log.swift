@@ -162,6 +162,7 @@ extension Owner {
         }
         inFlight.removeAll { $0.covers.isEmpty }
         if inFlight.isEmpty { stalledSince = nil }
+        guard !releases.isEmpty else { return }
         for range in releases.keys.sorted() where now - releases[range]!.proposedAt >= timeout {
             releases[range]!.proposedAt = now
             let known = state.releasedParts(of: range)

@@ -40,6 +40,7 @@ public struct Owner: ~Copyable {
     private var tally = Counters()
     /// The number of buckets that former tenures have forgotten.
     private var forgotten: UInt64 = 0
+    private let inPlace = InPlace()
 
     public var counters: Counters {
         var counters = tally

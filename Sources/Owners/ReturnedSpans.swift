@@ -117,7 +117,8 @@ struct ReturnedSpans {
 
     /// The free time of a bucket that ends at `limit` or before.
     func time(of id: BucketID, upTo limit: AxisTime, at axis: AxisTime) -> Int64 {
-        parts(of: id, at: axis).reduce(0) { $0 + max(0, min($1.end, limit) - max($1.free, axis)) }
+        // A part that the axis has passed adds nothing.
+        parts[id]?.reduce(0) { $0 + max(0, min($1.end, limit) - max($1.free, axis)) } ?? 0
     }
 
     /// Spends `time` nanoseconds of the free time before `limit`, the earliest first. That much time must be free.

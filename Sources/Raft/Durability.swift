@@ -28,6 +28,7 @@ struct Durability: Sendable {
     /// The newest write that was handed out.
     private(set) var lastNumber: UInt64 = 0
     private let maximumFlights: Int
+    private let inPlace = InPlace()
 
     init(restored hardState: HardState, lastIndex: LogIndex, maximumFlights: Int) {
         durableIndex = lastIndex

@@ -287,7 +287,7 @@ extension RaftNode {
     /// Steps down if this leader did not hear from a majority within `electionTicks`. Clients should not wait for a
     /// leader that cannot commit, and the other nodes may elect one that can.
     mutating func checkQuorum() {
-        let heardFrom = majority { progress[$0].member == ownMember ? now : progress[$0].lastContact }
+        let heardFrom = majority { [ownMember, now] in $0.member == ownMember ? now : $0.lastContact }
         quorumDeadline = heardFrom + configuration.electionTicks + 1
         if now >= quorumDeadline { becomeFollower() }
     }

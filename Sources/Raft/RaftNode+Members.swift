@@ -68,7 +68,7 @@ extension RaftNode {
     /// node.
     private var membershipWithNewlyKnownDisks: Membership? {
         let members = electorate.members
-        let isNewlyKnown = { (position: Int) in
+        let isNewlyKnown = { [progress] (position: Int) in
             members[position].disk == 0 && progress[position].member.disk > 0 && progress[position].counts
         }
         guard members.indices.contains(where: isNewlyKnown) else { return nil }
@@ -159,8 +159,8 @@ extension RaftNode {
     }
 
     /// The largest value that a majority has reached. A voter whose answers do not count has reached nothing.
-    func majority(_ value: (_ position: Int) -> UInt64) -> UInt64 {
-        electorate.reached { progress[$0].counts ? value($0) : 0 }
+    func majority(_ value: (Progress) -> UInt64) -> UInt64 {
+        electorate.reached { [progress] in progress[$0].counts ? value(progress[$0]) : 0 }
     }
 
     /// The position of the follower that sent an answer, or nil if the answer does not count.

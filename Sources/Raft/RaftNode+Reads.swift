@@ -51,7 +51,7 @@ extension RaftNode {
     /// Answers the reads that are confirmed.
     mutating func answerReads() {
         guard !readRequests.isEmpty else { return }
-        let confirmed = majority { progress[$0].member == ownMember ? .max : progress[$0].heartbeatAnswered }
+        let confirmed = majority { [ownMember] in $0.member == ownMember ? .max : $0.heartbeatAnswered }
         let answered = readRequests.prefix { $0.index <= commitIndex && $0.round.map { $0 <= confirmed } ?? false }
         readRequests.removeFirst(answered.count)
         for request in answered {

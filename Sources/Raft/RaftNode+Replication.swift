@@ -18,7 +18,7 @@ extension RaftNode {
     /// Commits the entries that a majority has on disk, if the last of them is of this term. Entries of older terms are
     /// not committed by counting copies, since a later leader could still replace them (section 5.4.2, figure 8).
     private mutating func advanceCommit() {
-        let reached = majority { progress[$0].match }
+        let reached = majority { $0.match }
         guard reached > commitIndex, log.term(at: reached) == term else { return }
         uncommittedBytes -= log.weight(of: commitIndex + 1...reached)
         commitIndex = reached

@@ -110,6 +110,8 @@ public struct RaftNode: Sendable {
     /// count as a voter until this is true.
     public var mayChangeMembers = true
 
+    private let inPlace = InPlace()
+
     /// The limit of ``heartbeatContext``.
     public static let maximumContextBytes = 1024
 

@@ -393,7 +393,7 @@ public struct SlotDesk: Sendable {
 
     /// Ends expired leases and the claims of dead processes. Only the leader calls it. `processes` has the incarnations
     /// of all live processes; nil if this leader does not know them all yet.
-    public mutating func lead(processes: Set<UInt64>?, table: borrowing SlotTable, now: ClockTime) {
+    public mutating func lead(processes: @autoclosure () -> Set<UInt64>?, table: borrowing SlotTable, now: ClockTime) {
         guard ticks % SlotDesk.ticksBetweenLooks == 0 else { return }
         var over: [(SlotID, UInt64)] = []
         for (id, lease) in leases where now - lease.seenAt >= drift.longest(lease.duration) {
@@ -405,13 +405,13 @@ public struct SlotDesk: Sendable {
             // The proposal may be lost. Then another one follows a second later.
             leases[id]!.seenAt = now + (1_000_000_000 - drift.longest(leases[id]!.duration))
         }
-        guard let processes else { return }
+        guard let processes = processes() else { return }
         for origin in table.origins where !processes.contains(origin) { queue.append(.forget(origin: origin)) }
     }
 
     /// The batches to propose now, with their numbers.
     public mutating func flush(now: ClockTime) -> [(number: UInt64, operations: [SlotOperation])] {
-        var proposals: [(UInt64, [SlotOperation])] = []
+        var proposals: [(number: UInt64, operations: [SlotOperation])] = []
         for i in inFlight.indices where now - inFlight[i].proposedAt > SlotDesk.proposalTimeout {
             inFlight[i].proposedAt = now
             // The number stays the same, so the first copy that is applied counts.
