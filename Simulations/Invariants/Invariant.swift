@@ -98,7 +98,7 @@ package class Invariant {
             ? [Promise(rho: rho + 4 * beyond, stretch: 4 * beyond)]
             : [
                 Promise(rho: rho), AxisContinuity(rho: rho), SpanDisjointness(), Expiry(rho: rho), ZombieMargin(),
-                SlotCount(), Debts(rho: rho),
+                SlotCount(), Debts(rho: rho), CrashPause(),
             ]
         return clocks + [
             LendingDisjointness(), ReturnedTokens(), Answers(), CarriedTokens(), ElectionSafety(), StateMachineSafety(),

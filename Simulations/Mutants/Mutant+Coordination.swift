@@ -319,6 +319,12 @@ extension Mutant {
                 "max(0, min(Int64(group.count), (free + (allowed - start)) / group.time))", becomes: "0", in: granting),
             .expression("time > 0", becomes: "false", in: granting)),
         Mutant(
+            "coordination.reserves-past-empty",
+            "A bound covers a tenth of the burst, even past the point where its bucket is empty (section 3).",
+            .expression(
+                "min(terms.tolerance / 10, terms.emptyTat(at: axis) + soon - end)", becomes: "terms.tolerance / 10",
+                in: granting)),
+        Mutant(
             "coordination.never-proposes-again",
             "A cover that was lost with its leader is never proposed again (section 3).",
             .expression("now - inFlight[i].proposedAt > timeout", becomes: "false", in: ownerLog)),

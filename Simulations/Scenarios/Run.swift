@@ -38,9 +38,10 @@ package struct Run: Sendable {
         } else {
             // A clock that jumps unnoticed breaks every promise that depends on clocks. Raft does not.
             cluster.invariants = Invariant.all(rho: schedule.conditions.rho).filter {
-                !["Promise", "AxisContinuity", "SpanDisjointness", "Expiry", "ZombieMargin", "SlotCount", "Debts"]
-                    .contains(
-                        $0.name)
+                ![
+                    "Promise", "AxisContinuity", "SpanDisjointness", "Expiry", "ZombieMargin", "SlotCount", "Debts",
+                    "CrashPause",
+                ].contains($0.name)
             }
         }
         for i in cluster.nodes.indices { for invariant in cluster.invariants { invariant.started(i, cluster) } }

@@ -19,6 +19,8 @@ package struct Ledger {
     package let range: RangeID?
     /// How long after its decision an admission may be due, in nanoseconds.
     package var maximumWait: Int64 = 0
+    /// Whether a caller has asked the owner for a charge, which may take the bucket into debt.
+    var wasCharged = false
     /// Requests, in the order in which they were made.
     package private(set) var offered: [(time: Int64, cost: Int64)] = []
     /// All admissions of the cluster, in virtual nanoseconds, at the time when they were decided or are due. One event

@@ -223,6 +223,7 @@ extension SimulatedCluster {
                 }
                 return
             }
+            books.ledgers[known.ledger].wasCharged = true
             request = owed
         }
         request.number = SimulatedCluster.firstGathered + nextNumber

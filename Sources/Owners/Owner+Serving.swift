@@ -163,8 +163,7 @@ extension Owner {
             var rest = waiter
             rest.group.firstTicket += UInt64(ruling.admitted)
             rest.group.count -= UInt32(ruling.admitted)
-            let end = ruling.start + (ruling.admitted + ruling.waiting) * group.time
-            wait(rest, in: range, &bucket, upTo: end, now: now)
+            wait(rest, in: range, &bucket, upTo: ruling.end, now: now)
         } else {
             requestNextBound(&bucket, in: range, state: state, axis: axis)
         }

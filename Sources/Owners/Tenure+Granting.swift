@@ -34,8 +34,8 @@ extension Tenure {
         var admitted: Int64
         var waiting: Int64
         var refused: Int64
-        /// Where the spans of the admitted ones start.
-        var start: AxisTime
+        /// How far the log must cover the bucket for those that wait. Returned time needs no new cover.
+        var end: AxisTime
     }
 
     /// Admits as many of a group's requests as possible. `closed` is the part of the bucket that their holder cannot
@@ -68,7 +68,8 @@ extension Tenure {
             wasUsed = true
         }
         return Ruling(
-            admitted: admitted, waiting: fitting - admitted, refused: Int64(group.count) - fitting, start: start)
+            admitted: admitted, waiting: fitting - admitted, refused: Int64(group.count) - fitting,
+            end: start + (fitting * group.time - free))
     }
 
     // MARK: Allowances
