@@ -3,12 +3,12 @@ import LimiterCore
 import NodeRuntime
 import Raft
 
-/// No bound in the log lies more than 250 ms or two commits past the point where its bucket is empty (design, section
-/// 3). After a crash, the bucket would pause for that long.
+/// No bound in the log lies more than half a second past the point where its bucket is empty (design, section 3).
+/// After a crash, the bucket would pause for that long.
 ///
 /// Callers that wait for their turn move that point. Buckets with debts, and those of `exact` rules, are left out.
 final class CrashPause: Invariant {
-    /// Two commits, in nanoseconds. An owner takes a commit of more than 250 ms for an outage.
+    /// Two commits, in nanoseconds. An owner counts at most 250 ms for each.
     private static let longestPause: Int64 = 500_000_000
 
     /// The last entry that was checked.
@@ -30,7 +30,7 @@ final class CrashPause: Invariant {
     }
 
     private func judge(_ bound: Bound, at axis: AxisTime, _ cluster: SimulatedCluster) {
-        // Clients that lie ask for buckets that have no ledger.
+        // Forged reports may name buckets that have no ledger.
         guard let book = cluster.books.place(of: bound.id) else { return }
         let terms = cluster.books.ledgers[book].terms
         guard !terms.isExact, !cluster.books.ledgers[book].wasCharged else { return }

@@ -100,7 +100,12 @@ package class Invariant {
                 Promise(rho: rho), AxisContinuity(rho: rho), SpanDisjointness(), Expiry(rho: rho), ZombieMargin(),
                 SlotCount(), Debts(rho: rho), CrashPause(),
             ]
-        return clocks + [
+        return clocks + independentOfClocks()
+    }
+
+    /// The invariants that hold however wrong the clocks are.
+    static func independentOfClocks() -> [Invariant] {
+        [
             LendingDisjointness(), ReturnedTokens(), Answers(), CarriedTokens(), ElectionSafety(), StateMachineSafety(),
             DurableCommit(), MemberChanges(), Reads(), ReplicaAgreement(), Acknowledged(), Monotonicity(),
             QueueLimits(),

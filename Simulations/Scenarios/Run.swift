@@ -37,12 +37,7 @@ package struct Run: Sendable {
                 rho: schedule.conditions.rho, beyond: max(0, drift - schedule.conditions.rho / 2))
         } else {
             // A clock that jumps unnoticed breaks every promise that depends on clocks. Raft does not.
-            cluster.invariants = Invariant.all(rho: schedule.conditions.rho).filter {
-                ![
-                    "Promise", "AxisContinuity", "SpanDisjointness", "Expiry", "ZombieMargin", "SlotCount", "Debts",
-                    "CrashPause",
-                ].contains($0.name)
-            }
+            cluster.invariants = Invariant.independentOfClocks()
         }
         for i in cluster.nodes.indices { for invariant in cluster.invariants { invariant.started(i, cluster) } }
         cluster.form()

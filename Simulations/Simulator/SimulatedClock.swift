@@ -15,7 +15,7 @@ package struct SimulatedClock {
 
     package func reading(at time: Int64) -> ClockTime {
         let elapsed = time - since
-        // A division of 128 bits is slow, and only long runs need it.
+        // 128-bit division is slow, and only long runs need it.
         let (product, overflow) = elapsed.multipliedReportingOverflow(by: drift)
         let gain = overflow ? Int64(Int128(elapsed) * Int128(drift) / 1_000_000_000) : product / 1_000_000_000
         return ClockTime(ns: reading + elapsed + gain)

@@ -5,7 +5,7 @@ public import LimiterCore
 extension Holder {
     /// Takes an owner's answer. Late, repeated and unknown ones are ignored: their tokens are lost, which is safe.
     public mutating func receive(_ answer: Answer, store: some AllowanceStore, now: ClockTime) {
-        guard let i = place(ofConversation: answer.conversation) else { return }
+        guard let i = conversations.firstIndex(where: { $0.id == answer.conversation }) else { return }
         take(answer.verdicts, in: i, store: store, now: now)
         // Accept only one answer per report. A second one would install the same allowances again.
         guard conversations[i].outstanding?.number == answer.number else { return }
@@ -22,11 +22,6 @@ extension Holder {
             }
             install(item, bracket: bracket, store: store, now: now)
         }
-    }
-
-    private func place(ofConversation id: UInt64) -> Int? {
-        // Conversations are large, and `firstIndex(where:)` would copy each of them.
-        conversations.indices.first { conversations[$0].id == id }
     }
 
     private mutating func install(_ item: AnswerItem, bracket: Bracket, store: some AllowanceStore, now: ClockTime) {
@@ -91,7 +86,7 @@ extension Holder {
     public mutating func receive(
         verdicts: VerdictBatch, conversation: UInt64, store: some AllowanceStore, now: ClockTime
     ) {
-        guard let i = place(ofConversation: conversation) else { return }
+        guard let i = conversations.firstIndex(where: { $0.id == conversation }) else { return }
         take(verdicts, in: i, store: store, now: now)
     }
 

@@ -72,6 +72,7 @@ extension NodeRuntime {
 
     private mutating func advanceRaft(now: ClockTime) -> Bool {
         var didSomething = false
+        // `takeReady()` checks this too, but even a nil `Ready` is expensive to return.
         while raft.hasReady, let ready = raft.takeReady() {
             didSomething = true
             for message in ready.messages { outputs.messages.append(Outgoing(.raft(message), to: message.to)) }

@@ -55,7 +55,7 @@ import Testing
             let slack = max(key.limit.tolerance / 10, 250 * millisecond)
             let allowed = slack + parameters.horizon + parameters.margin
             let cost = after[i] - before[i]
-            // The answers are timed to a few milliseconds.
+            // The measurement may be off by a few milliseconds.
             #expect(cost <= allowed + 10 * millisecond, "\(key.name) of \(key.rule) has lost \(cost) ns")
             largestShare = max(largestShare, Double(cost) / Double(allowed))
         }
@@ -63,7 +63,7 @@ import Testing
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
 
-    /// When each bucket will be full again, in true time. Requests without a cost ask the owner.
+    /// When each bucket will be full again, in true time. A request with a cost of 0 always goes to the owner.
     private func fullAt(_ keys: [Key], asking node: Int, _ cluster: SimulatedCluster) throws -> [Int64] {
         let numbers = try keys.map { try #require(cluster.request(node, rule: $0.rule, key: $0.name, cost: 0)) }
         var times = [Int64?](repeating: nil, count: keys.count)
