@@ -2,9 +2,9 @@ import Basics
 import Testing
 import TestSupport
 
-extension IntegrationTests {
+extension SystemTests {
     /// Faults of real networks: silent links, short interruptions, lost packets, and machines that fail meanwhile.
-    @Suite(.timeLimit(.minutes(10)), .enabled(if: TestNetwork.isPossible, "needs root, 'ip' and 'nft'"))
+    @Suite(.timeLimit(.minutes(10)))
     struct BrokenNetworkTests {
         /// Several keys of each kind, so that each node owns some. Requests for hot keys stay below the limit. The
         /// others are asked for more than they have.
@@ -13,13 +13,12 @@ extension IntegrationTests {
             + (0..<3).map { Stream(name: "slow-\($0)", tokens: 60, period: 60_000_000_000, burst: 30, perSecond: 4) }
             + (0..<3).map { Stream(name: "tiny-\($0)", tokens: 1, period: 1_000_000_000, burst: 1, perSecond: 4) }
 
-        private static let isLong = NetworkScenario.isLong
         /// How long most faults last, in seconds.
-        private static let usual = isLong ? 7.0 : 2
+        private static let usual = Tier.isLong ? 7.0 : 2
 
         static let cuts = [
-            NetworkScenario("calm", seconds: isLong ? 7 : 0.5, pause: 0.5, recovery: 0) { _ in [] },
-            NetworkScenario("the leader is cut off", seconds: isLong ? 7 : 5.5) { scene in
+            NetworkScenario("calm", seconds: Tier.isLong ? 7 : 0.5, pause: 0.5, recovery: 0) { _ in [] },
+            NetworkScenario("the leader is cut off", seconds: Tier.isLong ? 7 : 5.5) { scene in
                 try scene.network.cut(scene.followers.map { (scene.leader, $0) })
                 return [scene.leader]
             },
@@ -52,7 +51,7 @@ extension IntegrationTests {
                 return []
             },
             NetworkScenario("the leader is cut off every 0.8 s", seconds: 0) { scene in
-                for _ in 0..<(isLong ? 12 : 3) {
+                for _ in 0..<(Tier.isLong ? 12 : 3) {
                     try scene.network.cut(scene.followers.map { (scene.leader, $0) })
                     pause(seconds: 0.4)
                     try scene.network.heal()
@@ -67,7 +66,7 @@ extension IntegrationTests {
                 try scene.network.lose(percent: 5)
                 return []
             },
-            NetworkScenario("20 % of all packets are lost", seconds: isLong ? 30 : 3) { scene in
+            NetworkScenario("20 % of all packets are lost", seconds: Tier.isLong ? 30 : 3) { scene in
                 try scene.network.lose(percent: 20)
                 return []
             },
@@ -98,14 +97,14 @@ extension IntegrationTests {
                 },
             ]
 
-        /// All storms of a process are the same, so that a study can compare them.
-        private static let seed = UInt64.random(in: 0...9_999)
+        /// All storms of a process are the same, so that a study can compare them. Only the long tier tries new ones.
+        private static let seed: UInt64 = Tier.isLong ? .random(in: 0...9_999) : 1
 
         /// Cuts, crashes and pauses for some seconds. In the end, all nodes run.
         private static func storm(_ scene: NetworkScenario.Scene) throws {
             print("  random faults of seed \(seed)")
             var random = SplitMix64(seed: seed)
-            for _ in 0..<(isLong ? 30 : 8) {
+            for _ in 0..<(Tier.isLong ? 30 : 8) {
                 let (first, second) = (1 + random.below(3), 1 + random.below(3))
                 let node = scene.node(first)
                 switch random.below(5) {
@@ -140,28 +139,17 @@ extension IntegrationTests {
 
         private func run(_ scenarios: [NetworkScenario], nodes: Int) throws {
             let network = try TestNetwork(nodes: nodes)
-            network.delaysItself = Self.isLong
-            let deadline = MachineClock.now() + 300_000_000_000
+            network.delaysItself = Tier.isLong
             try ClusterHarness.run(nodes: nodes, in: network) { cluster in
                 for scenario in scenarios {
-                    var results: [NetworkScenario.Result] = []
-                    // Other tests use the same processors, so a run may miss its bars by bad luck. The next try
-                    // waits for those tests. A fault of ours misses the bars each time. A long run needs a quiet
-                    // machine, and has no second try.
-                    repeat {
-                        if !results.isEmpty { waitForOtherTests(until: deadline) }
-                        do {
-                            let overtime = Self.isLong ? 5 : results.isEmpty ? 0.1 : 2
-                            results.append(try scenario.run(Self.streams, on: cluster, in: network, overtime: overtime))
-                        } catch is TestNetwork.NotPossible {
-                            print("  \(scenario.name): this kernel cannot do that")
-                            break
-                        }
-                        print("  \(scenario.name): \(results.last!)")
-                    } while !scenario.isWithinBars(results.last!) && results.count < 3 && !Self.isLong
-                    guard let last = results.last else { continue }
-                    #expect(scenario.isWithinBars(last), "\(scenario.name): \(results)")
-                    #expect(results.allSatisfy { $0.violations.isEmpty }, "\(scenario.name): \(results)")
+                    do {
+                        let result = try scenario.run(Self.streams, on: cluster, in: network)
+                        print("  \(scenario.name): \(result)")
+                        #expect(result.violations.isEmpty && result.unserved.isEmpty, "\(scenario.name): \(result)")
+                        if Tier.isLong { #expect(scenario.isWithinBars(result), "\(scenario.name): \(result)") }
+                    } catch is TestNetwork.NotPossible {
+                        print("  \(scenario.name): this kernel cannot do that")
+                    }
                 }
                 try cluster.waitUntilWhole()
                 #expect(try PromiseChecker.violations(cluster.admissions()).isEmpty)

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// Embedded clients in their own processes. Clients and nodes are killed and frozen at random.
     @Suite(.timeLimit(.minutes(10)))
     struct ClientsUnderFireTests {

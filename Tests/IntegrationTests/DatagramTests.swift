@@ -3,12 +3,12 @@ import Foundation
 import Testing
 import TestSupport
 
-extension IntegrationTests {
+extension SystemTests {
     /// Nodes with `--udp` on networks that lose packets, or only one kind of them.
     ///
     /// With `MILLRACE_STUDY=datagrams`, the test runs each scenario with and without datagrams, and prints the table of
     /// docs/decisions/0022-datagrams.md.
-    @Suite(.timeLimit(.minutes(10)), .enabled(if: TestNetwork.isPossible, "needs root, 'ip' and 'nft'"))
+    @Suite(.timeLimit(.minutes(10)))
     struct DatagramTests {
         /// Each needs the owner and the log for nearly every request.
         private static let streams = (0..<30).map {

@@ -1,8 +1,9 @@
 import Foundation
 import Synchronization
+import TestSupport
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// The rate limit service, as a real Envoy and gRPC's own client see it.
     @Suite(.timeLimit(.minutes(5)))
     struct EnvoyTests {
@@ -24,8 +25,7 @@ extension IntegrationTests {
         }
 
         @Test(
-            "Envoy lets requests through up to the limit, says what is left, and denies what nobody decides",
-            .enabled(if: Envoy.program != nil, "there is no Envoy"))
+            "Envoy lets requests through up to the limit, says what is left, and denies what nobody decides")
         func limits() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
                 try Self.apply(try Self.rules(3, per: "day", in: cluster.folder), at: cluster.nodes[0])
@@ -59,8 +59,7 @@ extension IntegrationTests {
         }
 
         @Test(
-            "Three Envoys at three nodes never admit more than the limit together",
-            .enabled(if: Envoy.program != nil, "there is no Envoy"))
+            "Three Envoys at three nodes never admit more than the limit together")
         func together() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
                 let limit = 60
@@ -86,8 +85,7 @@ extension IntegrationTests {
         }
 
         @Test(
-            "What a response has cost is charged when it has ended",
-            .enabled(if: Envoy.program != nil, "there is no Envoy"))
+            "What a response has cost is charged when it has ended")
         func charges() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
                 try Self.apply(try Self.rules(20, per: "year", in: cluster.folder), at: cluster.nodes[0])
@@ -103,8 +101,7 @@ extension IntegrationTests {
 
         /// Each Envoy decides alone. But it only has what its node has taken from the bucket.
         @Test(
-            "Three Envoys with quotas at three nodes share the limit by demand, and deny everything without the nodes",
-            .enabled(if: Envoy.program != nil, "there is no Envoy"))
+            "Three Envoys with quotas at three nodes share the limit by demand, and deny everything without the nodes")
         func quotas() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
                 let rate = 30
@@ -157,7 +154,7 @@ extension IntegrationTests {
 
         @Test(
             "Envoy takes its quota stream to another node when its own hangs",
-            .enabled(if: NetworkScenario.isLong && Envoy.program != nil, "needs MILLRACE_LONG and Envoy"))
+            .long)
         func hangingNode() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
                 try Self.apply(try Self.rules(30, per: "second", in: cluster.folder), at: cluster.nodes[0])
@@ -213,10 +210,9 @@ extension IntegrationTests {
             """
 
         @Test(
-            "gRPC's own client finds the service by reflection and uses it",
-            .enabled(if: PythonTools.pythonWithGRPC != nil, "there is no gRPC for Python"))
+            "gRPC's own client finds the service by reflection and uses it")
         func grpcio() throws {
-            let python = try #require(PythonTools.pythonWithGRPC)
+            let python = try Tool.path("python3")
             try ClusterHarness.run(nodes: 1) { cluster in
                 try Self.apply(try Self.rules(2, per: "year", in: cluster.folder), at: cluster.nodes[0])
                 let result = try Binary.run(

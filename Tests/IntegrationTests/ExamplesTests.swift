@@ -3,15 +3,14 @@ import Glibc
 import Testing
 import TestSupport
 
-extension IntegrationTests {
-    /// Runs the examples of docs/client.md.
+extension SystemTests {
+    /// Runs the examples of docs/guides/client.md.
     @Suite(.timeLimit(.minutes(5)))
     struct ExamplesTests {
         /// A cluster of three nodes with the example's rules, and the environment variables for the example.
         private static func run(_ example: String, _ body: (ClusterHarness, [String: String]) throws -> Void) throws {
             try ClusterHarness.run(nodes: 3) { cluster in
-                let rules = URL(filePath: #filePath).deletingLastPathComponent()
-                    .appending(path: "../../docs/examples/\(example)/rules.yaml").standardizedFileURL.path
+                let rules = Repository.file("docs/examples/\(example)/rules.yaml").path
                 let applied = try Binary.run(
                     "rules", "apply", "-f", rules, "--http", "127.0.0.1:\(cluster.nodes[0].httpPort)")
                 #expect(applied.code == 0, "\(applied)")

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 import TestSupport
 
-extension IntegrationTests {
+extension SystemTests {
     /// The first commands of a new user.
     @Suite(.timeLimit(.minutes(5)))
     struct FirstStepsTests {

@@ -2,13 +2,12 @@ import Foundation
 import Testing
 import TestSupport
 
-extension IntegrationTests {
+extension SystemTests {
     /// The manifests for gateways on Kubernetes, without Kubernetes: a real Envoy gets what they add.
-    @Suite(.timeLimit(.minutes(5)), .enabled(if: Envoy.program != nil, "there is no Envoy"))
+    @Suite(.timeLimit(.minutes(5)))
     struct GatewayTests {
         private static func page(_ path: String) throws -> String {
-            let file = URL(filePath: #filePath).deletingLastPathComponent()
-                .appending(path: "../../docs/\(path)").standardizedFileURL
+            let file = Repository.file("docs/\(path)")
             return try String(contentsOf: file, encoding: .utf8)
                 // That is too short for a test machine.
                 .replacingOccurrences(of: "timeout: 0.1s", with: "timeout: 5s")

@@ -2,22 +2,15 @@ import Foundation
 import Testing
 import TestSupport
 
-extension IntegrationTests {
+extension SystemTests {
     /// Runs every command of the guides, and compares what it prints with the page.
     @Suite(.timeLimit(.minutes(10)))
     struct GuideTests {
-        /// The folder with Python's programs, where the guides' packages are installed.
-        private static let python = PythonTools.program("pip", package: "redis", module: "redis").map {
-            URL(fileURLWithPath: $0).deletingLastPathComponent().path
-        }
-
         @Test(
-            "The guide does what it says", .enabled(if: python != nil, "Python cannot install redis-py"),
+            "The guide does what it says",
             arguments: ["http", "redis-py", "gubernator", "ai-gateway", "envoy", "ratelimit"])
         func guide(name: String) throws {
-            let python = try #require(Self.python)
-            let page = URL(filePath: #filePath).deletingLastPathComponent()
-                .appending(path: "../../docs/guides/\(name).md").standardizedFileURL
+            let page = Repository.file("docs/guides/\(name).md")
             let guide = Guide(try String(contentsOf: page, encoding: .utf8))
             #expect(guide.steps.first?.command.hasPrefix("millrace dev") == true, "a guide begins with a cluster")
             let folder = try TemporaryFolder()
@@ -39,15 +32,14 @@ extension IntegrationTests {
             let path = ProcessInfo.processInfo.environment["PATH"] ?? "/usr/bin:/bin"
             let result = try Binary.run(
                 program: "/usr/bin/env", ["-C", folder.path, "bash", script], within: 300,
-                environment: ["PATH": "\(programs):\(python):\(path)"])
+                environment: ["PATH": "\(programs):\(path)"])
             #expect(guide.problems(with: result.output) == [], "\(result.output)\(result.errors)")
             #expect(!result.errors.split(separator: "\n").contains { $0.hasPrefix("failed: ") }, "\(result.errors)")
         }
 
         @Test("The guide for Kubernetes makes a secret, tokens and limits that a node accepts")
         func kubernetes() throws {
-            let page = URL(filePath: #filePath).deletingLastPathComponent()
-                .appending(path: "../../docs/guides/kubernetes.md").standardizedFileURL
+            let page = Repository.file("docs/guides/kubernetes.md")
             let commands = Guide(try String(contentsOf: page, encoding: .utf8)).steps.map(\.command).filter { command in
                 ["millrace secret", "millrace token", "cat "].contains { command.hasPrefix($0) }
             }

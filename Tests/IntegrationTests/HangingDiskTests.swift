@@ -1,8 +1,8 @@
 import Foundation
 import Testing
 
-extension IntegrationTests {
-    @Suite(.timeLimit(.minutes(5)), .enabled(if: FreezableDisk.isPossible, "needs root, 'mount' and 'fsfreeze'"))
+extension SystemTests {
+    @Suite(.timeLimit(.minutes(5)))
     struct HangingDiskTests {
         @Test("A node whose disk hangs gives up, and lets go of its clients although it cannot end")
         func hang() throws {

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     @Suite(.timeLimit(.minutes(5)))
     struct IdleConnectionTests {
         @Test("A connection that has been used and is idle costs less than 20 KB")

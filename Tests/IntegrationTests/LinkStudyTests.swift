@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// Every scenario of ``BrokenNetworkTests`` with and without datagrams, while packets are lost as well.
     ///
     /// It runs with `MILLRACE_STUDY=links`, and prints a table of docs/decisions/0022-datagrams.md.

@@ -1,7 +1,7 @@
 import Glibc
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     @Suite(.timeLimit(.minutes(5)))
     struct MajorityTests {
         @Test("A node without a majority refuses with a reason, and works again once there is a majority")

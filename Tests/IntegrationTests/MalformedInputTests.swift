@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// For any input, a client gets an answer or a closed connection, and the node survives.
     @Suite(.timeLimit(.minutes(5)))
     struct MalformedInputTests {

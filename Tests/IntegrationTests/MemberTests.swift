@@ -2,7 +2,7 @@ import Foundation
 import Testing
 import TestSupport
 
-extension IntegrationTests {
+extension SystemTests {
     /// Real nodes join and leave a cluster that serves requests.
     @Suite(.timeLimit(.minutes(10)))
     struct MemberTests {

@@ -1,12 +1,13 @@
 import Foundation
+import TestSupport
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// Data folders that real nodes of version 0.1 have written (`Tests/Fixtures`).
     @Suite(.timeLimit(.minutes(5)))
     struct OldFolderTests {
         private func unpack(for node: ClusterHarness.Node) {
-            let archive = URL(filePath: #filePath).deletingLastPathComponent().path + "/../Fixtures/folders.tar.gz"
+            let archive = Repository.file("Tests/Fixtures/folders.tar.gz").path
             let folder = URL(filePath: node.dataFolder)
             let arguments = ["-xzf", archive, "-C", folder.deletingLastPathComponent().path, folder.lastPathComponent]
             let result = try? Binary.run(program: "/bin/tar", arguments)

@@ -1,16 +1,13 @@
 import Foundation
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// schemathesis reads `/openapi.json`, sends what it allows and what it does not, and compares the answers with it.
     @Suite(.timeLimit(.minutes(10)))
     struct OpenAPITests {
-        private static let schemathesis = PythonTools.program(
-            "schemathesis", package: "schemathesis", module: "schemathesis")
-
-        @Test("A node does what its description says", .enabled(if: schemathesis != nil, "there is no schemathesis"))
+        @Test("A node does what its description says")
         func description() throws {
-            let program = try #require(Self.schemathesis)
+            let program = try Tool.path("schemathesis")
             try ClusterHarness.run(nodes: 3) { cluster in
                 let rules = #"{"rules":[{"name":"api","rate":{"tokens":100,"per":"1s"}}]}"#
                 let applied = try HTTPCall.send("PUT /v1/rules", port: cluster.nodes[0].httpPort, body: rules)

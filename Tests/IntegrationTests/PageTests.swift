@@ -1,15 +1,13 @@
 import Foundation
+import TestSupport
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// The page at `/`, in a real browser.
-    @Suite(.timeLimit(.minutes(5)), .enabled(if: Browser.isInstalled, "chromium and chromium-driver are not installed"))
+    @Suite(.timeLimit(.minutes(5)))
     struct PageTests {
         /// Strangers choose the keys.
         private static let key = "<img src=x onerror=alert(1)>\u{1B}[2J"
-
-        private static let axe = PythonTools.program(
-            "python3", package: "axe-selenium-python", module: "axe_selenium_python")
 
         /// The numbers in the squares of the page's picture.
         private static let owners = "return [...document.querySelectorAll('#ranges span')].map(s => s.textContent)"
@@ -143,7 +141,7 @@ extension IntegrationTests {
                     let seconds = Date().timeIntervalSince(killed)
                     print("  the page showed the new owners after \(seconds) s")
                     // This depends on the machine's speed.
-                    if ProcessInfo.processInfo.environment["MILLRACE_LONG"] != nil { #expect(seconds < 2) }
+                    if Tier.isLong { #expect(seconds < 2) }
                     #expect(isChanged)
                     try expectSameCluster(in: browser, at: node)
                     let isNoted = try eventually(within: 20) {
@@ -268,11 +266,11 @@ extension IntegrationTests {
         }
 
         @Test(
-            "axe-core finds nothing that keeps people out", .enabled(if: axe != nil, "axe-selenium-python is not there")
+            "axe-core finds nothing that keeps people out"
         )
         func accessibility() throws {
             let find = "import axe_selenium_python as a, os; print(os.path.dirname(a.__file__))"
-            let folder = try Binary.run(program: try #require(Self.axe), ["-c", find]).output
+            let folder = try Binary.run(program: Tool.path("python3"), ["-c", find]).output
                 .trimmingCharacters(in: .whitespacesAndNewlines)
             let script = try String(
                 contentsOfFile: folder + "/node_modules/axe-core/axe.min.js", encoding: .utf8)

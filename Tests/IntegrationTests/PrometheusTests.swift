@@ -1,9 +1,10 @@
 import Foundation
+import TestSupport
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// What `docs/deploy` has for Prometheus, with a real server that scrapes real nodes.
-    @Suite(.timeLimit(.minutes(5)), .enabled(if: Prometheus.isInstalled, "prometheus is not installed"))
+    @Suite(.timeLimit(.minutes(5)))
     struct PrometheusTests {
         private static let rules = """
             {"rules":[{"name":"api","rate":{"tokens":50,"per":"1h"}}]}
@@ -55,8 +56,7 @@ extension IntegrationTests {
             #expect(queries.count > 10)
             let alerts = try Self.alerts()
             try run { _, prometheus, client in
-                let isLong = ProcessInfo.processInfo.environment["MILLRACE_LONG"] != nil
-                let seconds: Double = isLong ? 60 : 0
+                let seconds: Double = Tier.isLong ? 60 : 0
                 let end = Date() + seconds
                 var (missing, health) = (queries, [String: String]())
                 let isComplete = try eventually(within: seconds + 60) {
@@ -97,11 +97,10 @@ extension IntegrationTests {
             try FileManager.default.setAttributes([.posixPermissions: 0o755], ofItemAtPath: program)
             try run(prepare: { node in
                 if node.id == 1 { node.program = program }
-                if node.id == 2, FreezableDisk.isPossible { disk = try FreezableDisk(at: node.dataFolder, in: folder) }
+                if node.id == 2 { disk = try FreezableDisk(at: node.dataFolder, in: folder) }
             }) { cluster, prometheus, client in
                 defer { disk = nil }
-                var expected = try Self.alerts()
-                if disk == nil { expected.remove("MillraceSlowDisk") }
+                let expected = try Self.alerts()
                 var fired: Set<String> = []
                 func wait(for alerts: Set<String>, _ provoke: () throws -> Void) throws {
                     let isFired = try eventually(within: 60) {

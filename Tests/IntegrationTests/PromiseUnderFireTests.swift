@@ -1,7 +1,8 @@
 import Foundation
+import TestSupport
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// All nodes get more requests than the limit allows, while nodes are killed, frozen and restarted.
     @Suite(.timeLimit(.minutes(10)))
     struct PromiseUnderFireTests {
@@ -10,10 +11,9 @@ extension IntegrationTests {
             try ClusterHarness.run(nodes: 3) { try Ordeal($0, calm: 6, rest: 4, coldKeys: 5_000).run() }
         }
 
-        /// CI runs all tests within half an hour, and three nodes show the same.
         @Test(
             "Five nodes keep the promise while they are killed, restarted and frozen",
-            .enabled(if: ProcessInfo.processInfo.environment["CI"] == nil, "takes too long in CI"))
+            .long)
         func five() throws {
             try ClusterHarness.run(nodes: 5) { try Ordeal($0, calm: 4, rest: 3, coldKeys: 2_000).run() }
         }
@@ -38,8 +38,7 @@ private struct Ordeal {
         self.cluster = cluster
         self.calm = calm
         self.rest = rest
-        let isLong = ProcessInfo.processInfo.environment["MILLRACE_LONG"] != nil
-        let coldKeys = isLong ? 50_000 : coldKeys
+        let coldKeys = Tier.isLong ? 50_000 : coldKeys
         let share = 3.0 / Double(cluster.nodes.count)
 
         let file = try cluster.folder.write(
@@ -55,7 +54,7 @@ private struct Ordeal {
             Stream(name: "hot", tokens: 200, period: second, burst: 150, perSecond: 150 * share, rule: "hot"),
             Stream(
                 name: "cold", tokens: 1, period: 60 * second, burst: 4,
-                perSecond: (isLong ? 2_500 : Double(coldKeys) / 12) * share, keys: coldKeys, repeats: 2),
+                perSecond: (Tier.isLong ? 2_500 : Double(coldKeys) / 12) * share, keys: coldKeys, repeats: 2),
         ]
         var (fast, slow): ([Int], [Int]) = ([], [])
         // Each node owns a fast and a slow key. Its own death affects them, and the death of others does not.
@@ -129,8 +128,7 @@ private struct Ordeal {
         try cluster.waitUntilWhole()
         pause(seconds: 1)
         moments.lastCalm = phase(calm)
-        let isLong = ProcessInfo.processInfo.environment["MILLRACE_LONG"] != nil
-        _ = eventually(within: isLong ? 120 : 5) { load.isDone }
+        _ = eventually(within: Tier.isLong ? 120 : 5) { load.isDone }
         let record = load.stop()
         #expect(cluster.fallen.isEmpty)
         try judgePromise(record)

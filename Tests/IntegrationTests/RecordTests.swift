@@ -1,7 +1,8 @@
 import Foundation
+import TestSupport
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// `millrace record`, on a running cluster.
     @Suite(.timeLimit(.minutes(5)))
     struct RecordTests {
@@ -11,7 +12,7 @@ extension IntegrationTests {
 
         @Test(
             "With too many keys, a recording has a sample of them, even while a rule is tried",
-            .enabled(if: NetworkScenario.isLong, "needs MILLRACE_LONG"))
+            .long)
         func manyKeys() throws {
             try ClusterHarness.run(nodes: 1) { cluster in
                 let node = cluster.nodes[0]

@@ -1,17 +1,13 @@
 import Foundation
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// Tests with `redis-cli`, which is not our own client.
     @Suite(.timeLimit(.minutes(5)))
     struct RedisCLITests {
-        private static let program = ["/usr/bin/redis-cli", "/usr/local/bin/redis-cli"].first {
-            FileManager.default.isExecutableFile(atPath: $0)
-        }
-
-        @Test("redis-cli talks to a node", .enabled(if: program != nil, "redis-cli is not installed"))
+        @Test("redis-cli talks to a node")
         func smoke() throws {
-            let program = try #require(RedisCLITests.program)
+            let program = try Tool.path("redis-cli")
             try ClusterHarness.run(nodes: 3) { cluster in
                 func cli(_ words: String...) throws -> Binary.Result {
                     try Binary.run(program: program, ["-p", "\(cluster.nodes[1].respPort)"] + words)

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// The conditions under which a node refuses to start.
     @Suite(.timeLimit(.minutes(5)))
     struct RefusedStartTests {

@@ -2,38 +2,40 @@ import Foundation
 import TestSupport
 import Testing
 
-/// The example `docs/examples/replicated-store`, with real processes, files and `kill -9`.
-@Suite(.inRealTime, .timeLimit(.minutes(5)))
-struct ReplicatedStoreTests {
-    @Test("Every acknowledged write survives `kill -9` of any process, or of all at once")
-    func killedProcesses() throws {
-        let cluster = try StoreCluster()
-        defer { cluster.destroy() }
-        for id in 1...3 { try cluster.start(id) }
-        let client = try StoreClient(ports: cluster.ports)
+extension SystemTests {
+    /// The example `docs/examples/replicated-store`, with real processes, files and `kill -9`.
+    @Suite(.timeLimit(.minutes(5)))
+    struct ReplicatedStoreTests {
+        @Test("Every acknowledged write survives `kill -9` of any process, or of all at once")
+        func killedProcesses() throws {
+            let cluster = try StoreCluster()
+            defer { cluster.destroy() }
+            for id in 1...3 { try cluster.start(id) }
+            let client = try StoreClient(ports: cluster.ports)
 
-        // More than a thousand entries, so that snapshots replace the beginning of the log.
-        let (rounds, size) = (9, 120)
-        for round in 0..<rounds {
-            let writes = (0..<size).map { (key: "key-\(round)-\($0)", value: "\(round * $0)") }
-            let victims = round % 3 == 2 ? [1, 2, 3] : [(round + round / 3) % 3 + 1]
-            // Kill the process while some of the commands are in progress.
-            client.send(writes.map { "set \($0.key) \($0.value)" }, to: round)
-            for id in victims { cluster.kill(id) }
-            for id in victims { try cluster.start(id) }
-            let answers = try client.ask(
-                Dictionary(uniqueKeysWithValues: writes.map { ($0.key, "set \($0.key) \($0.value)") }))
-            for write in writes { #expect(answers[write.key] == write.value) }
-        }
+            // More than a thousand entries, so that snapshots replace the beginning of the log.
+            let (rounds, size) = (9, 120)
+            for round in 0..<rounds {
+                let writes = (0..<size).map { (key: "key-\(round)-\($0)", value: "\(round * $0)") }
+                let victims = round % 3 == 2 ? [1, 2, 3] : [(round + round / 3) % 3 + 1]
+                // Kill the process while some of the commands are in progress.
+                client.send(writes.map { "set \($0.key) \($0.value)" }, to: round)
+                for id in victims { cluster.kill(id) }
+                for id in victims { try cluster.start(id) }
+                let answers = try client.ask(
+                    Dictionary(uniqueKeysWithValues: writes.map { ($0.key, "set \($0.key) \($0.value)") }))
+                for write in writes { #expect(answers[write.key] == write.value) }
+            }
 
-        for id in 1...3 { cluster.kill(id) }
-        for id in 1...3 { try cluster.start(id) }
-        // Use a new socket, so that no late answer to a write can arrive there.
-        let reader = try StoreClient(ports: cluster.ports)
-        for round in 0..<rounds {
-            let keys = (0..<size).map { "key-\(round)-\($0)" }
-            let answers = try reader.ask(Dictionary(uniqueKeysWithValues: keys.map { ($0, "get \($0)") }))
-            for (place, key) in keys.enumerated() { #expect(answers[key] == "\(round * place)", "\(key)") }
+            for id in 1...3 { cluster.kill(id) }
+            for id in 1...3 { try cluster.start(id) }
+            // Use a new socket, so that no late answer to a write can arrive there.
+            let reader = try StoreClient(ports: cluster.ports)
+            for round in 0..<rounds {
+                let keys = (0..<size).map { "key-\(round)-\($0)" }
+                let answers = try reader.ask(Dictionary(uniqueKeysWithValues: keys.map { ($0, "get \($0)") }))
+                for (place, key) in keys.enumerated() { #expect(answers[key] == "\(round * place)", "\(key)") }
+            }
         }
     }
 }

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// `millrace rules history` and `millrace rules rollback`.
     @Suite(.timeLimit(.minutes(3)))
     struct RuleHistoryTests {

@@ -1,8 +1,8 @@
 import Foundation
 import Testing
 
-extension IntegrationTests {
-    /// `millrace secret new` and `--secret-file`, as docs/security.md describes them.
+extension SystemTests {
+    /// `millrace secret new` and `--secret-file`, as docs/operating/security.md describes them.
     @Suite(.timeLimit(.minutes(3)))
     struct SecretTests {
         private static func newSecret(_ folder: TemporaryFolder, _ name: String) throws -> String {

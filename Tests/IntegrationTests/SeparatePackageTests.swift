@@ -4,18 +4,15 @@ import Testing
 
 /// Builds a separate package that depends on this one. It is the result of the client's tutorial.
 @Suite(.inRealTime) struct SeparatePackageTests {
-    private static let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-        .deletingLastPathComponent()
-    private static let steps = root.appending(path: "Sources/MillraceClient/MillraceClient.docc/Resources")
+    private static let root = Repository.root
+    private static let steps = root.appending(path: "Sources/Client/MillraceClient/MillraceClient.docc/Resources")
 
     /// Builds the last step as a program, and the earlier ones as modules beside it.
     ///
     /// What was built stays in `.build/separate-package`. The first run compiles the client and its dependencies, which
     /// takes about 140 seconds of processor time. Later runs compile only what has changed.
     @Test(
-        .enabled(
-            if: ProcessInfo.processInfo.environment["CI"] == nil,
-            "CI has two processors and half an hour; run it before you change what the tutorial uses"))
+        .long)
     func theTutorialBuildsInAPackageOfItsOwn() throws {
         let files = FileManager.default
         let package = files.temporaryDirectory.appending(path: "millrace-separate-\(UUID())")
@@ -57,9 +54,8 @@ import Testing
         try? files.copyItem(
             at: Self.root.appending(path: "Package.resolved"), to: package.appending(path: "Package.resolved"))
 
-        // Other tests run at the same time, and some of them depend on time.
         let command = [
-            "nice", "swift", "build", "--skip-update", "--disable-index-store", "-debug-info-format", "none",
+            "swift", "build", "--skip-update", "--disable-index-store", "-debug-info-format", "none",
             "--package-path", package.path, "--scratch-path",
             Self.root.appending(path: ".build/separate-package").path,
         ]

@@ -1,7 +1,8 @@
 import Glibc
+import TestSupport
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     @Suite(.timeLimit(.minutes(5)))
     struct ShutdownTests {
         /// What callers of the other nodes notice when a node is asked to stop, in nanoseconds.
@@ -10,22 +11,17 @@ extension IntegrationTests {
             var pause: Int64 = 0
             /// When the last request was sent that got an error, after the node was asked to stop.
             var lastError: Int64 = 0
-            /// The longest time that a `PING` took. A busy machine delays everything by as much.
-            var delay: Int64 = 0
 
-            /// The number of times that a machine can delay the same handover: release, assignment, cover, the caller.
-            private static let steps: Int64 = 4
-
+            /// Only a release build on a quiet machine is held to the design's times.
             var isWithinBars: Bool {
-                pause < 100_000_000 + Self.steps * delay && lastError < 500_000_000 + Self.steps * delay
+                Tier.isLong
+                    ? pause < 100_000_000 && lastError < 500_000_000
+                    : pause < generousPlannedPause && lastError < generousPlannedPause
             }
-
-            /// Whether the machine was too busy to judge the node by these times.
-            var isDisturbed: Bool { delay > 5_000_000 }
 
             var description: String {
                 "keys paused for \(milliseconds(pause)) beyond their intervals, last error after "
-                    + "\(milliseconds(lastError)), PING took \(milliseconds(delay))"
+                    + milliseconds(lastError)
             }
         }
 
@@ -41,15 +37,10 @@ extension IntegrationTests {
                         Stream(name: $0, tokens: 10, period: 1_000_000_000, burst: 1, perSecond: 40)
                     }
                 for leads in [true, false] {
-                    var handovers: [Handover] = []
-                    // If the machine was busy for a moment, nobody can tell whose fault the times are.
-                    repeat {
-                        let leader = try cluster.leader()
-                        let leaving = try #require(cluster.nodes.first { ($0.id == leader.id) == leads })
-                        handovers.append(try stop(leaving, of: cluster, under: streams))
-                        print("  \(leads ? "the leader" : "a follower") stops: \(handovers.last!)")
-                    } while !handovers.last!.isWithinBars && handovers.last!.isDisturbed && handovers.count < 3
-                    #expect(handovers.last!.isWithinBars, "\(handovers)")
+                    let leader = try cluster.leader()
+                    let leaving = try #require(cluster.nodes.first { ($0.id == leader.id) == leads })
+                    let handover = try stop(leaving, of: cluster, under: streams)
+                    #expect(handover.isWithinBars, "\(leads ? "the leader" : "a follower") stops: \(handover)")
                 }
                 #expect(try PromiseChecker.violations(cluster.admissions()).isEmpty)
                 #expect(cluster.fallen.isEmpty)
@@ -62,7 +53,7 @@ extension IntegrationTests {
         ) throws -> Handover {
             // The clients of the stopping node would go to another one. This test only watches those of the others.
             let staying = cluster.nodes.filter { $0.id != leaving.id }
-            let load = LoadGenerator(streams + [.ping], at: staying)
+            let load = LoadGenerator(streams, at: staying)
             pause(seconds: 1)
             let asked = MachineClock.now()
             let end = cluster.terminate(leaving)
@@ -71,6 +62,8 @@ extension IntegrationTests {
             pause(seconds: 1)
             let stopped = MachineClock.now()
             let record = load.stop()
+            // The watch is shorter than a generous pause, so look at its end, too.
+            for i in streams.indices { #expect(record.firstAdmission(of: i, after: stopped - 900_000_000) != nil) }
             #expect(record.violations.isEmpty)
             try cluster.start(leaving)
             try cluster.waitUntilWhole()
@@ -81,7 +74,6 @@ extension IntegrationTests {
                 handover.pause = max(handover.pause, longest - stream.emissionInterval)
             }
             for outcome in record.outcomes where outcome.sent >= asked {
-                if outcome.kind == .echoed { handover.delay = max(handover.delay, outcome.answered - outcome.sent) }
                 if outcome.kind == .error || outcome.kind == .lost {
                     handover.lastError = max(handover.lastError, outcome.sent - asked)
                 }

@@ -1,10 +1,11 @@
 import Foundation
 import Synchronization
+import TestSupport
 import Testing
 
-extension IntegrationTests {
-    /// How well real nodes use and share slots. It depends on the machine's speed, so it needs `MILLRACE_LONG`.
-    @Suite(.timeLimit(.minutes(5)), .enabled(if: ProcessInfo.processInfo.environment["MILLRACE_LONG"] != nil))
+extension SystemTests {
+    /// How well real nodes use and share slots. It depends on the machine's speed, so it needs the long tier.
+    @Suite(.timeLimit(.minutes(5)), .long)
     struct SlotUseTests {
         /// Callers that take a slot, work, give it back and ask again. A slot counts as used only while they work.
         private final class Crowd: Sendable {

@@ -1,8 +1,9 @@
+import TestSupport
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// More callers than slots, at nodes that are killed, frozen and cut off.
-    @Suite(.timeLimit(.minutes(5)), .enabled(if: TestNetwork.isPossible, "needs root, 'ip' and 'nft'"))
+    @Suite(.timeLimit(.minutes(5)))
     struct SlotsUnderFireTests {
         @Test("Never more callers than slots, whatever happens to nodes and callers")
         func slots() throws {
@@ -37,7 +38,7 @@ extension IntegrationTests {
                     if case .array? = try? survivor.ask("MR.ENTER", "few", "fresh") { true } else { false }
                 }
                 #expect(isGranted)
-                if NetworkScenario.isLong { #expect(MachineClock.now() - killedAt <= 1_200_000_000) }
+                if Tier.isLong { #expect(MachineClock.now() - killedAt <= 1_200_000_000) }
                 print("  a free slot \(milliseconds(MachineClock.now() - killedAt)) after the leader was killed")
                 pause(seconds: 2.5)
                 try cluster.start(leader)
@@ -66,7 +67,7 @@ extension IntegrationTests {
 
         @Test(
             "The slots of processes that are killed, frozen or cut off pass to others, and are never held twice",
-            .enabled(if: NetworkScenario.isLong), arguments: [4, 1_000])
+            .long, arguments: [4, 1_000])
         func holders(slots: Int) throws {
             let network = try TestNetwork(nodes: 3)
             try ClusterHarness.run(nodes: 3, in: network) { cluster in

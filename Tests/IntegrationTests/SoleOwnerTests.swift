@@ -1,9 +1,10 @@
+import TestSupport
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// A node must decide thousands of requests a second to become the sole owner (decision 24). That depends on the
-    /// machine's speed, so these tests need `MILLRACE_LONG`.
-    @Suite(.timeLimit(.minutes(5)), .enabled(if: NetworkScenario.isLong, "needs MILLRACE_LONG"))
+    /// machine's speed, so these tests need the long tier.
+    @Suite(.timeLimit(.minutes(5)), .long)
     struct SoleOwnerTests {
         /// Keys that are asked for more than they have, so that a refilled bucket would show.
         private static let drained = (0..<6).map {

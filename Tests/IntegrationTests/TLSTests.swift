@@ -2,14 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// `millrace dev --tls`, with other programs as clients.
     @Suite(.timeLimit(.minutes(3)))
     struct TLSTests {
-        private static let redisCLI = ["/usr/bin/redis-cli", "/usr/local/bin/redis-cli"].first {
-            FileManager.default.isExecutableFile(atPath: $0)
-        }
-
         @Test("All ports of a trial cluster speak TLS, and only with those who know who made the certificate")
         func trial() throws {
             let folder = try TemporaryFolder()
@@ -31,23 +27,21 @@ extension IntegrationTests {
             #expect(stranger.code == 1, "it does not know who made the certificate: \(stranger)")
             #expect(try Binary.run("status", "--http", http).code == 1, "it does not speak TLS")
 
-            if let program = Self.redisCLI {
-                let words = ["-p", "\(6_381 + offset)", "CL.THROTTLE", "user:1", "15", "30", "60"]
-                let first = try Binary.run(program: program, ["--tls", "--cacert", String(authority)] + words)
-                #expect(first.output.hasPrefix("0\n16\n"), "\(first)")
-            }
-            if let python = PythonTools.pythonWithGRPC {
-                let script = """
-                    import sys, grpc
-                    from grpc_health.v1 import health_pb2, health_pb2_grpc
-                    credentials = grpc.ssl_channel_credentials(open(sys.argv[2], "rb").read())
-                    stub = health_pb2_grpc.HealthStub(grpc.secure_channel(sys.argv[1], credentials))
-                    print(stub.Check(health_pb2.HealthCheckRequest(), timeout=20).status)
-                    """
-                let health = try Binary.run(
-                    program: python, ["-c", script, "127.0.0.1:\(9_081 + offset)", String(authority)])
-                #expect(health.output == "1\n", "\(health)")
-            }
+            let program = try Tool.path("redis-cli")
+            let words = ["-p", "\(6_381 + offset)", "CL.THROTTLE", "user:1", "15", "30", "60"]
+            let first = try Binary.run(program: program, ["--tls", "--cacert", String(authority)] + words)
+            #expect(first.output.hasPrefix("0\n16\n"), "\(first)")
+            let python = try Tool.path("python3")
+            let script = """
+                import sys, grpc
+                from grpc_health.v1 import health_pb2, health_pb2_grpc
+                credentials = grpc.ssl_channel_credentials(open(sys.argv[2], "rb").read())
+                stub = health_pb2_grpc.HealthStub(grpc.secure_channel(sys.argv[1], credentials))
+                print(stub.Check(health_pb2.HealthCheckRequest(), timeout=20).status)
+                """
+            let health = try Binary.run(
+                program: python, ["-c", script, "127.0.0.1:\(9_081 + offset)", String(authority)])
+            #expect(health.output == "1\n", "\(health)")
             dev.send(SIGTERM)
             #expect(dev.wait(upTo: 20) == .exited(0))
             #expect(!FileManager.default.fileExists(atPath: String(authority)), "the certificates are gone")

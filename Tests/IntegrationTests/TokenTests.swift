@@ -1,8 +1,8 @@
 import Foundation
 import Testing
 
-extension IntegrationTests {
-    /// `millrace token new` and `--tokens`, as docs/security.md describes them.
+extension SystemTests {
+    /// `millrace token new` and `--tokens`, as docs/operating/security.md describes them.
     @Suite(.timeLimit(.minutes(3)))
     struct TokenTests {
         /// A token with its line for the file.

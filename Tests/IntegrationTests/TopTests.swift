@@ -1,14 +1,10 @@
 import Foundation
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// `millrace top` and the metrics, on a running cluster.
     @Suite(.timeLimit(.minutes(5)))
     struct TopTests {
-        private static let promtool = ["/usr/bin/promtool", "/usr/local/bin/promtool"].first {
-            FileManager.default.isExecutableFile(atPath: $0)
-        }
-
         @Test("Without a terminal, it prints one line a second about the whole cluster")
         func lines() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
@@ -74,7 +70,7 @@ extension IntegrationTests {
                 }
                 #expect(count("allowed") == 5 && count("limited") == 15, "\(text)")
                 #expect(text.contains("\nmillrace_burst_left_ratio{rule=\"api\"} 0.0\n"))
-                guard let promtool = Self.promtool else { return print("  promtool is not installed") }
+                let promtool = try Tool.path("promtool")
                 let file = try cluster.folder.write("metrics", text)
                 let result = try Binary.run(
                     program: "/bin/sh", ["-c", "'\(promtool)' check metrics < '\(file)'"])

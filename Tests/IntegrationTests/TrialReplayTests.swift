@@ -1,7 +1,8 @@
 import Foundation
+import TestSupport
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// Two ways to find out whom a new limit would refuse: to try it live, and to replay a recording.
     @Suite(.timeLimit(.minutes(5)))
     struct TrialReplayTests {
@@ -51,7 +52,7 @@ extension IntegrationTests {
         /// It needs a quiet machine: nodes that stand still for a second leave requests undecided.
         @Test(
             "With fast limits, both agree within 1 % of each key's refusals or one request, too",
-            .enabled(if: ProcessInfo.processInfo.environment["MILLRACE_LONG"] != nil))
+            .long)
         func fastLimits() throws {
             let refusals = try measure(Self.load([(20, 1, 20), (40, 1, 40), (10, 1, 10)]), seconds: 120)
             for key in refusals { #expect(key.difference <= max(1, key.tried / 100), "\(key)") }

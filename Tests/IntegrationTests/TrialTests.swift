@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// A rule that is tried beside the one in force, on real nodes.
     @Suite(.timeLimit(.minutes(5)))
     struct TrialTests {

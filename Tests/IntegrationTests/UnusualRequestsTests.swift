@@ -1,6 +1,6 @@
 import Testing
 
-extension IntegrationTests {
+extension SystemTests {
     /// Valid commands with unusual numbers. Each gets an answer, and no node may crash.
     @Suite(.timeLimit(.minutes(5)))
     struct UnusualRequestsTests {

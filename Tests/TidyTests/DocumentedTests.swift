@@ -1,4 +1,3 @@
-import Foundation
 import Testing
 
 /// Every public symbol of the libraries has a doc comment.
@@ -8,19 +7,15 @@ import Testing
     ]
 
     @Test(arguments: libraries)
-    func everyPublicSymbolIsDescribed(library: String) throws {
-        let folder = RingTests.root.appending(path: "Sources/\(library)")
+    func everyPublicSymbolIsDescribed(library: String) {
         var undescribed: [String] = []
         var symbols = 0
-        for file in try FileManager.default.contentsOfDirectory(at: folder, includingPropertiesForKeys: nil)
-        where file.pathExtension == "swift" {
-            let lines = try String(contentsOf: file, encoding: .utf8).split(
-                separator: "\n", omittingEmptySubsequences: false
-            ).map { $0.drop { $0 == " " } }
+        for file in SourceFile.ofProduct where file.target == library {
+            let lines = file.lines.map { $0.drop { $0 == " " } }
             for (number, line) in lines.enumerated() where DocumentedTests.isPublicSymbol(line) {
                 symbols += 1
                 let above = lines[..<number].last { !$0.hasPrefix("@") } ?? ""
-                if !above.hasPrefix("///") { undescribed.append("\(file.lastPathComponent):\(number + 1): \(line)") }
+                if !above.hasPrefix("///") { undescribed.append("\(file.path):\(number + 1): \(line)") }
             }
         }
         #expect(undescribed.isEmpty)
@@ -29,7 +24,8 @@ import Testing
 
     /// Symbols that implement a protocol of the standard library need no comment.
     private static func isPublicSymbol(_ line: Substring) -> Bool {
-        guard let start = line.firstRange(of: "public "), !line.hasPrefix("//"), !line.hasPrefix("import"),
+        guard line.has("public "), let start = line.firstRange(of: "public "), !line.hasPrefix("//"),
+            !line.hasPrefix("import"),
             line[..<start.lowerBound].allSatisfy({ $0 != "\"" })
         else { return false }
         let words = line[start.upperBound...].split(separator: " ")

@@ -4,7 +4,7 @@ import Testing
 
 /// Planting bugs into a copy of the sources, and the errors if one does not fit.
 @Suite struct PlantingTests {
-    private static let file = "Sources/Some/File.swift"
+    private static let file = "Sources/Core/Some/File.swift"
     private static let source = """
         func grant() {
             guard free || vote == sender,
@@ -26,7 +26,7 @@ import Testing
             .expression("free || vote == sender", becomes: "free", in: PlantingTests.file))
         #expect(planting.problems.isEmpty)
         let files = planting.files()
-        #expect(files.map(\.path) == [PlantingTests.file, "Sources/Some/IsPlanted.swift"])
+        #expect(files.map(\.path) == [PlantingTests.file, "Sources/Core/Some/IsPlanted.swift"])
         #expect(files[0].text.contains("(isPlanted(0) ? (true) : isPlanted(1) ? (free) : (free || vote == sender)),"))
     }
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Checks the files of this folder as far as that is possible without systemd, Docker or Kubernetes running.
+# Checks the files of this folder as far as that is possible without systemd, Docker or Kubernetes running. It needs
+# the tools of .ci/tools on the PATH, as .ci/system provides them.
 set -euo pipefail
 cd "$(dirname "$0")"
 work="$(mktemp -d)"
@@ -11,14 +12,10 @@ sed 's|^ExecStart=/usr/local/bin/millrace|ExecStart=/bin/true|' millrace.service
 systemd-analyze verify "$work/millrace.service"
 
 echo "kubernetes.yaml"
-[ -x "$work/../millrace-validate/bin/kubernetes-validate" ] || {
-    python3 -m venv "$work/../millrace-validate"
-    "$work/../millrace-validate/bin/pip" install --quiet kubernetes-validate
-}
-"$work/../millrace-validate/bin/kubernetes-validate" --strict kubernetes.yaml
+kubernetes-validate --strict kubernetes.yaml
 
 echo "envoy-gateway.yaml"
-"$work/../millrace-validate/bin/python" check-patch-policy.py < envoy-gateway.yaml
+python3 check-patch-policy.py < envoy-gateway.yaml
 
 echo "compose.yaml"
 touch "$work/secret"

@@ -1,4 +1,4 @@
-# The settings of one node (docs/operations.md). Only 'node' differs between the machines.
+# The settings of one node (docs/reference/settings.md). Only 'node' differs between the machines.
 node: 1
 cluster: 1=10.0.0.1:7100,2=10.0.0.2:7100,3=10.0.0.3:7100
 data: /var/lib/millrace

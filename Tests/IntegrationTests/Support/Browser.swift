@@ -3,10 +3,6 @@ import TestSupport
 
 /// A real Chromium, driven through `chromedriver` by the WebDriver protocol.
 final class Browser {
-    private static let programs = ["/usr/bin/chromium", "/usr/bin/chromedriver"]
-
-    static let isInstalled = programs.allSatisfy { FileManager.default.isExecutableFile(atPath: $0) }
-
     private let driver: ChildProcess
     private let folder: TemporaryFolder
     private let port: Int
@@ -16,7 +12,7 @@ final class Browser {
         folder = try TemporaryFolder()
         port = try FreePorts.take(1)[0]
         driver = try ChildProcess(
-            Browser.programs[1], ["--port=\(port)"], output: folder.file("output"), errors: folder.file("errors"))
+            Tool.path("chromedriver"), ["--port=\(port)"], output: folder.file("output"), errors: folder.file("errors"))
     }
 
     /// Opens a page in a new browser, and closes the browser after `body`.
@@ -26,7 +22,7 @@ final class Browser {
         let isRunning = eventually(within: 60) { (try? browser.call("GET /status")) != nil }
         guard isRunning else { throw HarnessError("chromedriver does not answer") }
         let options: [String: Any] = [
-            "binary": programs[0],
+            "binary": try Tool.path("chromium"),
             "args": ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"],
         ]
         let capabilities: [String: Any] = [

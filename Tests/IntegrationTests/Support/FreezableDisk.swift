@@ -4,18 +4,6 @@ import Foundation
 final class FreezableDisk {
     private let place: String
 
-    /// Whether this machine can have such a disk. Prints the reason if not.
-    static let isPossible: Bool = {
-        do {
-            let folder = try TemporaryFolder()
-            try FreezableDisk(at: folder.file("disk"), in: folder).freeze()
-            return true
-        } catch {
-            print("  no disks that can hang on this machine: \(error)")
-            return false
-        }
-    }()
-
     /// Puts an empty disk where a folder is.
     init(at place: String, in folder: TemporaryFolder) throws {
         self.place = place

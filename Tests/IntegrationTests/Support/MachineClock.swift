@@ -10,9 +10,6 @@ enum MachineClock {
         return read(CLOCK_MONOTONIC_RAW) + (away > 1_000_000 ? away : 0)
     }
 
-    /// The processor time of all threads of this process, in nanoseconds.
-    static func processorTime() -> Int64 { read(CLOCK_PROCESS_CPUTIME_ID) }
-
     private static func read(_ clock: clockid_t) -> Int64 {
         var time = timespec()
         clock_gettime(clock, &time)
@@ -32,15 +29,6 @@ func eventually(within seconds: Double, every interval: Double = 0.02, _ conditi
         pause(seconds: interval)
     }
     return try condition()
-}
-
-/// Waits until the other tests in this process are nearly idle, or until `deadline`.
-func waitForOtherTests(until deadline: Int64) {
-    _ = eventually(within: Double(deadline - MachineClock.now()) / 1e9) {
-        let before = MachineClock.processorTime()
-        pause(seconds: 1)
-        return MachineClock.processorTime() - before < 250_000_000
-    }
 }
 
 /// The time in milliseconds, as text for people.

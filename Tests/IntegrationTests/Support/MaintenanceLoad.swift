@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 /// A load that runs while an operator works on a cluster. It says what callers noticed of each step.
@@ -9,10 +10,8 @@ final class MaintenanceLoad {
         var time: Range<Int64>
     }
 
-    private static let isLong = ProcessInfo.processInfo.environment["MILLRACE_LONG"] != nil
-
     /// Keys that ask for less than they may have, and drained ones that would fill in a second and in a minute.
-    private let streams = (0..<(MaintenanceLoad.isLong ? 8 : 3)).flatMap { i in
+    private let streams = (0..<(Tier.isLong ? 8 : 3)).flatMap { i in
         [
             Stream(name: "ample-\(i)", tokens: 200, period: 1_000_000_000, burst: 200, perSecond: 40),
             Stream(name: "drained-fast-\(i)", tokens: 20, period: 1_000_000_000, burst: 20, perSecond: 40),
@@ -28,7 +27,7 @@ final class MaintenanceLoad {
         self.cluster = cluster
         load = LoadGenerator(streams + [.ping], at: nodes)
         // Until then, the slow keys live on their bursts.
-        pause(seconds: Self.isLong ? 5 : 2)
+        pause(seconds: Tier.isLong ? 5 : 2)
         try step("nothing happens") {}
     }
 
@@ -40,7 +39,7 @@ final class MaintenanceLoad {
         try body()
         try cluster.waitUntilWhole()
         // A node that has joined gets its ranges a few at a time.
-        pause(seconds: Self.isLong ? 6 : 1)
+        pause(seconds: Tier.isLong ? 6 : 1)
         steps.append(Step(name: name, isCrash: isCrash, time: start..<MachineClock.now()))
     }
 
@@ -59,7 +58,7 @@ final class MaintenanceLoad {
                     + "unanswered, slowest PING \(milliseconds(ping))")
             #expect(pause < (step.isCrash ? generousPause : generousPlannedPause), "\(step.name)")
             // A long run has a quiet machine, so the promised pauses hold without any allowance.
-            if Self.isLong { #expect(pause <= (step.isCrash ? 1_200_000_000 : 100_000_000), "\(step.name)") }
+            if Tier.isLong { #expect(pause <= (step.isCrash ? 1_200_000_000 : 100_000_000), "\(step.name)") }
         }
         let uses = streams.indices.map { record.use(of: $0, from: 0, to: .max, startsFull: true) }
         let ideal = uses.reduce(0) { $0 + $1.idealAtSending }
@@ -69,7 +68,7 @@ final class MaintenanceLoad {
             "  in all: \(violations.count) buckets over their limits; \(refused) refused of \(ideal) requests that "
                 + "ideal buckets admit (\(percent) %)")
         // A short run consists of little else than its disturbances.
-        if Self.isLong { #expect(refused * 100 <= ideal) }
+        if Tier.isLong { #expect(refused * 100 <= ideal) }
     }
 
     private func longestPause(in record: LoadRecord, during time: Range<Int64>) -> (pause: Int64, key: String) {

@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 
 /// Something that happens to the network of a cluster, and how much harm it may do.
 struct NetworkScenario: Sendable {
@@ -11,9 +12,6 @@ struct NetworkScenario: Sendable {
 
         func node(_ id: Int) -> ClusterHarness.Node { cluster.nodes[id - 1] }
     }
-
-    /// Whether faults last as long as real ones, and the bars hold without any allowance for a busy machine.
-    static let isLong = ProcessInfo.processInfo.environment["MILLRACE_LONG"] != nil
 
     let name: String
     /// How long the network stays as `begin` has left it, in seconds.
@@ -45,38 +43,41 @@ struct NetworkScenario: Sendable {
         var pause: Int64 = 0
         var scarcePause: Int64 = 0
         var recovery: Int64 = 0
-        /// The longest time that any node needed to answer a `PING`. A busy machine delays everything by as much.
-        var delay: Int64 = 0
-        /// How long the cluster was watched beyond the bar for its recovery.
-        var overtime: Int64 = 0
+        /// The nodes that did not serve all ranges although they should have, during the fault or after it.
+        var unserved: [String] = []
         var violations: [String] = []
         /// The part of all requests that ended with an error or without an answer.
         var failed = 0.0
 
         var description: String {
             "longest pauses \(milliseconds(pause)) and \(milliseconds(scarcePause)), normal after"
-                + " \(milliseconds(recovery)), PING took \(milliseconds(delay))"
+                + " \(milliseconds(recovery))" + (unserved + violations).map { "; \($0)" }.joined()
         }
     }
 
-    /// The number of times that a machine can delay the same failover: silence, votes, the log, the owner, the caller.
-    private static let steps = 5.0
-
+    /// Whether the times were kept. They are for a release build on a quiet machine.
     func isWithinBars(_ result: Result) -> Bool {
-        let slack = Self.isLong ? 0 : Double(result.delay) * Self.steps
-        return Double(result.pause) < maximumPause * 1e9 + slack
-            && Double(result.scarcePause) < maximumScarcePause * 1e9 + slack
-            // A cluster that never recovers has its last error when the watching ends.
-            && Double(result.recovery) <= maximumRecovery * 1e9 + min(slack, Double(result.overtime) / 2)
+        Double(result.pause) < maximumPause * 1e9 && Double(result.scarcePause) < maximumScarcePause * 1e9
+            && Double(result.recovery) <= maximumRecovery * 1e9
     }
 
-    /// Runs the scenario, and watches the cluster for `overtime` seconds longer than it may need to recover.
-    func run(
-        _ streams: [Stream], on cluster: ClusterHarness, in network: TestNetwork, overtime: Double = 0.1
-    ) throws -> Result {
+    /// Whether a node admits new keys of all owners, sooner or later. No allowance can answer for a new key.
+    private static func serves(_ node: ClusterHarness.Node) -> Bool {
+        var keys = (0..<24).map { "probe-\(MachineClock.now())-\($0)" }
+        return eventually(within: 20) {
+            guard let client = try? node.client(),
+                let replies = try? client.ask(all: keys.map { ["CL.THROTTLE", $0, "99", "100", "1"] })
+            else { return false }
+            keys = zip(keys, replies).filter { $1.integers?.first != 0 }.map(\.0)
+            return keys.isEmpty
+        }
+    }
+
+    /// Runs the scenario. The long tier watches the cluster for five seconds longer than it may need to recover.
+    func run(_ streams: [Stream], on cluster: ClusterHarness, in network: TestNetwork) throws -> Result {
         try cluster.waitUntilWhole()
         let scene = Scene(cluster: cluster, network: network, leader: try cluster.leader().id)
-        let load = LoadGenerator(streams + [.ping], at: cluster.nodes)
+        let load = LoadGenerator(streams, at: cluster.nodes)
         pause(seconds: 0.4)
         let start = MachineClock.now()
         let cutOff: Set<Int>
@@ -85,18 +86,20 @@ struct NetworkScenario: Sendable {
             throw error
         }
         pause(seconds: seconds)
+        let connected = Set(cluster.nodes.map(\.id)).subtracting(cutOff)
+        var unserved = connected.sorted().filter { !Self.serves(scene.node($0)) }.map { "node \($0) during the fault" }
         try network.heal()
         let healed = MachineClock.now()
         let fallen = Set(cluster.nodes.filter { !$0.isRunning }.map(\.id))
-        pause(seconds: maximumRecovery + overtime)
+        if Tier.isLong { pause(seconds: maximumRecovery + 5) }
+        unserved += cluster.nodes.filter { $0.isRunning && !Self.serves($0) }.map { "node \($0.id) after the repair" }
         let end = MachineClock.now()
         let record = load.stop()
         for id in fallen { try cluster.start(scene.node(id)) }
 
-        var result = Result(overtime: Int64(overtime * 1e9), violations: record.violations)
+        var result = Result(unserved: unserved, violations: record.violations)
         let failed = record.count(.error) + record.count(.lost)
-        result.failed = Double(failed) / Double(max(1, record.outcomes.count - record.count(.echoed)))
-        let connected = Set(cluster.nodes.map(\.id)).subtracting(cutOff)
+        result.failed = Double(failed) / Double(max(1, record.outcomes.count))
         for (i, stream) in streams.enumerated() where !connected.isEmpty {
             if stream.isScarce {
                 // Its tokens do not suffice for all nodes. Those that a node gets while it is connected are not
@@ -115,9 +118,6 @@ struct NetworkScenario: Sendable {
             }
         }
         for outcome in record.outcomes where !fallen.contains(outcome.node) {
-            if outcome.kind == .echoed, outcome.sent >= start {
-                result.delay = max(result.delay, outcome.answered - outcome.sent)
-            }
             if outcome.kind == .error || outcome.kind == .lost {
                 result.recovery = max(result.recovery, outcome.answered - healed)
             }

@@ -4,11 +4,7 @@ import TestSupport
 /// A real Prometheus server with the configuration and the alerts of `docs/deploy`. It works many times faster than
 /// there, so that a test does not take minutes.
 final class Prometheus {
-    private static let program = "/usr/bin/prometheus"
-    static let isInstalled = FileManager.default.isExecutableFile(atPath: program)
-
-    private static let deploy = URL(filePath: #filePath).deletingLastPathComponent()
-        .appendingPathComponent("../../../docs/deploy").standardized
+    private static let deploy = Repository.file("docs/deploy")
 
     static func text(of file: String) throws -> String {
         try String(contentsOf: deploy.appendingPathComponent(file), encoding: .utf8)
@@ -33,7 +29,7 @@ final class Prometheus {
         port = try FreePorts.take(1)[0]
         log = folder.file("prometheus-log")
         process = try ChildProcess(
-            Prometheus.program,
+            Tool.path("prometheus"),
             [
                 "--config.file=\(try folder.write("prometheus.yml", configuration))",
                 "--storage.tsdb.path=\(folder.file("prometheus"))", "--web.listen-address=127.0.0.1:\(port)",

@@ -139,6 +139,12 @@ final class RESPClient {
         return try reply()
     }
 
+    /// Sends all commands before it reads their replies.
+    func ask(all commands: [[String]]) throws -> [Reply] {
+        try socket.write(commands.flatMap(RESPClient.command))
+        return try commands.map { _ in try reply() }
+    }
+
     func reply() throws -> Reply {
         while true {
             if let reply = try parser.next() { return reply }

@@ -15,17 +15,6 @@ final class TestNetwork {
     var delaysItself = false
     private var delayLine: DelayLine?
 
-    /// Whether this machine can have such a network. Prints the reason if not.
-    static let isPossible: Bool = {
-        do {
-            try TestNetwork(nodes: 1).lose(percent: 1)
-            return true
-        } catch {
-            print("  no test networks on this machine: \(error)")
-            return false
-        }
-    }()
-
     init(nodes count: Int) throws {
         self.count = count
         do {

@@ -1,4 +1,4 @@
-// A web service that limits its users: docs/client.md walks through it.
+// A web service that limits its users: docs/guides/client.md walks through it.
 //
 //     swift run -c release millrace dev --rules docs/examples/limited-service/rules.yaml
 //     swift run -c release limited-service

@@ -2,7 +2,7 @@
  * The axis: how a new owner continues the clock of a range.
  *
  * Invariant: a new owner's axis never starts ahead of the axis by which spans were handed out before it. It is
- * "granters are never too late" of docs/proof.md, under "One axis"; docs/design.md, section 4.
+ * "granters are never too late" of docs/internals/proof.md, under "One axis"; docs/internals/design.md, section 4.
  *
  * Each node has a clock of its own, and each may miss one tick while the model runs. So two clocks differ by one tick at
  * most, whatever interval they measure.

@@ -2,7 +2,7 @@
  * Brackets: how late it may be on the axis of a range, as a holder knows it.
  *
  * Invariant: when a holder spends an allowance, the bracket by which it spends is not behind the axis of the tenure that
- * lent it. It is "spenders are never too early" of docs/proof.md, under "One axis"; docs/design.md, section 4.
+ * lent it. It is "spenders are never too early" of docs/internals/proof.md, under "One axis"; docs/internals/design.md, section 4.
  *
  * One holder talks to two owners. The second one takes over from the first, which does not know it. Each clock may miss
  * one tick while the model runs. A report is repeated until it is answered, or given up. Answers may be very late.

@@ -2,7 +2,7 @@
  * Reports: numbered questions to an owner, and what their answers bring.
  *
  * Invariants: an allowance is installed once; a process counts the usage in a report once; a request gets one verdict.
- * It is the end of "Spans are disjoint" in docs/proof.md; docs/design.md, section 5.
+ * It is the end of "Spans are disjoint" in docs/internals/proof.md; docs/internals/design.md, section 5.
  *
  * There is one holder and one owner, and either may restart. A message that was sent once may arrive at any time, any
  * number of times, or never. Each report has usage, one request, and a wish for an allowance.

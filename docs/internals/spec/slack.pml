@@ -2,8 +2,8 @@
  * Slack: what an owner may hand out without asking the log, and where the next owner starts.
  *
  * Invariant: in every window of time, the bucket admits at most its burst and what flows in meanwhile. A single ideal
- * bucket counts along with real time, and never overflows. It is the promise of docs/proof.md, for the two inequalities
- * under "Spans are disjoint"; docs/design.md, section 3.
+ * bucket counts along with real time, and never overflows. It is the promise of docs/internals/proof.md, for the two inequalities
+ * under "Spans are disjoint"; docs/internals/design.md, section 3.
  *
  * One token takes one unit of time. A tenure that has lost its range never learns of it here, which is the worst case.
  * Real time is what the fastest permitted clock counts, so other clocks miss a tick now and then.

@@ -2,7 +2,7 @@
  * Tenures: who may hand out the spans of a range.
  *
  * Invariant: no span of a bucket is handed out twice, whoever owns the range, and whoever still believes that it does.
- * It is the premise "spans are disjoint" of docs/proof.md, and section 3 of docs/design.md.
+ * It is the premise "spans are disjoint" of docs/internals/proof.md, and section 3 of docs/internals/design.md.
  *
  * The model has one bucket without slack. Its virtual time is cut into unit spans, 0, 1, 2 and so on. Two nodes apply
  * the same log, each as late as it likes. So an owner that has lost its range goes on until it hears of that.

@@ -3,7 +3,7 @@
 
     apt-get install etcd-server wrk
     swift build -c release --product millrace
-    docs/studies/etcd.py .build/release/millrace
+    docs/internals/studies/etcd.py .build/release/millrace
 
 Both clusters have three nodes on this machine and the same timeouts: heartbeats every 50 ms, and an election after 250 to
 500 ms without one. A proposal is a small write over HTTP to the leader: a key in etcd, a rule in Millrace.

@@ -1,0 +1,84 @@
+import LimiterCore
+import NodeRuntime
+import Owners
+
+/// Once a charge is confirmed to its caller, owners admit only what the bucket holds after that charge, whichever nodes
+/// fail. A bucket also never gets back more tokens than callers have returned (docs/internals/proof.md, "Tokens that come back").
+///
+/// It takes the costs from the callers, and not from the owners. Allowances that were lent before a charge stay valid,
+/// and a zombie cannot know what its successor was told.
+final class Debts: Invariant {
+    /// A charge, or with a negative span, tokens that came back.
+    private struct Entry {
+        /// It took effect between these two times.
+        var asked: Int64
+        var confirmed: Int64
+        var span: Int64
+        /// Tenures from this epoch on must know about it.
+        var epoch: UInt64
+    }
+
+    private struct Account {
+        var tolerance: Int64
+        /// In request order.
+        var entries: [Entry] = []
+    }
+
+    @exclusivity(unchecked) private var accounts: [BucketID: Account] = [:]
+    /// The virtual time that callers have given back, less what owners have taken.
+    @exclusivity(unchecked) private var given: [BucketID: Int128] = [:]
+    /// The newest epoch of each range that a process has served.
+    @exclusivity(unchecked) private var epochs = [UInt64](repeating: 0, count: RangeID.count)
+    private let rho: Int64
+
+    init(rho: Int64) {
+        self.rho = rho
+        super.init("Debts", actions: true, admissions: true)
+    }
+
+    override func acted(_ node: Int, _ cluster: SimulatedCluster) {
+        guard let process = cluster.nodes[node].process else { return }
+        for range in RangeMask(process.vitals.served) {
+            epochs[range.index] = max(epochs[range.index], process.runtime.epoch(of: range))
+        }
+    }
+
+    override func callerCharged(_ span: Int64, to bucket: RequestedBucket, asked: Int64, _ cluster: SimulatedCluster) {
+        let entry = Entry(asked: asked, confirmed: cluster.time, span: span, epoch: epochs[bucket.range.index])
+        add(entry, to: bucket.id, bucket.terms)
+    }
+
+    override func callerGivesBack(_ span: Int64, to id: BucketID) { given[id, default: 0] += Int128(span) }
+
+    override func ownerTookBack(_ admission: Owner.Admission, _ cluster: SimulatedCluster) {
+        let id = admission.id
+        add(Entry(asked: cluster.time, confirmed: .min, span: admission.time, epoch: 0), to: id, admission.terms)
+        let left = given[id, default: 0] + Int128(admission.time)
+        given[id] = left
+        if left < 0 { violated("\(id) got \(-left) ns more back than its callers gave", at: cluster.time) }
+    }
+
+    /// Loans are left out: a bucket that lends also admits, and an event does not say whether tokens came back before
+    /// its loans or after them.
+    override func ownerAdmitted(
+        _ admission: Owner.Admission, at time: Int64, by node: Int, _ cluster: SimulatedCluster
+    ) {
+        guard let account = accounts[admission.id] else { return }
+        var sum = Int128(admission.time)
+        for entry in account.entries.reversed() where entry.confirmed < cluster.time && entry.epoch <= admission.epoch {
+            sum += Int128(entry.span)
+            let elapsed = Int128(time - entry.asked)
+            // 2 ns: rounding of the clocks.
+            let excess = sum - Int128(account.tolerance) - elapsed - elapsed * Int128(rho) / 1_000_000_000 - 2
+            guard excess > 0 else { continue }
+            return violated(
+                "node \(node + 1) admitted a request of \(admission.id) \(excess) ns before its charges were paid",
+                at: cluster.time)
+        }
+    }
+
+    private func add(_ entry: Entry, to id: BucketID, _ terms: BucketTerms) {
+        let place = accounts[id]?.entries.lastIndex { $0.asked <= entry.asked }.map { $0 + 1 } ?? 0
+        accounts[id, default: Account(tolerance: terms.tolerance)].entries.insert(entry, at: place)
+    }
+}

@@ -1,0 +1,61 @@
+extension Mutant {
+    private static let charge = "Sources/Core/LimiterCore/Requests/Charge.swift"
+    private static let requests = "Sources/Cluster/Holders/Holder+Requests.swift"
+    private static let buckets = "Sources/Cluster/Owners/Tenure.swift"
+    private static let grants = "Sources/Cluster/Owners/Tenure+Granting.swift"
+    private static let returns = "Sources/Cluster/Owners/Tenure+Returns.swift"
+
+    /// Bugs in charges, and in tokens that are given back. The rules are in docs/internals/proof.md, "Tokens that come back".
+    static let charges: [Mutant] = [
+        Mutant(
+            "charges.stop-at-empty",
+            "A charge empties its bucket, but leaves no debt.",
+            .insert(
+                """
+                if group.purpose == .charge { bucket.tat = min(bucket.tat, max(start, axis + bucket.terms.tolerance)) }
+                """, before: "bucket.note(group, from: start, axis: axis)", in: grants)),
+        Mutant(
+            "charges.skip-the-log",
+            "An owner confirms a charge that the log does not cover, so the debt ends with the owner.",
+            .expression(
+                "coveredEnd(of: bucket, log: log, axis: axis)",
+                becomes: "group.purpose == .charge ? allowed : coveredEnd(of: bucket, log: log, axis: axis)",
+                within: "let covered = coveredEnd(of: bucket, log: log, axis: axis) let limit", in: grants)),
+        Mutant(
+            "charges.takeover-forgives",
+            "A new owner starts a bucket with a debt of one second at most.",
+            .insert(
+                "if known == nil { bucket.tat = min(bucket.tat, axis + terms.tolerance + 1_000_000_000) }",
+                before: "guard known == nil else { return bucket }", in: buckets)),
+        Mutant(
+            "charges.confirmed-when-isolated",
+            "A node that cannot reach the owner says that the bucket was charged.",
+            .expression(
+                ".unavailable(canSettle ? cause : .notUpgraded, limit: bucket.burst)",
+                becomes: "Decision(outcome: .allowed, limit: bucket.burst)", in: requests)),
+        Mutant(
+            "charges.allowance-pays-nothing",
+            "The tokens with which an allowance has paid a charge can be used again.",
+            .expression("cost", becomes: "0", within: "tokens.settle(used: cost,", in: charge)),
+        Mutant(
+            "charges.gives-back-everything",
+            "A caller gives back a few tokens, and the owner frees all that it has admitted.",
+            .expression(
+                "max(end - time, bucket.record.spentStart, axis)", becomes: "max(bucket.record.spentStart, axis)",
+                in: returns)),
+        Mutant(
+            "charges.reports-held-as-spent",
+            "A node says that it has spent all of an allowance, so tokens that it still has can be given back.",
+            .expression(
+                "min(gone[i].end, start)", becomes: "gone[i].end",
+                in: "Sources/Core/LimiterCore/Table/AllowanceTable+Returns.swift")),
+        Mutant(
+            "charges.receipt-leaves-the-tat",
+            "The last span of a reservation that has several stays free.",
+            .remove("bucket.tat = last.end", in: returns)),
+        Mutant(
+            "charges.receipt-uses-nothing",
+            "All spans of a receipt are free again, also what was used of them.",
+            .expression("receipt.used", becomes: "Int64(0)", in: "Sources/Cluster/Owners/Receipts.swift")),
+    ]
+}

@@ -1,0 +1,35 @@
+package import Simulator
+
+extension Run.Result {
+    /// The run as JSON lines: a header, each event, and the end (docs/internals/simulation.md has the format). `write` gets them
+    /// in pieces.
+    package func writeJSONLines(_ write: (String) throws -> Void) rethrows {
+        var text = header
+        for event in trace.events {
+            text += TraceLine(event).json + "\n"
+            if text.utf8.count > 1 << 20 {
+                try write(text)
+                text = ""
+            }
+        }
+        text += "{\"e\":\"end\",\"hash\":\"\(String(hash, radix: 16))\",\"events\":\(events),"
+        text += "\"verdict\":\"\(isFine ? "ok" : "failed")\"}\n"
+        try write(text)
+    }
+
+    private var header: String {
+        var keys: [String] = []
+        var known: Set<String> = []
+        for load in schedule.workload.loads {
+            guard let terms = schedule.workload.rules.first(where: { $0.name == load.rule }) else { continue }
+            for number in 0..<load.keys where known.insert(load.key(number)).inserted {
+                keys.append(
+                    "{\"key\":\(TraceLine.quoted(load.key(number))),\"rule\":\(TraceLine.quoted(load.rule)),"
+                        + "\"burst\":\(terms.burst),\"tokens\":\(terms.tokens),\"periodNs\":\(terms.period)}")
+            }
+        }
+        return
+            "{\"seed\":\(schedule.seed),\"profile\":\(TraceLine.quoted(schedule.profile)),\"nodes\":\(schedule.nodes),"
+            + "\"rho\":\(Double(schedule.conditions.rho) / 1e9),\"keys\":[\(keys.joined(separator: ","))]}\n"
+    }
+}

@@ -1,0 +1,169 @@
+import NIOCore
+import Basics
+import Wire
+
+/// The connection to one node: a handshake, and then messages. Used only on the client's loop.
+final class NodeLink: ChannelInboundHandler {
+    typealias InboundIn = ByteBuffer
+    typealias OutboundOut = ByteBuffer
+
+    /// The driver, which the link calls on the loop.
+    protocol Delegate: AnyObject {
+        func linkIsUp(_ link: NodeLink, _ welcome: ClientWelcome)
+        func link(_ link: NodeLink, received message: ArraySlice<UInt8>)
+        func linkBurstEnded(_ link: NodeLink)
+        /// Called once, however the connection ended. `why` is human-readable.
+        func linkIsDown(_ link: NodeLink, why: String)
+    }
+
+    private enum State {
+        /// Nothing has been sent yet. Exits: the channel opens, or fails.
+        case connecting
+        /// Our hello has been sent. Exits: a welcome establishes the connection; a refusal, a violation or a timeout
+        /// ends it.
+        case greeting
+        case established
+        case ended
+    }
+
+    let address: NodeAddress
+    private let hello: ClientHello
+    private weak var delegate: (any Delegate)?
+    private var state = State.connecting
+    /// Whether the node has refused this client because it only speaks an older version of the protocol.
+    private(set) var isNodeOlder = false
+    private var decoder = FrameDecoder(maximumFrameBytes: Frame.maximumHandshakeBytes)
+    private var context: ChannelHandlerContext?
+    private var timeout: Scheduled<Void>?
+    private var keepAlive: Scheduled<Void>?
+    private var output = ByteBuffer()
+
+    /// The longest message of a node: rules with many overrides.
+    private static let maximumFrameBytes = 16 << 20
+    /// How long the handshake may take.
+    private static let handshakeTime = TimeAmount.seconds(2)
+    /// How often the client sends something even if it has nothing to report: a node closes connections that are silent
+    /// for 30 s.
+    private static let keepAliveTime = TimeAmount.seconds(10)
+    /// How much memory the output buffer keeps between flushes, in bytes.
+    private static let retainedCapacity = 1 << 20
+
+    init(address: NodeAddress, hello: ClientHello, delegate: any Delegate) {
+        self.address = address
+        self.hello = hello
+        self.delegate = delegate
+    }
+
+    // MARK: For the driver
+
+    /// Queues a message, which ``flush()`` sends.
+    func send(_ message: [UInt8]) {
+        guard case .established = state else { return }
+        output.append(.message, body: message)
+    }
+
+    /// Whether the node supports the statistics message.
+    var takesFigures: Bool { hello.version > ClientHello.oldestVersion }
+
+    /// Whether the node reads what it is sent.
+    var isWritable: Bool { context?.channel.isWritable ?? false }
+
+    func flush() {
+        guard output.readableBytes > 0, let context else { return }
+        context.writeAndFlush(wrapOutboundOut(output), promise: nil)
+        if output.capacity > Self.retainedCapacity { output = ByteBuffer() } else { output.clear() }
+    }
+
+    func end(why: String) {
+        guard state != .ended else { return }
+        state = .ended
+        timeout?.cancel()
+        keepAlive?.cancel()
+        context?.close(promise: nil)
+        delegate?.linkIsDown(self, why: why)
+    }
+
+    // MARK: Events of the channel
+
+    func handlerAdded(context: ChannelHandlerContext) {
+        self.context = context
+        if context.channel.isActive { greet(context) }
+    }
+
+    func handlerRemoved(context: ChannelHandlerContext) {
+        self.context = nil
+        end(why: "the connection was closed")
+    }
+
+    func channelActive(context: ChannelHandlerContext) {
+        greet(context)
+        context.fireChannelActive()
+    }
+
+    func channelInactive(context: ChannelHandlerContext) {
+        end(why: "the node closed the connection")
+        context.fireChannelInactive()
+    }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) { end(why: "\(error)") }
+
+    private func greet(_ context: ChannelHandlerContext) {
+        guard state == .connecting else { return }
+        state = .greeting
+        var frame = ByteBuffer()
+        frame.append(.clientHello, body: hello.encoded())
+        context.writeAndFlush(wrapOutboundOut(frame), promise: nil)
+        timeout = context.eventLoop.assumeIsolated().scheduleTask(in: Self.handshakeTime) { [weak self] in
+            self?.end(
+                why:
+                    "the node did not answer the handshake: use the address that the node was given with --clients"
+            )
+        }
+    }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        guard state != .ended else { return }
+        unwrapInboundIn(data).withUnsafeReadableBytes { decoder.append($0) }
+        do throws(ProtocolViolation) {
+            while state != .ended, let frame = try decoder.next() { try handle(frame) }
+        } catch {
+            end(why: "the node broke the protocol: \(error)")
+        }
+    }
+
+    private func scheduleKeepAlive() {
+        keepAlive = context?.eventLoop.assumeIsolated().scheduleTask(in: Self.keepAliveTime) { [weak self] in
+            guard let self, state == .established else { return }
+            output.append(.probe, body: [])
+            flush()
+            scheduleKeepAlive()
+        }
+    }
+
+    func channelReadComplete(context: ChannelHandlerContext) {
+        if state == .established { delegate?.linkBurstEnded(self) }
+        context.fireChannelReadComplete()
+    }
+
+    private func handle(_ frame: Frame) throws(ProtocolViolation) {
+        switch (state, frame.kind) {
+        case (.established, .message):
+            delegate?.link(self, received: frame.body)
+        case (.greeting, .clientWelcome):
+            let welcome = try ClientWelcome.read(frame.body)
+            timeout?.cancel()
+            decoder.maximumFrameBytes = Self.maximumFrameBytes
+            state = .established
+            scheduleKeepAlive()
+            delegate?.linkIsUp(self, welcome)
+        case (_, .refusal):
+            let refusal = try Refusal.read(frame.body)
+            isNodeOlder = refusal.reason == .otherVersion && hello.version > ClientHello.oldestVersion
+            end(why: refusal.text)
+        case (.established, .probe):
+            break
+        case (_, let kind):
+            end(why: "a frame of kind '\(kind)' at the wrong time")
+        }
+    }
+}

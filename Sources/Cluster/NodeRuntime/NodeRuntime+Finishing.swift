@@ -1,0 +1,356 @@
+import ClusterState
+import Descriptors
+import Holders
+public import LimiterCore
+import Owners
+public import Raft
+import Slots
+
+// The work that follows from a batch of events.
+
+extension NodeRuntime {
+    /// Handles all events since the last call, and returns what the driver has to carry out.
+    public mutating func finish(now: ClockTime) -> Outputs {
+        var result = Outputs()
+        finish(now: now, into: &result)
+        return result
+    }
+
+    /// Does the same as ``finish(now:)``, but reuses the arrays of `result`.
+    public mutating func finish(now: ClockTime, into result: inout Outputs) {
+        result.removeAll()
+        let isTick = tickDue
+        tickDue = false
+        if isTick {
+            formIfPossible()
+            forgetFormerMembers()
+            holder.tick(store: store, now: now)
+            lender.tick()
+            slotDesk.tick(table: state.slots, now: now)
+            expireChanges()
+            confirmDue(now: now)
+        }
+        // Each step may cause work for the others: an answer to ourselves settles requests, and a commit applies
+        // covers. Usually it takes two or three rounds. The limit only keeps a bug from hanging the node.
+        for round in 0..<64 {
+            var didSomething = advanceRaft(now: now)
+            // The leader works in the first round, so that its proposals leave with this batch and not at the next
+            // tick.
+            if round == 0, isTick { didSomething = lead(now: now) || didSomething }
+            didSomething = exchangeReports(now: now) || didSomething
+            didSomething = flushOwner(now: now, isTick: isTick && round == 0) || didSomething
+            didSomething = proposeSlots(now: now) || didSomething
+            if !didSomething { break }
+        }
+        updateStatus()
+        noteChanges()
+        if isTick {
+            noteProgress()
+            compactIfDue()
+        }
+        for decided in holder.takeDecided() {
+            if decided.sink == Holder.clientSink {
+                lender.decided(decided, holder: holder, now: now)
+            } else {
+                outputs.decided.append(decided)
+            }
+        }
+        holder.tellWatchers(on: store)
+        answerSlotRequests(now: now)
+        for (client, message) in lender.takePending() { outputs.clientMessages.append((client, message)) }
+        swap(&outputs.clientAdmissions, &lender.admissions)
+        swap(&outputs.admissions, &owner.admissions)
+        swap(&outputs.lentAllowances, &owner.lentAllowances)
+        vitals = NodeVitals(
+            role: raft.role, term: raft.term, commitIndex: raft.commitIndex, lastIndex: raft.lastIndex,
+            served: owner.served)
+        // A node that is about to stop must not be slow to hand its ranges over. A follower stops resting before an
+        // election, because resting nodes wake up together and would often split the vote.
+        let mayRest = lastLeader != nil && !isDraining && !raft.missesHeartbeats
+        outputs.ticksAtOnce = rest.note(isIdle: mayRest && outputs.hasOnlyHeartbeats, at: ticks)
+        swap(&result, &outputs)
+    }
+
+    private mutating func advanceRaft(now: ClockTime) -> Bool {
+        var didSomething = false
+        // `takeReady()` checks this too, but even a nil `Ready` is expensive to return.
+        while raft.hasReady, let ready = raft.takeReady() {
+            didSomething = true
+            for message in ready.messages { outputs.messages.append(Outgoing(.raft(message), to: message.to)) }
+            if let write = ready.write {
+                if !write.messagesAfterSync.isEmpty {
+                    held.append((write.number, write.messagesAfterSync))
+                }
+                lastWrite = write.number
+                outputs.writes.append(write)
+            }
+            if let snapshot = ready.snapshot {
+                do {
+                    state = try ReplicatedState(snapshot: snapshot.data, upTo: snapshot.index)
+                    appliedBytes = 0
+                    adopted(now: now)
+                    outputs.events.append(.adoptedSnapshot(snapshot.index))
+                } catch {
+                    outputs.events.append(.unreadable("the leader's snapshot at entry \(snapshot.index): \(error)"))
+                }
+            }
+            for entry in ready.committed { apply(entry, now: now) }
+            for read in ready.reads { complete(reads.removeValue(forKey: read)!, .applied(state.applied)) }
+            for read in ready.expiredReads {
+                complete(reads.removeValue(forKey: read)!, .notProposed("no leader has answered in time: try again"))
+            }
+        }
+        return didSomething
+    }
+
+    mutating func apply(_ entry: Entry, now: ClockTime) {
+        guard entry.kind == .command else {
+            state.skip(to: entry.index)
+            return
+        }
+        appliedBytes += entry.payload.count
+        let command: Command
+        do { command = try Command(decoding: entry.payload) } catch {
+            // A newer version has committed this entry. Without it, this replica will differ from the others.
+            outputs.events.append(.unreadable("entry \(entry.index): \(error)"))
+            state.skip(to: entry.index)
+            return
+        }
+        pendingProposals.applied(command)
+        let effects = state.apply(command, at: entry.index)
+        owner.applied(effects, state: state, now: now)
+        holder.applied(effects, state: state, now: now)
+        for effect in effects {
+            switch effect {
+            case .formed:
+                outputs.events.append(.formed(cluster: state.genesis!.cluster))
+                renewDirectory()
+            case .rulesChanged:
+                outputs.events.append(.rulesChanged(count: state.rules.count, index: entry.index))
+                renewDirectory()
+            case .membersChanged:
+                outputs.events.append(.membersChanged(state.members.all))
+                updatePeers()
+            case .upgraded(let format):
+                enableFeatures(of: format)
+                outputs.events.append(.upgraded(format))
+            case .done(let request, let refusal) where request.incarnation == configuration.incarnation:
+                guard changes.contains(where: { $0.number == request.number }) else { continue }
+                changes.removeAll { $0.number == request.number }
+                if let refusal {
+                    complete(request.number, .refused(refusal))
+                } else {
+                    confirm(request.number, at: entry.index, now: now)
+                }
+            case .slots(let events, let request):
+                let isOwn = request?.incarnation == configuration.incarnation
+                slotDesk.applied(
+                    events, batch: isOwn ? request?.number : nil, at: entry.index, table: state.slots, now: now)
+            case .done, .assigned, .covered, .released:
+                continue
+            }
+        }
+    }
+
+    /// Continues with a state that came from a snapshot.
+    mutating func adopted(now: ClockTime) {
+        owner.restored(state: state, now: now)
+        holder.restored(state: state, now: now)
+        slotDesk.restored(state.slots, now: now)
+        enableFeatures(of: state.format)
+        updatePeers()
+        renewDirectory()
+    }
+
+    private mutating func enableFeatures(of format: Format) {
+        raft.mayChangeMembers = format >= .members
+        holder.canSettle = format >= .members
+        holder.canReportSpent = format >= .offers
+    }
+
+    private mutating func renewDirectory() {
+        guard let genesis = state.genesis else { return }
+        let new = RuleDirectory(
+            rules: state.rules, hash: KeyedHash(secret: (genesis.secretHigh, genesis.secretLow)),
+            drift: genesis.parameters.drift, index: DomainIndex(state.domains))
+        slotDesk.drift = genesis.parameters.drift
+        slotDesk.giveBackSpares()
+        holder.decisions.follow(DecisionCounts.Renumbering(from: holder.directory, to: new))
+        holder.directory = new
+        outputs.directory = new
+        // To all clients that are connected. The driver knows them.
+        sendRules(to: nil)
+    }
+
+    mutating func sendRules(to clients: [ClientID]?) {
+        guard let genesis = state.genesis else { return }
+        let tenant = Tenant(node: configuration.node, incarnation: configuration.incarnation)
+        let parts = ClientRules.parts(of: state.rules, genesis: genesis, version: state.applied, node: tenant)
+        if let clients {
+            for client in clients { outputs.clientMessages += parts.map { (client, .rules($0)) } }
+        } else {
+            outputs.clientRules = parts
+        }
+    }
+
+    /// Sends the reports that are due. Reports to this node itself take the same path without the network.
+    private mutating func exchangeReports(now: ClockTime) -> Bool {
+        let due = holder.reportsDue(store: store, now: now)
+        for (target, report) in due {
+            guard target == configuration.node else {
+                send(.report(report), to: target)
+                continue
+            }
+            if let answer = owner.receive(report, from: target, state: state, now: now) {
+                holder.receive(answer, store: store, now: now)
+            }
+        }
+        return due.contains { $0.to == configuration.node }
+    }
+
+    private mutating func flushOwner(now: ClockTime, isTick: Bool) -> Bool {
+        let (messages, proposals) = owner.flush(state: state, now: now, isTick: isTick)
+        for (target, message) in messages {
+            if target == configuration.node, case .verdicts(let conversation, let batch) = message {
+                holder.receive(verdicts: batch, conversation: conversation, store: store, now: now)
+            } else {
+                send(message, to: target)
+            }
+        }
+        // A proposal that finds no leader is lost. The owner repeats it later.
+        for command in proposals { _ = propose(command) }
+        return !proposals.isEmpty || messages.contains { $0.to == configuration.node }
+    }
+
+    private mutating func answerSlotRequests(now: ClockTime) {
+        for (number, answer) in slotDesk.takeAnswers() {
+            slotDecisions.answered(number, answer, into: &holder.decisions, now: now)
+            guard SlotClients.isOfClient(number) else {
+                outputs.slotAnswers.append((number, answer))
+                continue
+            }
+            // Expected: the client may have disconnected.
+            guard let (client, number, slot) = slotClients.take(number, answer) else { continue }
+            outputs.clientMessages.append((client, .slotAnswer(number: number, answer)))
+            // Other callers are already waiting, so the client must not keep the slot for its next caller.
+            if case .granted = answer, let pool = state.slots.claim(of: slot)?.pool,
+                state.slots.usage(of: pool).waiting > 0
+            {
+                outputs.clientMessages.append((client, .slotWanted(slot)))
+            }
+        }
+        slotClients.forgetEnded(state.slots)
+        for (client, slot) in slotClients.takeGranted(of: slotDesk.takeWanted(), state.slots) {
+            outputs.clientMessages.append((client, .slotWanted(slot)))
+        }
+    }
+
+    private mutating func proposeSlots(now: ClockTime) -> Bool {
+        let batches = slotDesk.flush(now: now)
+        // A batch that finds no leader is lost. The desk repeats it later.
+        for (number, operations) in batches {
+            _ = propose(.slots(operations, RequestID(incarnation: configuration.incarnation, number: number)))
+        }
+        return !batches.isEmpty
+    }
+
+    mutating func propose(_ command: Command) -> ProposalOutcome {
+        if let index = pendingIndex(of: command) { return .appended(index: index, term: raft.term) }
+        let outcome = raft.propose(command.encoded(as: state.format))
+        if case .appended(let index, let term) = outcome { pendingProposals.appended(command, at: index, in: term) }
+        return outcome
+    }
+
+    /// The entry that a proposal repeats, if this node leads and has not applied that entry yet.
+    func pendingIndex(of command: Command) -> LogIndex? {
+        raft.role == .leader ? pendingProposals.index(of: command, in: raft.term) : nil
+    }
+
+    mutating func send(_ message: CoordinationMessage, to peer: NodeID) {
+        outputs.messages.append(Outgoing(.coordination(message), to: peer))
+    }
+
+    mutating func complete(_ number: UInt64, _ result: Completion.Result) {
+        outputs.completions.append(Completion(number: number, result: result))
+    }
+
+    /// Says that a change is in force. It may allow fewer slots, and a node that has not heard of it yet may still hand
+    /// out its spares. So while slots are taken, the answer waits until all spares have expired.
+    private mutating func confirm(_ number: UInt64, at index: LogIndex, now: ClockTime) {
+        guard state.slots.count > 0 else { return complete(number, .applied(index)) }
+        confirmations.append((number, index, due: now + slotDesk.drift.longest(SlotShelf.time)))
+    }
+
+    private mutating func confirmDue(now: ClockTime) {
+        for change in confirmations where change.due <= now { complete(change.number, .applied(change.index)) }
+        confirmations.removeAll { $0.due <= now }
+    }
+
+    private mutating func expireChanges() {
+        for change in changes where change.deadline <= ticks { complete(change.number, .unknown) }
+        changes.removeAll { $0.deadline <= ticks }
+    }
+
+    private mutating func noteChanges() {
+        if raft.role != lastRole {
+            lastRole = raft.role
+            outputs.events.append(.roleChanged(raft.role, term: raft.term))
+        }
+        if raft.leader != lastLeader || (raft.term != lastTerm && raft.leader != nil) {
+            lastLeader = raft.leader
+            leaderChangedAt = ticks
+            if raft.leader != nil {
+                owner.leaderChanged()
+                slotDesk.leaderChanged()
+                updatePeers()
+            }
+            outputs.events.append(.leaderChanged(raft.leader, term: raft.term))
+        }
+        lastTerm = raft.term
+        let wasRemoved = isRemoved
+        isRemoved = raft.removedSince != nil
+        if isRemoved, !wasRemoved { outputs.events.append(.removed) }
+        let served = owner.served
+        if served != lastServed {
+            let gained = served & ~lastServed
+            let lost = lastServed & ~served
+            if gained != 0 {
+                outputs.events.append(.tookOver(RangeID.all.filter { gained & (1 << UInt64($0.rawValue)) != 0 }))
+            }
+            if lost != 0 { outputs.events.append(.lost(RangeID.all.filter { lost & (1 << UInt64($0.rawValue)) != 0 })) }
+            lastServed = served
+        }
+    }
+
+    private mutating func noteProgress() {
+        let isIdle = lastDurable == lastWrite && state.applied >= raft.commitIndex
+        if isIdle || state.applied != progress.applied || lastDurable != progress.durable {
+            progress = (ticks, state.applied, lastDurable)
+        }
+        // With a slow disk, a leader could still commit entries on the other nodes, but it would base its decisions on
+        // stale state.
+        if lastDurable < lastWrite, stalledTime > NodeRuntime.maximumStall { raft.stepDown() }
+    }
+
+    /// How long this node's replica has had work but made no progress, in nanoseconds.
+    var stalledTime: Int64 { Int64(ticks - progress.tick) * configuration.timing.tick }
+
+    private mutating func compactIfDue() {
+        guard !isEncoding,
+            state.applied >= raft.snapshotIndex + configuration.compactAfterEntries
+                || appliedBytes >= configuration.compactAfterBytes
+        else { return }
+        appliedBytes = 0
+        isEncoding = true
+        outputs.image = state.image()
+    }
+
+    /// Takes the bytes of the ``Outputs/image`` that ended with the entry `index`, and compacts the log.
+    public mutating func encoded(_ bytes: [UInt8], through index: LogIndex) {
+        isEncoding = false
+        // Expected: a newer snapshot may have come from the leader.
+        guard let snapshot = raft.compact(through: index, state: bytes) else { return }
+        outputs.snapshot = snapshot
+        outputs.events.append(.compacted(snapshot.index, bytes: snapshot.data.count))
+    }
+}

@@ -1,0 +1,362 @@
+/// All rules, in a form that finds a request's bucket in one pass over its key. It is immutable, and a new one is made
+/// when rules change.
+public final class RuleDirectory: Sendable {
+    /// A rule as the fast path needs it. It has only plain values, so that reading it needs no reference counting.
+    private struct Compiled: Sendable {
+        var nameHash: UInt64
+        /// Where the name lies in ``names``.
+        var nameStart: Int32
+        var nameCount: Int32
+        /// The hash's state after the rule's name.
+        var prefix: SipState
+        var version: UInt64
+        var hasOverrides: Bool
+        /// The index of this rule's trial rule; -1 if there is none.
+        var trial: Int32 = -1
+    }
+
+    /// A key's own limit, by the keyed hash of the key. `template` is an index into ``templates``.
+    private typealias Overrides = [UInt64: (key: [UInt8], template: Int)]
+
+    /// What is different for each key. It fits into registers, which a whole ``RequestedBucket`` does not.
+    @usableFromInline typealias Location = (template: Int, range: RangeID, id: BucketID)
+
+    public let hash: KeyedHash
+    /// The drift bound of this cluster's clocks.
+    public let drift: DriftBound
+    /// Sorted by name.
+    public let rules: [VersionedRule]
+    /// Nil in embedded clients, which find rules only by their names.
+    public let ruleIndex: (any RuleIndex)?
+    /// Whether any rule has changed. If not, no bucket has predecessors.
+    let remembersVersions: Bool
+    private let compiled: [Compiled]
+    /// A bucket for each rule, and then for each override. Only its range and its identity are missing.
+    @usableFromInline let templates: [RequestedBucket]
+    /// The overrides of each rule. The key itself is compared on a hit.
+    private let overrides: [Overrides]
+    /// All names, one after the other.
+    private let names: [UInt8]
+    /// Open addressing by the name's hash: index + 1, or 0.
+    private let cells: [Int32]
+    private let mask: Int
+    let adHocPrefix: SipState
+    /// Whether all requests are recorded, including those that supply their own limit.
+    package let isRecorded: Bool
+
+    /// The maximum number of rules of a cluster.
+    public static let maximumRules = 4096
+    /// The name under which limits of callers are hashed. No rule can have it.
+    public static let adHocName = "CL.THROTTLE"
+    /// The display name for all earlier versions of rules in statistics.
+    public static let earlierVersionName = "(an earlier version)"
+
+    public init(rules: [VersionedRule], hash: KeyedHash, drift: DriftBound, index: (any RuleIndex)? = nil) {
+        ruleIndex = index
+        self.hash = hash
+        self.drift = drift
+        self.rules = rules.sorted { $0.rule.name < $1.rule.name }
+        remembersVersions = rules.contains { !$0.previous.isEmpty }
+        var compiled: [Compiled] = []
+        var overrides: [Overrides] = []
+        var names: [UInt8] = []
+        var templates = self.rules.enumerated().map { RuleDirectory.template(of: $1, at: $0, limit: $1.rule.limit) }
+        for (i, versioned) in self.rules.enumerated() {
+            let name = Array(versioned.rule.name.utf8)
+            let seed = hash.seed(ofRule: name.span.bytes)
+            var byKey: Overrides = [:]
+            for override in versioned.rule.overrides {
+                let key = Array(override.key.utf8)
+                byKey[hash.hash(rule: seed, key: key.span.bytes)] = (key, templates.count)
+                templates.append(RuleDirectory.template(of: versioned, at: i, limit: override.limit))
+            }
+            compiled.append(
+                Compiled(
+                    nameHash: templates[i].ruleHash, nameStart: Int32(names.count), nameCount: Int32(name.count),
+                    prefix: hash.prefix(ofRule: seed), version: versioned.version, hasOverrides: !byKey.isEmpty))
+            overrides.append(byKey)
+            names += name
+        }
+        for (i, versioned) in self.rules.enumerated() {
+            guard let tried = versioned.rule.tries, let at = self.rules.place(ofRule: tried) else { continue }
+            compiled[at].trial = Int32(i)
+        }
+        self.templates = RuleDirectory.watch(templates, compiled, isRecorded: false)
+        var size = 8
+        while size < compiled.count * 2 { size *= 2 }
+        var cells = [Int32](repeating: 0, count: size)
+        for (i, rule) in compiled.enumerated() {
+            var at = Int(truncatingIfNeeded: rule.nameHash) & (size - 1)
+            while cells[at] != 0 { at = (at + 1) & (size - 1) }
+            cells[at] = Int32(i + 1)
+        }
+        self.compiled = compiled
+        self.overrides = overrides
+        self.names = names
+        self.cells = cells
+        mask = size - 1
+        let adHoc = Array(RuleDirectory.adHocName.utf8)
+        adHocPrefix = hash.prefix(ofRule: hash.seed(ofRule: adHoc.span.bytes))
+        isRecorded = false
+    }
+
+    /// A copy of `other` with recording switched on or off.
+    init(_ other: RuleDirectory, isRecorded: Bool) {
+        (hash, drift, rules, ruleIndex) = (other.hash, other.drift, other.rules, other.ruleIndex)
+        (remembersVersions, overrides, names) = (other.remembersVersions, other.overrides, other.names)
+        (cells, mask, adHocPrefix) = (other.cells, other.mask, other.adHocPrefix)
+        compiled = other.compiled
+        templates = RuleDirectory.watch(other.templates, other.compiled, isRecorded: isRecorded)
+        self.isRecorded = isRecorded
+    }
+
+    /// A rule's bucket with the rule's own limit, or with that of an override.
+    private static func template(of versioned: VersionedRule, at index: Int, limit: Limit) -> RequestedBucket {
+        let (rule, name) = (versioned.rule, Array(versioned.rule.name.utf8))
+        // A rule is refused where its burst cannot be divided.
+        let reserve = limit.part(percent: rule.reserveForCritical) ?? 0
+        let terms = BucketTerms(limit, isExact: rule.exact, criticalReserve: reserve)
+        var bucket = RequestedBucket(id: .none, range: RangeID(0), terms: terms, burst: limit.burst)
+        bucket.maximumWait = rule.maximumWait
+        bucket.onIsolation = rule.onIsolation
+        bucket.isShadow = rule.shadow
+        bucket.ruleIndex = Int32(index)
+        bucket.ruleHash = nameHash(name.span.bytes)
+        bucket.ruleVersion = versioned.version
+        return bucket
+    }
+
+    /// Marks the templates whose requests are reported to watchers.
+    private static func watch(_ templates: [RequestedBucket], _ rules: [Compiled], isRecorded: Bool)
+        -> [RequestedBucket]
+    {
+        templates.map { template in
+            var template = template
+            template.isWatched = isRecorded || rules[Int(template.ruleIndex)].trial >= 0
+            return template
+        }
+    }
+
+    /// A fast hash to find a rule by its name. It needs no secret, since only those who may set rules choose the names.
+    @inline(__always)
+    static func nameHash(_ name: RawSpan) -> UInt64 {
+        name.withUnsafeBytes { bytes in
+            var hash = UInt64(truncatingIfNeeded: bytes.count) &* 0x9e37_79b9_7f4a_7c15
+            var offset = 0
+            while offset &+ 8 <= bytes.count {
+                hash = mix(hash ^ bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self))
+                offset &+= 8
+            }
+            return mix(hash ^ SipState.rest(of: bytes, from: offset))
+        }
+    }
+
+    @inline(__always)
+    private static func mix(_ word: UInt64) -> UInt64 {
+        let (high, low) = word.multipliedFullWidth(by: 0xd6e8_feb8_6659_fd93)
+        return high ^ low
+    }
+
+    /// The bucket of `key` under the rule called `name`, or nil if there is no such rule.
+    @inlinable @inline(__always)
+    public func bucket(rule name: RawSpan, key: RawSpan) -> RequestedBucket? {
+        let location = locate(rule: name, key: key)
+        return location.template < 0 ? nil : bucket(at: location)
+    }
+
+    @inlinable @inline(__always)
+    func bucket(at location: Location) -> RequestedBucket {
+        var bucket = templates[location.template]
+        (bucket.range, bucket.id) = (location.range, location.id)
+        return bucket
+    }
+
+    /// Its `template` is -1 if there is no such rule.
+    @usableFromInline
+    func locate(rule name: RawSpan, key: RawSpan) -> Location {
+        guard let index = index(ofRule: name) else { return (-1, RangeID(0), .none) }
+        return locate(ruleIndex: index, key: key)
+    }
+
+    /// Up to this many rules are compared one by one.
+    private static var fewRules: Int { 8 }
+
+    @inline(__always)
+    private func index(ofRule name: RawSpan) -> Int? {
+        // A scan is faster for a few rules, because the processor predicts the match and starts hashing the key early.
+        if compiled.count <= RuleDirectory.fewRules {
+            for index in compiled.indices where isName(name, ofRule: index) { return index }
+            return nil
+        }
+        guard name.byteCount <= Rule.maximumNameLength else { return nil }
+        let nameHash = RuleDirectory.nameHash(name)
+        var at = Int(truncatingIfNeeded: nameHash) & mask
+        while cells[at] != 0 {
+            let index = Int(cells[at]) &- 1
+            if compiled[index].nameHash == nameHash, isName(name, ofRule: index) { return index }
+            at = (at &+ 1) & mask
+        }
+        return nil
+    }
+
+    @inline(__always)
+    private func isName(_ name: RawSpan, ofRule index: Int) -> Bool {
+        let count = Int(compiled[index].nameCount)
+        guard name.byteCount == count else { return false }
+        let start = Int(compiled[index].nameStart)
+        return name.withUnsafeBytes { given in
+            names.withUnsafeBytes { all in
+                var offset = 0
+                while offset &+ 8 <= count {
+                    guard
+                        given.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+                            == all.loadUnaligned(fromByteOffset: start &+ offset, as: UInt64.self)
+                    else { return false }
+                    offset &+= 8
+                }
+                while offset < count {
+                    guard given[offset] == all[start &+ offset] else { return false }
+                    offset &+= 1
+                }
+                return true
+            }
+        }
+    }
+
+    @inline(__always)
+    private func locate(ruleIndex index: Int, key: RawSpan) -> Location {
+        var template = index
+        let hasOverrides = compiled[index].hasOverrides
+        let (range, id) = KeyedHash.bucket(
+            compiled[index].prefix, key: key,
+            identity: (compiled[index].version, 0)
+        ) { keyHash in
+            if hasOverrides, let override = overrides[index][keyHash], key.hasSameBytes(as: override.key) {
+                template = override.template
+            }
+            return templates[template].terms.tolerance
+        }
+        return (template, range, id)
+    }
+
+    /// The request's bucket under the trial rule; nil if its rule has no trial.
+    func trial(of request: borrowing WatchedRequest) -> RequestedBucket? {
+        guard let index = index(of: request.bucket), compiled[index].trial >= 0 else { return nil }
+        let trial = Int(compiled[index].trial)
+        var bucket = bucket(at: locate(ruleIndex: trial, key: request.key.span.bytes)).with(request.bucket.priority)
+        // Callers may override the rule's wait, and would do the same under the trial rule.
+        if request.maximumWait != templates[index].maximumWait { bucket.maximumWait = request.maximumWait }
+        if !bucket.mayWait { bucket.maximumWait = 0 }
+        bucket.isWatched = false
+        return bucket
+    }
+
+    /// The bucket of `key` under a limit that the caller supplies, which is part of the bucket's identity.
+    public func bucket(limit: Limit, key: RawSpan) -> RequestedBucket {
+        let (range, id) = KeyedHash.bucket(adHocPrefix, key: key, identity: limit.identity) { _ in limit.tolerance }
+        var bucket = RequestedBucket(id: id, range: range, limit: limit)
+        bucket.isWatched = isRecorded
+        return bucket
+    }
+
+    /// A number for a key of the bucket's rule, which is the same for all versions of the rule and in all processes.
+    public func sample(of bucket: RequestedBucket, key: [UInt8]) -> UInt32 {
+        var state = index(of: bucket).map { compiled[$0].prefix } ?? adHocPrefix
+        state.absorb(key.span.bytes)
+        return UInt32(truncatingIfNeeded: state.finish64())
+    }
+
+    /// The name of a bucket's rule; nil if this directory does not have that version of it.
+    public func ruleName(of bucket: RequestedBucket) -> String? {
+        if bucket.ruleIndex < 0, bucket.ruleHash == 0 { return RuleDirectory.adHocName }
+        return index(of: bucket).map { rules[$0].rule.name }
+    }
+
+    /// Whether the bucket's rule counts requests, but never refuses any.
+    package func isShadow(_ bucket: RequestedBucket) -> Bool {
+        bucket.ruleIndex >= 0 && index(of: bucket).map { templates[$0].isShadow } ?? false
+    }
+
+    /// Whether the bucket's rule is a trial rule.
+    package func isTried(_ bucket: RequestedBucket) -> Bool {
+        bucket.ruleIndex >= 0 && index(of: bucket).map { rules[$0].rule.tries != nil } ?? false
+    }
+
+    /// Whether nodes do without allowances for the bucket, so that every node can use all that is left (decision 18).
+    /// If a bucket is small and slow, its owner can cheaply admit each request itself.
+    package func isNeverLent(_ bucket: RequestedBucket) -> Bool {
+        let terms = bucket.terms
+        guard terms.emissionInterval > RuleDirectory.slowInterval,
+            terms.tokens(in: terms.tolerance) <= RuleDirectory.smallBurst
+        else { return false }
+        return mayGetTokensBack(bucket)
+    }
+
+    /// Whether its callers can give tokens back without a reservation: those that supply their own limit, and Envoy.
+    package func mayGetTokensBack(_ bucket: RequestedBucket) -> Bool {
+        bucket.ruleIndex < 0 || ruleName(of: bucket).flatMap { ruleIndex?.takesTokensBack(ruleNamed: $0) } == true
+    }
+
+    /// A bucket is slow if a token takes longer than this, in nanoseconds. Steady requests get no allowance then.
+    private static let slowInterval: Int64 = 50_000_000
+    private static let smallBurst: Int64 = 1_024
+
+    /// The hash's state after the name of a rule.
+    func prefix(ofRule index: Int) -> SipState { compiled[index].prefix }
+
+    /// The hashes of the names of ``rules``.
+    var ruleHashes: [UInt64] { compiled.map(\.nameHash) }
+
+    /// The index of a bucket's rule, regardless of version. The bucket may come from a different directory.
+    package func place(of bucket: RequestedBucket) -> Int? {
+        let known = Int(bucket.ruleIndex)
+        guard known >= 0 else { return nil }
+        if known < compiled.count, compiled[known].nameHash == bucket.ruleHash { return known }
+        var at = Int(truncatingIfNeeded: bucket.ruleHash) & mask
+        while cells[at] != 0 {
+            let index = Int(cells[at]) - 1
+            if compiled[index].nameHash == bucket.ruleHash { return index }
+            at = (at + 1) & mask
+        }
+        return nil
+    }
+
+    /// The index of a bucket's rule if this directory has the same version of it.
+    private func index(of bucket: RequestedBucket) -> Int? {
+        place(of: bucket).flatMap { compiled[$0].version == bucket.ruleVersion ? $0 : nil }
+    }
+}
+
+extension RuleDirectory {
+    /// How a rule limits the requests in progress; nil if there is no such rule, or if it does not.
+    package func concurrency(ofRule name: String) -> Concurrency? {
+        rules.place(ofRule: name).flatMap { rules[$0].rule.concurrency }
+    }
+
+    /// Where a rule's decisions are counted; nil if there is no such rule.
+    package func reference(toRule name: String) -> DecisionCounts.RuleReference? {
+        rules.place(ofRule: name).map { DecisionCounts.RuleReference(index: Int32($0), hash: compiled[$0].nameHash) }
+    }
+
+    /// The identity of a key's slots. It does not depend on the rule's version, so that a change frees no slot.
+    package func slots(ofRule name: String, key: [UInt8]) -> BucketID {
+        let name = Array(name.utf8)
+        return hash.bucket(
+            rule: hash.seed(ofRule: name.span.bytes), key: key.span.bytes, identity: (.max, .max), tau: 0
+        ).1
+    }
+
+    /// A number for a client's name, which nobody outside the cluster can predict.
+    package func hash(of client: String) -> UInt64 {
+        let name = Array(client.utf8)
+        return hash.seed(ofRule: name.span.bytes)
+    }
+}
+
+extension RawSpan {
+    /// Whether both hold the same bytes.
+    @inline(__always)
+    func hasSameBytes(as other: [UInt8]) -> Bool {
+        byteCount == other.count && withUnsafeBytes { $0.elementsEqual(other) }
+    }
+}

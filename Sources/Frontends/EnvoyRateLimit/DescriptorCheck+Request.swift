@@ -1,0 +1,109 @@
+import Descriptors
+import GRPCMessages
+import LimiterCore
+import SwiftProtobuf
+
+/// How a request's descriptors find their limits.
+extension DescriptorCheck {
+    /// The maximum number of descriptors in a request.
+    static let maximumDescriptors = 64
+
+    /// Finds the limits of all descriptors of a request. Throws if it is invalid.
+    static func checks(for request: RateLimitRequest, in directory: RuleDirectory) throws(CallFailure) -> [Self] {
+        guard !request.domain.isEmpty else {
+            throw CallFailure(.invalidArgument, "the domain is empty: set it in Envoy's rate limit filter")
+        }
+        guard (1...maximumDescriptors).contains(request.descriptors.count) else {
+            throw CallFailure(
+                .invalidArgument,
+                "\(request.descriptors.count) descriptors: send 1 to \(maximumDescriptors) in a request")
+        }
+        let hits = Int64(max(1, request.hitsAddend))
+        guard !request.domain.hasTooManyMarks, let tree = directory.domain(named: request.domain) else {
+            return request.descriptors.map { _ in DescriptorCheck(target: .free, hits: hits) }
+        }
+        var matches: [DescriptorTree.Match?] = request.descriptors.map { descriptor in
+            // A limit that the request brings replaces those of the domain.
+            if descriptor.hasLimit { return nil }
+            return tree.match(descriptor.entries.map { DescriptorTree.Entry(key: $0.key, value: $0.value) })
+        }
+        if matches.count > 1 { DescriptorTree.removeReplaced(&matches) }
+        var checks: [DescriptorCheck] = []
+        checks.reserveCapacity(matches.count)
+        for (descriptor, match) in zip(request.descriptors, matches) {
+            let count = descriptor.hasHitsAddend ? Int64(clamping: descriptor.hitsAddend.value) : hits
+            let hits = descriptor.isNegativeHits ? -count : count
+            if descriptor.hasLimit {
+                checks.append(try own(descriptor, domain: request.domain, hits: hits, in: directory))
+            } else if let match {
+                checks.append(domain(match, hits: hits, in: directory))
+            } else {
+                checks.append(DescriptorCheck(target: .free, hits: hits))
+            }
+        }
+        return checks
+    }
+
+    /// The check against a limit of the domain.
+    static func domain(_ match: DescriptorTree.Match, hits: Int64, in directory: RuleDirectory) -> Self {
+        var check = DescriptorCheck(target: .free, hits: hits, name: match.limit.name, isQuota: match.limit.isQuota)
+        switch match.limit.amount {
+        case .unlimited: check.target = .unlimited
+        case .nothing(let unit):
+            check.target = .banned
+            check.limit = CurrentLimit(requests: 0, unit: unit)
+        case .rule(let name):
+            let key = shortened(match.key, in: directory)
+            // Somebody may have deleted the rule by its name.
+            guard let bucket = directory.bucket(rule: name.utf8.span.bytes, key: key.span.bytes) else { break }
+            check.target = .bucket(bucket.withoutWaiting, key: key)
+            check.limit = CurrentLimit(directory.rules[Int(bucket.ruleIndex)].rule.limit)
+        }
+        return check
+    }
+
+    /// The check against a limit that the request brings.
+    private static func own(
+        _ descriptor: RateLimitDescriptor, domain: String, hits: Int64, in directory: RuleDirectory
+    ) throws(CallFailure) -> Self {
+        guard let unit = TimeUnit(rawValue: UInt8(clamping: descriptor.limit.unit.rawValue)), unit != .week else {
+            throw CallFailure(.invalidArgument, "a limit in the request has no known unit")
+        }
+        let limit = CurrentLimit(requests: descriptor.limit.requestsPerUnit, unit: unit)
+        guard limit.requests > 0 else { return DescriptorCheck(target: .banned, hits: hits, limit: limit) }
+        var key = BucketKey()
+        key.append(domain)
+        for entry in descriptor.entries {
+            key.append(entry.key)
+            key.append(entry.value)
+        }
+        let (bytes, tokens) = (shortened(key, in: directory), Int64(limit.requests))
+        do {
+            let bucket = directory.bucket(
+                limit: try Limit(tokens: tokens, per: unit.nanoseconds, burst: tokens), key: bytes.span.bytes)
+            return DescriptorCheck(target: .bucket(bucket, key: bytes), hits: hits, limit: limit)
+        } catch {
+            throw CallFailure(.invalidArgument, "a limit in the request: \(error)")
+        }
+    }
+
+    /// The bytes of a key. The tail of an overlong key is replaced by a hash with the cluster's secret.
+    ///
+    /// The values come from untrusted requests, and by default Envoy lets a request pass if the call fails. So an error
+    /// would let a long path or header field bypass all limits.
+    private static func shortened(_ key: BucketKey, in directory: RuleDirectory) -> [UInt8] {
+        let bytes = key.bytes
+        guard bytes.count > Rule.maximumKeyBytes else { return bytes }
+        let hash = Array(String(directory.hash.hash(rule: 0, key: bytes.span.bytes), radix: 16).utf8)
+        return Array(bytes.prefix(Rule.maximumKeyBytes - hash.count)) + hash
+    }
+}
+
+extension RequestedBucket {
+    /// Envoy times out after a few milliseconds, so no request may wait for its turn.
+    fileprivate var withoutWaiting: RequestedBucket {
+        var bucket = self
+        bucket.maximumWait = 0
+        return bucket
+    }
+}

@@ -1,0 +1,60 @@
+import Descriptors
+import GRPCMessages
+package import LimiterCore
+import SwiftProtobuf
+
+/// One descriptor of a request, and the limit that applies to it.
+package struct DescriptorCheck {
+    package enum Target {
+        /// No limit applies.
+        case free
+        case unlimited
+        /// Nothing is allowed.
+        case banned
+        case bucket(RequestedBucket, key: [UInt8])
+    }
+
+    var target: Target
+    /// The number of tokens that the descriptor wants. With 0, it only wants to know whether there are any. A
+    /// negative number gives tokens back.
+    var hits: Int64
+    /// The number of tokens that the bucket is asked for. With 0, the request is only a peek.
+    var asked: Int64 = 0
+    /// What Envoy is told about the limit; nil if there is none.
+    var limit: CurrentLimit?
+    /// The name of the limit in the file; often empty.
+    var name = ""
+    var isQuota = false
+    /// What was decided about its bucket.
+    var decision: Decision?
+
+    /// Whether it is over its limit. Before its bucket has decided: whether it can never pass.
+    var isOver: Bool {
+        guard hits >= 0 else { return false }
+        switch target {
+        case .free, .unlimited: return false
+        case .banned: return true
+        case .bucket(let bucket, _):
+            if bucket.isShadow { return false }
+            if let decision, asked > 0 { return !decision.isAllowed }
+            guard bucket.time(of: hits) != nil else { return true }
+            return decision.map { $0.remaining < max(1, hits) } ?? false
+        }
+    }
+
+    /// What Envoy is told. `isCharged` says whether the request as a whole was admitted and has used its tokens.
+    func status(isCharged: Bool) -> RateLimitResponse.DescriptorStatus {
+        var status = RateLimitResponse.DescriptorStatus()
+        status.code = isOver ? .overLimit : .ok
+        if case .unlimited = target { status.limitRemaining = .max }
+        if let limit { status.currentLimit = limit.message(name: name) }
+        guard let decision else { return status }
+        // The tokens of a request that was refused because of another limit have been put back.
+        let returned = decision.isAllowed && !decision.isShadowed && !isCharged ? asked : 0
+        status.limitRemaining = UInt32(clamping: min(decision.limit, (Amount(decision.remaining) + returned).value))
+        // Envoy shows whole seconds, and must not tell callers to retry too early.
+        let wait = decision.retryAfter > 0 ? decision.retryAfter : decision.resetAfter
+        status.durationUntilReset.seconds = (Amount(wait) + 999_999_999).value / 1_000_000_000
+        return status
+    }
+}

@@ -1,0 +1,63 @@
+import GRPCMessages
+package import LimiterCore
+package import SwiftProtobuf
+
+/// `RateLimitService/ShouldRateLimit` and `Reservations/Reserve` for the calls of one connection.
+package struct RateLimitService {
+    package enum Step {
+        case answered([UInt8])
+        /// Only the runtime can decide these requests of the check.
+        case undecided(RateLimitCheck, [PendingRequest])
+    }
+
+    let path: DecisionPath
+    private var directory: RuleDirectory?
+    private var generation = -1
+
+    package init(path: DecisionPath) { self.path = path }
+
+    /// Decides a request from the node's table if that is possible. With `isCharge`, it reports what was used already.
+    package mutating func start(_ message: [UInt8], isCharge: Bool = false) throws(CallFailure) -> Step {
+        let request = try RateLimitRequest(message: message)
+        return try start(RateLimitCheck(request, in: currentDirectory()), isCharge: isCharge)
+    }
+
+    /// The same for a reservation.
+    package mutating func reserve(_ message: [UInt8], from address: String, at service: ReservationService)
+        throws(CallFailure)
+        -> Step
+    {
+        try start(service.check(message, from: address, in: currentDirectory()), isCharge: false)
+    }
+
+    private mutating func currentDirectory() throws(CallFailure) -> RuleDirectory {
+        // Read the generation first: if the rules change in between, they are only loaded once more.
+        let current = path.generation
+        if current != generation {
+            generation = current
+            directory = path.directory
+        }
+        guard let directory else { throw CallFailure(.starting) }
+        return directory
+    }
+
+    private func start(_ check: consuming RateLimitCheck, isCharge: Bool) throws(CallFailure) -> Step {
+        // The request is admitted at this instant, so the clock must be read after the request has arrived.
+        let now = path.clock()
+        let missing = isCharge ? check.charge(on: path, now: now) : check.start(on: path, now: now)
+        guard missing.isEmpty else { return .undecided(check, missing) }
+        return .answered(try check.reply(on: path, now: now))
+    }
+}
+
+extension Message {
+    /// Decodes the message of a call.
+    package init(message: [UInt8]) throws(CallFailure) {
+        do { try self.init(serializedBytes: message) } catch {
+            throw CallFailure(.invalidArgument, "the message is not a valid \(Self.protoMessageName): \(error)")
+        }
+    }
+
+    /// The message as bytes. Encoding only fails if a required field is missing, and ours have none.
+    package var encoded: [UInt8] { (try? serializedBytes()) ?? [] }
+}

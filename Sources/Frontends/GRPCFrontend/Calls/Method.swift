@@ -1,0 +1,44 @@
+import EnvoyRateLimit
+
+/// The methods that the server knows.
+enum Method: CaseIterable {
+    case shouldRateLimit
+    case streamQuotas
+    case reserve
+    case commit
+    case checkHealth
+    case watchHealth
+    case reflect
+    /// The same messages as ``reflect``, under an older name that many tools still use.
+    case reflectAlpha
+
+    /// The path of its requests: the service and the method.
+    var path: String {
+        switch self {
+        case .shouldRateLimit: "/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit"
+        case .streamQuotas: "/envoy.service.rate_limit_quota.v3.RateLimitQuotaService/StreamRateLimitQuotas"
+        case .reserve: "/millrace.v1.Reservations/Reserve"
+        case .commit: "/millrace.v1.Reservations/Commit"
+        case .checkHealth: "/grpc.health.v1.Health/Check"
+        case .watchHealth: "/grpc.health.v1.Health/Watch"
+        case .reflect: "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
+        case .reflectAlpha: "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"
+        }
+    }
+
+    static let byPath = Dictionary(uniqueKeysWithValues: allCases.map { ($0.path, $0) })
+
+    /// The names of the services, without their methods.
+    static let services = Set(allCases.map { String($0.path.split(separator: "/")[0]) }).sorted()
+
+    /// Whether a call may have any number of messages. It ends when the client has sent the last one.
+    var takesManyMessages: Bool { self == .streamQuotas || self == .reflect || self == .reflectAlpha }
+
+    /// The maximum length of a message, in bytes.
+    var maximumMessageBytes: Int {
+        self == .streamQuotas ? MessageReader.maximumReportBytes : MessageReader.maximumMessageBytes
+    }
+
+    /// Whether callers need a token. Health and reflection reveal no secrets.
+    var needsToken: Bool { self == .shouldRateLimit || self == .streamQuotas || self == .reserve || self == .commit }
+}

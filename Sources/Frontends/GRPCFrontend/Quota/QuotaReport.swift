@@ -1,0 +1,36 @@
+import EnvoyRateLimit
+import GRPCMessages
+import LimiterCore
+import Quotas
+import SwiftProtobuf
+
+/// A data plane's report on one bucket, with the bucket's limit.
+struct QuotaReport {
+    var name: QuotaBook.Name
+    var usage: QuotaUsage
+    var target: DescriptorCheck.Target
+    /// Whether the bucket had no requests, and its data plane has too many buckets.
+    var isSurplus = false
+
+    /// A data plane whose reports are longer than this has too many buckets.
+    static let crowdedBytes = 256 << 10
+
+    init(name: QuotaBook.Name, usage: QuotaUsage, target: DescriptorCheck.Target) {
+        self.name = name
+        self.usage = usage
+        self.target = target
+    }
+
+    init(
+        _ message: RateLimitQuotaUsageReports.BucketQuotaUsage, domain: String, isCrowded: Bool = false,
+        in directory: RuleDirectory
+    ) {
+        name = message.bucketID.bucket
+        target = DescriptorCheck.target(ofQuota: name, domain: domain, in: directory)
+        // Envoy reports a new bucket at once, and all buckets every five seconds.
+        usage = QuotaUsage(
+            allowed: message.numRequestsAllowed, denied: message.numRequestsDenied,
+            isFirst: message.timeElapsed.seconds == 0)
+        isSurplus = isCrowded && message.numRequestsAllowed == 0 && message.numRequestsDenied == 0
+    }
+}

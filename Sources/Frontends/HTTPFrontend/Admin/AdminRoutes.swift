@@ -1,0 +1,248 @@
+import AccessTokens
+import AdminAPI
+import Descriptors
+import HTTPTypes
+import HummingbirdCore
+import LimiterCore
+import NIOCore
+import RuleFiles
+
+/// Answers everything except requests for tokens: rules, the cluster, busy keys, health and metrics.
+struct AdminRoutes: Sendable {
+    let control: any NodeControl
+    /// Two lanes, so that those who may only read cannot delay a change.
+    let parsing = WorkLane()
+    let rendering = WorkLane()
+
+    /// The maximum length of a body with rules, in bytes.
+    static let maximumBytes = RuleFile.maximumBytes
+    /// The maximum number of items in an answer to `GET /v1/keys` and `GET /v1/history`.
+    static let maximumKeys = 1000
+    static let defaultKeyCount = 20
+
+    // MARK: Health
+
+    func healthz() -> Response {
+        var json = JSONText()
+        json.object { $0.field("status", "ok") }
+        return AdminRoutes.ok(json)
+    }
+
+    func readyz() throws(Problem) -> Response {
+        if case .notReady(let reason) = control.isReady {
+            throw .unavailable(
+                "the node cannot decide yet: \(reason)", remedy: "wait; GET /v1/cluster shows what the node sees")
+        }
+        var json = JSONText()
+        json.object { $0.field("ready", true) }
+        return AdminRoutes.ok(json)
+    }
+
+    func metrics() async -> Response {
+        AdminRoutes.ok(
+            ByteBuffer(string: await control.metricsText()), type: "text/plain; version=0.0.4; charset=utf-8")
+    }
+
+    func cluster() async -> Response { AdminRoutes.ok(EventText.json(await control.clusterStatus())) }
+
+    func hotKeys(_ query: [(name: String, value: String)]) async throws(Problem) -> Response {
+        let (rule, top) = try AdminRoutes.ruleAndTop(query)
+        if let rule { _ = try await find(rule) }
+        let keys = await control.hotKeys(rule: rule, top: top)
+        var json = JSONText()
+        json.object { json in
+            json.name("keys")
+            json.array(keys) { json, key in
+                json.object { EventText.add(key, to: &$0) }
+            }
+        }
+        return AdminRoutes.ok(json)
+    }
+
+    // MARK: Rules
+
+    func listRules(for caller: Caller) async throws(Problem) -> Response {
+        let isCurrent = await control.catchUp()
+        let rules = await control.rules()
+        return try await rendering.run(for: caller) {
+            var json = JSONText()
+            json.object { json in
+                json.name("rules")
+                json.array(rules.sorted { $0.rule.name < $1.rule.name }) { $0.raw(AdminRoutes.json($1)) }
+                if !isCurrent { json.field("stale", true) }
+            }
+            return AdminRoutes.ok(json)
+        }
+    }
+
+    func getRule(_ name: String, for caller: Caller) async throws(Problem) -> Response {
+        let isCurrent = await control.catchUp()
+        let rule = try await find(name)
+        let text = try await rendering.run(for: caller) { AdminRoutes.json(rule) }
+        return AdminRoutes.ok(
+            ByteBuffer(string: isCurrent ? text : text.dropLast() + ",\"stale\":true}"), type: "application/json")
+    }
+
+    /// The rule with its version. People may send it back: `RuleFile` ignores the version.
+    private static func json(_ versioned: VersionedRule) -> String {
+        RuleFile.json(versioned.rule).dropLast() + ",\"version\":\(versioned.version)}"
+    }
+
+    private func find(_ name: String) async throws(Problem) -> VersionedRule {
+        let rules = await control.rules()
+        if let rule = rules.first(where: { $0.rule.name == name }) { return rule }
+        let near = NearestName.near(name, among: rules.map(\.rule.name), limit: 5)
+        throw .unknownRule(name, near: near)
+    }
+
+    func putRule(_ name: String, _ body: ByteBuffer, by caller: Caller) async throws(Problem) -> Response {
+        guard Rule.isName(name) else {
+            throw Problem(
+                status: .unprocessableContent, name: "bad-rule", title: "The rule is refused",
+                detail: "'\(String(name.prefix(80)))' is not a valid rule name",
+                remedy: "use 1 to \(Rule.maximumNameLength) characters of a-z, 0-9, '.', '_' and '-'")
+        }
+        let rule = try await parse(body, of: caller) { text throws(RuleFileError) in
+            try RuleFile.parseOne(json: text, file: "body", name: name)
+        }
+        try AdminRoutes.checkScopes(for: [rule], of: caller)
+        let version = try await apply([rule], by: caller)
+        var json = JSONText()
+        json.object { json in
+            json.field("name", name)
+            json.field("version", version)
+        }
+        return AdminRoutes.ok(json)
+    }
+
+    /// Applies all rules of a file, or none. The file is JSON unless the content type says YAML.
+    func applyFile(_ head: HTTPRequest, _ body: ByteBuffer, by caller: Caller) async throws(Problem) -> Response {
+        let isYAML = (head.headerFields[.contentType] ?? "").lowercased().contains("yaml")
+        let contents = try await parse(body, of: caller) { text throws(RuleFileError) in
+            try RuleFile.contents(text, file: "body", format: isYAML ? .yaml : .json)
+        }
+        let version: UInt64
+        switch contents {
+        case .rules(let rules):
+            try AdminRoutes.checkScopes(for: rules, of: caller)
+            version = try await apply(rules, by: caller)
+        case .domain(let domain, let rules):
+            try caller.need(.rules(prefix: domain.ruleNamePrefix))
+            do { version = try await control.apply(domain, rules: rules, by: caller.name) } catch {
+                throw AdminRoutes.problem(error)
+            }
+        }
+        var json = JSONText()
+        json.object { json in
+            json.field("applied", contents.rules.count)
+            json.field("version", version)
+        }
+        return AdminRoutes.ok(json)
+    }
+
+    /// Whoever tries a rule beside another one must be allowed to change that one, too.
+    private static func checkScopes(for rules: [Rule], of caller: Caller) throws(Problem) {
+        for rule in rules {
+            try caller.need(.rules(prefix: rule.name))
+            if let tried = rule.tries { try caller.need(.rules(prefix: tried)) }
+        }
+    }
+
+    func deleteRule(_ name: String, by caller: Caller) async throws(Problem) -> Response {
+        guard Rule.isName(name) else { throw .unknownRule(name, near: []) }
+        let wasThere: Bool
+        do {
+            wasThere = try await control.delete(rule: name, by: caller.name)
+        } catch {
+            throw AdminRoutes.problem(error)
+        }
+        if !wasThere {
+            _ = try await find(name)
+            // Somebody has added the rule again meanwhile.
+            throw Problem(
+                status: .conflict, name: "changed-meanwhile", title: "The rule changed meanwhile",
+                detail: "the rule '\(name)' was set while it was being deleted",
+                remedy: "delete it again if you mean it")
+        }
+        return AdminRoutes.deleted(name)
+    }
+
+    func deleteDomain(_ name: String, by caller: Caller) async throws(Problem) -> Response {
+        let wasThere: Bool
+        do { wasThere = try await control.delete(domain: name, by: caller.name) } catch {
+            throw AdminRoutes.problem(error)
+        }
+        guard wasThere else {
+            throw Problem(
+                status: .notFound, name: "unknown-domain", title: "There is no such domain",
+                detail: "no domain is called '\(String(name.prefix(80)))'",
+                remedy: "GET /v1/rules lists the rules of all domains, as envoy.DOMAIN.…")
+        }
+        return AdminRoutes.deleted(name)
+    }
+
+    private static func deleted(_ name: String) -> Response {
+        var json = JSONText()
+        json.object { json in
+            json.field("name", name)
+            json.field("deleted", true)
+        }
+        return ok(json)
+    }
+
+    private func apply(_ rules: [Rule], by caller: Caller) async throws(Problem) -> UInt64 {
+        do {
+            return try await control.apply(rules, by: caller.name)
+        } catch {
+            throw AdminRoutes.problem(error)
+        }
+    }
+
+    // MARK: Helpers
+
+    private func parse<Value: Sendable>(
+        _ body: ByteBuffer, of caller: Caller, with parser: @escaping @Sendable (String) throws(RuleFileError) -> Value
+    ) async throws(Problem) -> Value {
+        let result = try await parsing.run(for: caller, bytes: body.readableBytes) { () -> Result<Value, Problem> in
+            guard let text = String(validating: body.readableBytesView, as: UTF8.self) else {
+                return .failure(.malformed("the body is not valid UTF-8", remedy: "send the rules in UTF-8"))
+            }
+            do throws(RuleFileError) { return .success(try parser(text)) } catch {
+                return .failure(AdminRoutes.problem(error))
+            }
+        }
+        return try result.get()
+    }
+
+    private static func problem(_ error: RuleFileError) -> Problem {
+        let problems = error.problems.map { RuleFile.quoted($0.description) }.joined(separator: ",")
+        return Problem(
+            status: error.isMalformed ? .badRequest : .unprocessableContent,
+            name: error.isMalformed ? "malformed-request" : "bad-rule",
+            title: error.isMalformed ? "The body cannot be read" : "The rule is refused",
+            detail: error.description, remedy: "fix the listed problems and send it again; nothing was changed",
+            members: [("problems", "[\(problems)]")])
+    }
+
+    static func problem(_ error: ControlError) -> Problem {
+        switch error.code {
+        case .refused:
+            Problem(
+                status: .unprocessableContent, name: "refused", title: "The cluster refuses the change",
+                detail: error.message, remedy: "correct the change; nothing was changed")
+        case .timeout:
+            .unavailable(
+                error.message, remedy: "check with GET /v1/rules whether the change happened; send it again if not")
+        default:
+            .unavailable(error.message, remedy: "try again, or at another node; GET /v1/cluster shows the leader")
+        }
+    }
+
+    static func ok(_ json: JSONText) -> Response { ok(json.buffer, type: "application/json") }
+
+    static func ok(_ body: ByteBuffer, type: String) -> Response {
+        var fields = HTTPFields()
+        fields.append(HTTPField(name: .contentType, value: type))
+        return Response(status: .ok, headers: fields, body: ResponseBody(byteBuffer: body))
+    }
+}

@@ -1,0 +1,43 @@
+import AdminAPI
+import LimiterCore
+import NIOCore
+import Observations
+
+/// A snapshot of the cluster, built once and shared by all readers of `GET /v1/events` on this node.
+actor EventFeed {
+    /// The snapshot as server-sent events.
+    struct Picture: Sendable {
+        var cluster = ByteBuffer()
+        var traffic = ByteBuffer()
+    }
+
+    /// How long a snapshot may be reused.
+    static let period = Duration.milliseconds(200)
+
+    private let control: any NodeControl
+    private var picture = Picture()
+    private var status: ClusterStatus?
+    private var traffic: ClusterTraffic?
+    private var madeAt: ContinuousClock.Instant?
+    private var isBusy = false
+
+    init(control: any NodeControl) { self.control = control }
+
+    /// The latest snapshot. While a new one is being built, other readers get the previous one.
+    func current() async -> Picture {
+        let now = ContinuousClock.now
+        if isBusy || madeAt.map({ now - $0 < EventFeed.period }) ?? false { return picture }
+        isBusy = true
+        defer { isBusy = false }
+        var status = await control.clusterStatus()
+        let trials = await control.rules().compactMap { rule in rule.rule.tries.map { (rule.rule.name, $0) } }
+        let traffic = ClusterTraffic(
+            await control.observe(following: nil), trials: Dictionary(uniqueKeysWithValues: trials))
+        // Ignore the log's growth, since readers do not show it.
+        (status.commitIndex, status.clusterTimeMs) = (0, 0)
+        if status != self.status { picture.cluster = EventText.event("cluster", EventText.json(status)) }
+        if traffic != self.traffic { picture.traffic = EventText.event("traffic", EventText.json(traffic)) }
+        (self.status, self.traffic, madeAt) = (status, traffic, now)
+        return picture
+    }
+}

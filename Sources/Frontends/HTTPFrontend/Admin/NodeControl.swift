@@ -1,0 +1,108 @@
+public import AdminAPI
+public import Basics
+public import Descriptors
+public import LimiterCore
+public import Observations
+public import Slots
+
+/// What the HTTP server needs from its node besides decisions: health, rules and statistics.
+///
+/// All functions are safe to call from any thread. `apply` and `delete` work on any node, and return after the change
+/// is committed.
+public protocol NodeControl: SlotHandler {
+    /// Whether the node can decide requests.
+    var isReady: Readiness { get }
+
+    /// The cluster as this node sees it.
+    func clusterStatus() async -> ClusterStatus
+
+    /// The rules that this node knows, in any order. They may be outdated: see ``catchUp()``.
+    func rules() async -> [VersionedRule]
+
+    /// Waits until ``rules()`` contains all changes that were committed before this call. False if this is not possible
+    /// now.
+    func catchUp() async -> Bool
+
+    /// Adds or replaces all of `rules`, or none. Returns the index of the log entry after its commit.
+    func apply(_ rules: [Rule], by author: String) async throws(ControlError) -> UInt64
+
+    /// Deletes a rule. False if there was none with this name.
+    func delete(rule name: String, by author: String) async throws(ControlError) -> Bool
+
+    /// Adds or replaces a domain of Envoy's rate limit service with the rules for its limits. Returns the index of the
+    /// log entry after its commit.
+    func apply(_ domain: Domain, rules: [Rule], by author: String) async throws(ControlError) -> UInt64
+
+    /// Deletes a domain with its rules. False if there was none with this name.
+    func delete(domain name: String, by author: String) async throws(ControlError) -> Bool
+
+    /// Rolls back all rules whose names begin with `prefix` to `version`. Returns the index of the log entry once it is
+    /// committed.
+    func rollBack(to version: UInt64, prefix: String, by author: String) async throws(ControlError) -> UInt64
+
+    /// The last changes of the rules that this node knows, newest first. They may be outdated, like ``rules()``.
+    func ruleChanges() async -> [PastRuleChange]
+
+    /// The members of the cluster as this node sees them.
+    func members() async -> MemberList
+
+    /// Adds and removes members, all or none. Returns when the cluster has agreed on it. New members vote later, when
+    /// they have the log.
+    func changeMembers(add: [NodeID: Address], remove: [NodeID]) async throws(ControlError)
+
+    /// Transfers leadership to `target`, or to the most up-to-date node. Returns the new leader.
+    func transferLeadership(to target: NodeID?) async throws(ControlError) -> NodeID
+
+    /// A file with the cluster's rules and what was spent, for `millrace restore`.
+    func backup() async throws(ControlError) -> [UInt8]
+
+    /// At most `top` of the busiest keys of one rule or of all rules, busiest first.
+    func hotKeys(rule: String?, top: Int) async -> [HotKey]
+
+    /// The status that each node reports. The nodes keep reporting for a few seconds after each call. If `key` is
+    /// given, they also report its state.
+    func observe(following key: FollowedKey?) async -> [NodeObservation]
+
+    /// The decisions of all nodes and embedded clients since the last call. They keep recording for a few seconds after
+    /// each call.
+    func record(_ request: RecordingRequest) async -> [RecordingDesk.Part]
+
+    /// The metrics of the node in Prometheus' text format.
+    func metricsText() async -> String
+}
+
+/// Whether a node can decide requests.
+public enum Readiness: Equatable, Sendable {
+    case ready
+    /// The node cannot decide, for this reason.
+    case notReady(String)
+}
+
+/// Why a change of the rules failed. The message says what to do.
+public struct ControlError: Error, Equatable, Sendable, CustomStringConvertible {
+    /// The kind of an error. Later versions may add more.
+    public struct Code: Hashable, Sendable, CustomStringConvertible {
+        private enum Kind: String { case refused, unavailable, timeout }
+
+        private let kind: Kind
+
+        /// The cluster refuses this change, for example because there would be too many rules.
+        public static let refused = Code(kind: .refused)
+        /// No leader can be reached. Nothing was changed.
+        public static let unavailable = Code(kind: .unavailable)
+        /// The change was not committed in time, but may still happen.
+        public static let timeout = Code(kind: .timeout)
+
+        public var description: String { kind.rawValue }
+    }
+
+    public var code: Code
+    public var message: String
+
+    public init(_ code: Code, _ message: String) {
+        self.code = code
+        self.message = message
+    }
+
+    public var description: String { message }
+}

@@ -1,0 +1,236 @@
+import AccessTokens
+import AdminAPI
+import Descriptors
+import FrontendBudget
+import HTTPTypes
+import HummingbirdCore
+import NIOCore
+import Wire
+
+/// Checks the token of a request, and passes the request on to the function that answers it.
+struct Router: Sendable {
+    let acquirer: Acquirer
+    let reserver: Reserver
+    let admin: AdminRoutes
+    let gubernator: GubernatorRoutes
+    let slots: SlotRoutes
+    let events: EventRoutes
+    let recording: RecordRoute
+    let access: PortAccess
+    /// Whether the node only listens on the loopback interface.
+    let isLoopback: Bool
+    /// The DNS names of the node, in lower case.
+    let names: Set<String>
+
+    /// Answers a request. Throws only if the connection cannot be used any more.
+    ///
+    /// `body` reads the body of the request. Its argument is the maximum length.
+    func respond(
+        _ head: HTTPRequest, client channel: any Channel, body: (Int) async throws -> ByteBuffer
+    ) async throws -> Response {
+        do {
+            // Nearly all requests are of this kind, so the path is not taken apart.
+            if head.path == Route.acquire.rawValue, head.method == .post {
+                try caller(of: head).need(.decide)
+                return try await acquirer.respond(
+                    to: head, try await body(AcquireBody.maximumBytes), client: channel)
+            }
+            let response = try await route(head, client: channel, body: body)
+            return head.method == .head ? response.createHeadResponse() : response
+        } catch let problem as Problem {
+            return problem.response
+        } catch let error as NIOTooManyBytesError {
+            return Problem.tooLarge("the body", maximum: error.maxBytes ?? AcquireBody.maximumBytes).response
+        }
+    }
+
+    private func route(
+        _ head: HTTPRequest, client channel: any Channel, body: (Int) async throws -> ByteBuffer
+    ) async throws -> Response {
+        guard let target = RequestTarget(head.path ?? "/") else {
+            throw Problem.malformed("the path is not percent-encoded UTF-8", remedy: "encode it as RFC 3986 says")
+        }
+        guard let (route, parameter) = Route.find(target.segments) else {
+            // Authenticate first, because the error lists the valid paths.
+            _ = try caller(of: head)
+            throw unknownPath(head)
+        }
+        if route == .page || route == .events, let problem = BrowserCheck.pageProblem(head, names: names) {
+            throw problem
+        }
+        if route.isPublic {
+            _ = try method(head, of: route.methods)
+            return try await answerPublic(route)
+        }
+        let caller = try caller(of: head)
+        let method = try method(head, of: route.methods)
+        switch route {
+        case .rules: return try await routeRules(method, head, caller, body: body)
+        case .rule: return try await routeRule(parameter, method, caller, body: body)
+        case .domain:
+            try caller.need(.rules(prefix: Domain.ruleNamePrefix(of: parameter)))
+            return try await admin.deleteDomain(parameter, by: caller)
+        case .rollback: return try await admin.rollBack(target.query, by: caller)
+        case .acquire, .reserve, .commit, .cancel, .charge, .descriptors, .rateLimits:
+            try caller.need(.decide)
+            return try await decide(route, parameter, head, client: channel, body: body)
+        case .slots:
+            try caller.need(.decide)
+            return try await slots.take(try await body(AcquireBody.maximumBytes), client: channel)
+        case .slot:
+            try caller.need(.decide)
+            return try await method == .put ? slots.renew(parameter) : slots.giveBack(parameter)
+        case .member, .backup, .leader, .record: try caller.need(.admin)
+        default: try caller.need(.read)
+        }
+        return switch route {
+        case .member where method == .put: try await admin.addMember(parameter, target.query)
+        case .member: try await admin.removeMember(parameter, target.query)
+        case .backup: try await admin.backup()
+        case .leader: try await admin.transferLeadership(target.query)
+        case .history: try await admin.history(target.query, for: caller)
+        case .members: await admin.members()
+        case .cluster: await admin.cluster()
+        case .keys: try await admin.hotKeys(target.query)
+        case .events: whileAllowed(.read, head, try events.events(target.query))
+        case .record: whileAllowed(.admin, head, try await recording.record(target.query))
+        case .metrics: await admin.metrics()
+        default: throw unknownPath(head)
+        }
+    }
+
+    /// Makes an endless answer stop when its token is withdrawn or loses the scope.
+    private func whileAllowed(_ scope: Scope, _ head: HTTPRequest, _ response: Response) -> Response {
+        var response = response
+        response.body = response.body.map { part in
+            try caller(of: head).need(scope)
+            return part
+        }
+        return response
+    }
+
+    /// Answers a request that needs no token.
+    private func answerPublic(_ route: Route) async throws(Problem) -> Response {
+        switch route {
+        case .readyz, .envoyHealth: try admin.readyz()
+        case .healthCheck: await gubernator.healthCheck()
+        case .liveCheck: gubernator.liveCheck()
+        case .description: OpenAPI.response
+        case .page: Page.response(needsToken: !access.isOpen)
+        default: admin.healthz()
+        }
+    }
+
+    /// Answers a request that takes tokens or gives them back.
+    private func decide(
+        _ route: Route, _ id: String, _ head: HTTPRequest, client channel: any Channel,
+        body: (Int) async throws -> ByteBuffer
+    ) async throws -> Response {
+        switch route {
+        case .reserve:
+            let address = channel.remoteAddress?.countedAddress ?? ""
+            return try await reserver.reserve(try await body(AcquireBody.maximumBytes), for: head, from: address)
+        case .commit: return try reserver.commit(id, try await body(AcquireBody.maximumBytes))
+        case .cancel: return try reserver.cancel(id)
+        case .charge:
+            return try await Charger(acquirer: acquirer).charge(try await body(AcquireBody.maximumBytes), for: head)
+        case .descriptors: return try await acquirer.shouldRateLimit(try await body(AcquireBody.maximumBytes))
+        case .rateLimits: return try await gubernator.getRateLimits(try await body(GubernatorRoutes.maximumBytes))
+        default: throw Problem.malformed("this path takes no query", remedy: "POST \(Route.acquire.rawValue)")
+        }
+    }
+
+    /// Answers requests for `/v1/rules`.
+    private func routeRules(
+        _ method: HTTPRequest.Method, _ head: HTTPRequest, _ caller: Caller, body: (Int) async throws -> ByteBuffer
+    ) async throws -> Response {
+        switch method {
+        case .get:
+            try caller.need(.read)
+            return try await admin.listRules(for: caller)
+        case .post: try checkContentType(head)
+        default: break
+        }
+        try caller.needSomeRules()
+        return try await admin.applyFile(head, try await body(AdminRoutes.maximumBytes), by: caller)
+    }
+
+    /// Answers requests for `/v1/rules/{name}`.
+    private func routeRule(
+        _ name: String, _ method: HTTPRequest.Method, _ caller: Caller, body: (Int) async throws -> ByteBuffer
+    ) async throws -> Response {
+        try caller.need(method == .get ? .read : .rules(prefix: name))
+        return switch method {
+        case .get: try await admin.getRule(name, for: caller)
+        case .put: try await admin.putRule(name, try await body(AdminRoutes.maximumBytes), by: caller)
+        default: try await admin.deleteRule(name, by: caller)
+        }
+    }
+
+    private func unknownPath(_ head: HTTPRequest) -> Problem {
+        let paths = Route.allCases.map(\.rawValue).joined(separator: ", ")
+        return Problem(
+            status: .notFound, name: "unknown-path", title: "There is nothing at this path",
+            detail: "'\(String((head.path ?? "").prefix(120)))' is not one of \(paths)",
+            remedy: "use one of these paths")
+    }
+
+    /// Checks that the method is one of `allowed`, and returns it. HEAD counts as GET.
+    private func method(_ head: HTTPRequest, of allowed: [HTTPRequest.Method]) throws(Problem) -> HTTPRequest.Method {
+        let method: HTTPRequest.Method = head.method == .head ? .get : head.method
+        if allowed.contains(method) { return method }
+        var names = allowed.map(\.rawValue)
+        if allowed.contains(.get) { names.append("HEAD") }
+        let list = names.joined(separator: ", ")
+        throw Problem(
+            status: .methodNotAllowed, name: "method-not-allowed", title: "This path does not take that method",
+            detail: "\(String(head.method.rawValue.prefix(20))) is not one of \(list)", remedy: "use \(list)",
+            headers: [HTTPField(name: .allow, value: list)])
+    }
+
+    /// Throws unless the content type is JSON or YAML. Forms on web pages cannot send these types, and scripts only can
+    /// after the browser has asked this server.
+    private func checkContentType(_ head: HTTPRequest) throws(Problem) {
+        let type = (head.headerFields[.contentType] ?? "").lowercased()
+        if type.contains("json") || type.contains("yaml") { return }
+        throw Problem(
+            status: .unsupportedMediaType, name: "content-type", title: "The body's type is not declared",
+            detail: "the content type is '\(String(type.prefix(80)))'",
+            remedy: "send 'Content-Type: application/json' or 'application/yaml'")
+    }
+
+    /// Finds the caller's token. Throws if it is missing or not known. If no token is needed, the request must not come
+    /// from another site's page.
+    private func caller(of head: HTTPRequest) throws(Problem) -> Caller {
+        guard !access.isOpen else {
+            if let problem = BrowserCheck.problem(head, isLoopback: isLoopback, names: names) { throw problem }
+            return Caller(of: head)
+        }
+        if let token = token(head.headerFields[.authorization]) { return Caller(token: token) }
+        throw Problem(
+            status: .unauthorized, name: "unauthorized", title: "The request needs a token",
+            detail: "the header field 'Authorization: Bearer …' is missing, or the node does not know its token",
+            remedy:
+                "send a token that the node knows; 'millrace' takes it from the environment variable MILLRACE_TOKEN",
+            headers: [HTTPField(name: .wwwAuthenticate, value: "Bearer realm=\"millrace\"")])
+    }
+
+    /// The token in the value of the field `Authorization`; nil if the node does not know it.
+    private func token(_ authorization: String?) -> AccessToken? {
+        let scheme = "bearer "
+        guard let authorization, authorization.utf8.count >= scheme.utf8.count,
+            authorization.prefix(scheme.count).lowercased() == scheme
+        else { return nil }
+        return access.token(authorization.utf8.dropFirst(scheme.utf8.count))
+    }
+
+    /// Whether the field `Authorization` has a valid token, or none is needed.
+    func knows(_ authorization: String?) -> Bool { access.isOpen || token(authorization) != nil }
+
+    /// Whether the sender of a plain request, which has no `Origin`, may take tokens. ``respond(_:client:body:)`` says
+    /// why not.
+    func allowsDecision(_ request: PlainRequest) -> Bool {
+        guard access.isOpen else { return token(request.authorization)?.allows(.decide) ?? false }
+        return !isLoopback || BrowserCheck.isOwn(request.host ?? "", names: names)
+    }
+}

@@ -1,0 +1,341 @@
+import FrontendBudget
+import LimiterCore
+import Logging
+import NIOCore
+import Slots
+
+/// Connects a ``Session`` to its socket. All commands of one read are decided together, and their replies are flushed
+/// once.
+///
+/// It stops reading while the session is blocked, and while the client does not read its replies. Everything runs on
+/// the channel's event loop.
+final class ConnectionHandler: ChannelDuplexHandler {
+    typealias InboundIn = ByteBuffer
+    typealias OutboundIn = ByteBuffer
+    typealias OutboundOut = ByteBuffer
+
+    private var session: Session
+    private let number: UInt32
+    private let mailbox: ConnectionMailbox
+    private let slots: any SlotHandler
+    private let totals: SharedCounts
+    private var allotment: FrontendBudget.Allotment
+    /// The seat of the connection, until the client is known.
+    var strangerSeat: FrontendBudget.Seat?
+    private let idleTimeout: TimeAmount?
+    private let logger: Logger
+    /// Nil after the connection has been closed.
+    private var context: ChannelHandlerContext?
+    /// Completes when the connection is closed. Nil until the handler is in a pipeline.
+    private(set) var closeFuture: EventLoopFuture<Void>?
+
+    /// Input that has not been consumed: half a command, or whole commands while the session is blocked.
+    private var input = ByteBuffer()
+    /// The replies that were sent last. The memory is reused once the socket has taken them.
+    private var outgoing = ByteBuffer()
+    /// Whether ``input`` may contain whole commands.
+    private var isStalled = false
+    private var isWritable = true
+    private var isReadWanted = false
+    private var isInputClosed = false
+    private var isClosing = false
+    /// Whether the server is stopping. Then clients get no time to close their side.
+    private var isStopping = false
+    /// Whether ``proceed()`` is running. Flushing may call it again.
+    private var isProceeding = false
+    /// Whether the mailbox is going to call ``proceed()``.
+    private var isTouched = false
+    private var hasHeard = false
+    /// When each admitted request that waits for its turn is due.
+    private var due: [UInt32: NIODeadline] = [:]
+    /// Replies leave in order, so only the first one needs a timer. Cancelling a timer scans all timers of the loop.
+    private var turn: Scheduled<Void>?
+    private var idleCheck: Scheduled<Void>?
+
+    /// The maximum capacity that a nearly empty ``input`` keeps, in bytes.
+    private static let keptInput = 4 << 10
+    /// How long a client may take to close its side after the last reply.
+    private static let farewellTime = TimeAmount.seconds(1)
+
+    init(
+        session: consuming Session, mailbox: ConnectionMailbox, slots: any SlotHandler, totals: SharedCounts,
+        options: RESPServer.Options, logger: Logger
+    ) {
+        number = session.number
+        self.session = session
+        self.mailbox = mailbox
+        self.slots = slots
+        self.totals = totals
+        allotment = FrontendBudget.Allotment(of: options.budget)
+        idleTimeout = options.idleTimeout
+        self.logger = logger
+    }
+
+    // MARK: Lifecycle
+
+    func handlerAdded(context: ChannelHandlerContext) {
+        self.context = context
+        closeFuture = context.channel.closeFuture
+        mailbox.join(self, number: number)
+        // Leave only after the socket is closed, because `RESPServer.stop` waits for all connections in the mailbox.
+        context.channel.closeFuture.assumeIsolated().whenComplete { [self] _ in
+            mailbox.leave(number: number)
+            totals.take(&session.counts)
+        }
+        scheduleIdleCheck(context)
+    }
+
+    func handlerRemoved(context: ChannelHandlerContext) { leave() }
+
+    func channelInactive(context: ChannelHandlerContext) {
+        leave()
+        context.fireChannelInactive()
+    }
+
+    private func leave() {
+        if context != nil {
+            withdrawSlots()
+            for slot in session.unknownSlots { slots.submit(.giveBack(slot)) { _ in } }
+        }
+        context = nil
+        turn?.cancel()
+        due = [:]
+        idleCheck?.cancel()
+    }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        // Clients may disappear at any time, so this is not worth more than a debug message.
+        logger.debug("connection closed", metadata: ["error": "\(error)"])
+        context.close(promise: nil)
+    }
+
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if case ChannelEvent.inputClosed = event {
+            isInputClosed = true
+            withdrawSlots()
+            if isClosing { context.close(promise: nil) } else { proceed() }
+        } else if event is Dismissal, session.isSettled, !isClosing {
+            context.writeAndFlush(wrapOutboundOut(ByteBuffer(string: Gate.refusal)), promise: nil)
+        }
+        context.fireUserInboundEventTriggered(event)
+    }
+
+    private func scheduleIdleCheck(_ context: ChannelHandlerContext) {
+        guard let idleTimeout else { return }
+        idleCheck = context.eventLoop.assumeIsolated().scheduleTask(in: idleTimeout) { [self] in
+            guard let context = self.context else { return }
+            if !hasHeard, session.isSettled {
+                session.counts.add(.idleConnections)
+                context.close(promise: nil)
+            } else {
+                hasHeard = false
+                scheduleIdleCheck(context)
+            }
+        }
+    }
+
+    // MARK: Reading
+
+    func read(context: ChannelHandlerContext) {
+        if !isClosing, isStalled || !isWritable { isReadWanted = true } else { context.read() }
+    }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        if isClosing { return }
+        var buffer = unwrapInboundIn(data)
+        hasHeard = true
+        if isStalled || !isWritable {
+            isStalled = true
+            input.writeBuffer(&buffer)
+        } else if input.readableBytes > 0 {
+            input.writeBuffer(&buffer)
+            consumeInput()
+        } else {
+            let taken = buffer.withUnsafeReadableBytes { session.consume($0) }
+            isStalled = session.isBlocked
+            if taken < buffer.readableBytes {
+                buffer.moveReaderIndex(forwardBy: taken)
+                input.clear()
+                input.writeBuffer(&buffer)
+            }
+        }
+    }
+
+    func channelReadComplete(context: ChannelHandlerContext) { proceed() }
+
+    private func consumeInput() {
+        let taken = input.withUnsafeReadableBytes { session.consume($0) }
+        isStalled = session.isBlocked
+        input.moveReaderIndex(forwardBy: taken)
+        guard taken > 0 else { return }
+        // One byte of the next command must not keep the memory of a long one.
+        if input.capacity > max(ConnectionHandler.keptInput, 2 * input.readableBytes) {
+            input = input.readableBytes == 0 ? ByteBuffer() : ByteBuffer(bytes: input.readableBytesView)
+        } else {
+            input.discardReadBytes()
+        }
+    }
+
+    // MARK: Answering
+
+    func channelWritabilityChanged(context: ChannelHandlerContext) {
+        isWritable = context.channel.isWritable
+        if isWritable { proceed() }
+        context.fireChannelWritabilityChanged()
+    }
+
+    /// Sends the replies that are ready, consumes commands that had to wait, and submits the requests that only the
+    /// runtime can decide.
+    func proceed() {
+        isTouched = false
+        guard !isProceeding, !isClosing, let context else { return }
+        isProceeding = true
+        defer { isProceeding = false }
+        while true {
+            writeReplies(on: context.eventLoop)
+            send(context)
+            guard isStalled, isWritable, !session.isBlocked else { break }
+            consumeInput()
+        }
+        totals.take(&session.counts)
+        if !session.requests.isEmpty {
+            mailbox.submit(session.requests)
+            // A burst needs a large array. Thousands of idle connections must not keep it.
+            session.requests.removeAll(keepingCapacity: session.requests.count <= 16)
+        }
+        if !session.slotRequests.isEmpty {
+            submitSlotRequests()
+            // Sending may have found the connection closed.
+            if isInputClosed || self.context == nil { withdrawSlots() }
+        }
+        if !holdAllotment(context) { return evict() }
+        if isInputClosed, !isStalled { session.end() }
+        if session.isEnding, session.isSettled { close(context) }
+        if isReadWanted, !isStalled, isWritable {
+            isReadWanted = false
+            context.read()
+        }
+    }
+
+    /// Moves the replies that are ready or due to the output, and sets the timer for the next one.
+    private func writeReplies(on loop: any EventLoop) {
+        session.writeReplies()
+        while turn == nil, !due.isEmpty, let first = session.replies.first, let deadline = due[first] {
+            guard deadline <= loop.now else {
+                turn = loop.assumeIsolated().scheduleTask(deadline: deadline) { [self] in
+                    turn = nil
+                    proceed()
+                }
+                return
+            }
+            due[first] = nil
+            if due.isEmpty { due = [:] }  // frees its memory
+            session.due(first)
+            session.writeReplies()
+        }
+    }
+
+    private func send(_ context: ChannelHandlerContext) {
+        guard !session.output.isEmpty else { return }
+        if strangerSeat != nil, session.isAuthenticated { strangerSeat.take()?.recognize() }
+        outgoing.clear()
+        _ = session.output.withBytes { outgoing.writeBytes($0) }
+        session.output.removeAll()
+        context.writeAndFlush(wrapOutboundOut(outgoing), promise: nil)
+        if outgoing.capacity > ReplyBuffer.keptCapacity { outgoing = ByteBuffer() }
+    }
+
+    // MARK: Memory
+
+    /// Reports to the budget how many bytes the node holds for this client. False if it is too much.
+    private func holdAllotment(_ context: ChannelHandlerContext) -> Bool {
+        var held = input.readableBytes + session.heldBytes
+        // A writable channel holds less than its watermark. Asking it each time would slow down every command.
+        if !isWritable { held += (try? context.channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0 }
+        return allotment.hold(held) {
+            let (mailbox, number) = (mailbox, number)
+            return { mailbox.eventLoop.execute { mailbox.connection(number)?.evict() } }
+        }
+    }
+
+    /// Closes the connection because other clients need the memory that it uses.
+    func evict() {
+        guard let context, !isClosing else { return }
+        input = ByteBuffer()
+        isStalled = false
+        session.evict()
+        // The error answers the unfinished command. A client that does not read, or waits for other replies, gets none.
+        if isWritable, session.isSettled {
+            session.writeReplies()
+            send(context)
+            close(context)
+        } else {
+            context.close(promise: nil)
+        }
+    }
+
+    /// Closes the connection after everything that was written has been sent.
+    ///
+    /// If we closed both directions while the client is still sending, its system would discard the last replies. So
+    /// the client gets some time to close its side. What it sends until then is ignored.
+    private func close(_ context: ChannelHandlerContext) {
+        guard !isClosing else { return }
+        isClosing = true
+        let isWritten = context.eventLoop.makePromise(of: Void.self)
+        isWritten.futureResult.assumeIsolated().whenComplete { [self] _ in
+            guard let context = self.context else { return }
+            if isInputClosed || isStopping { return context.close(promise: nil) }
+            context.close(mode: .output, promise: nil)
+            idleCheck?.cancel()
+            idleCheck = context.eventLoop.assumeIsolated().scheduleTask(in: ConnectionHandler.farewellTime) { [self] in
+                abandon()
+            }
+        }
+        context.writeAndFlush(wrapOutboundOut(ByteBuffer()), promise: isWritten)
+    }
+
+    // MARK: Decisions
+
+    /// A client whose connection has ended, or is half closed, no longer waits for slots.
+    private func withdrawSlots() { for slot in session.awaitedSlots { slots.withdraw(slot) } }
+
+    private func submitSlotRequests() {
+        let requests = session.slotRequests
+        session.slotRequests = []
+        for (reply, request) in requests {
+            slots.submit(request) { [mailbox, number, slots] answer in
+                mailbox.eventLoop.execute {
+                    let isWanted = mailbox.connection(number)?.take(answer, for: reply) ?? false
+                    // The client has disconnected.
+                    if !isWanted, case .take(let id, _, _, _, _) = request, case .granted(_, _, _, let kept) = answer {
+                        slots.submit(.giveBack(kept ?? id)) { _ in }
+                    }
+                }
+            }
+        }
+    }
+
+    private func take(_ answer: SlotAnswer, for reply: UInt32) -> Bool {
+        guard context != nil else { return false }
+        defer { proceed() }
+        return session.answered(reply, answer)
+    }
+
+    /// Handles a decision of the runtime. True if the caller must call ``proceed()`` afterwards.
+    func take(_ decision: Decision, for place: UInt32) -> Bool {
+        let wait = session.decided(place, decision)
+        if wait > 0, let context { due[place] = context.eventLoop.now + .nanoseconds(wait) }
+        defer { isTouched = true }
+        return !isTouched
+    }
+
+    /// Accepts no more commands, and closes the connection when all earlier ones are answered.
+    func finish() {
+        isStopping = true
+        session.end()
+        proceed()
+    }
+
+    /// Closes the connection at once.
+    func abandon() { context?.close(promise: nil) }
+}

@@ -1,0 +1,166 @@
+import LimiterCore
+
+/// The requests for tokens.
+extension Session {
+    /// `CL.THROTTLE key max_burst count period [quantity]`
+    mutating func throttle(_ bytes: UnsafeRawBufferPointer) {
+        guard parser.argumentCount <= 6 else { return refuse(.badArguments, wrongNumberText(.throttle)) }
+        let key = parser.argument(1, in: bytes)
+        guard let maxBurst = integer(2, bytes), let tokens = integer(3, bytes), let seconds = integer(4, bytes) else {
+            return
+        }
+        var quantity: Int64 = 1
+        if parser.argumentCount == 6 {
+            guard let given = integer(5, bytes) else { return }
+            quantity = given
+        }
+        // A negative quantity gives tokens back.
+        guard isAcceptable(key: key, cost: max(0, quantity), called: "quantity") else { return }
+        let (period, overflow) = seconds.multipliedReportingOverflow(by: 1_000_000_000)
+        guard !overflow else {
+            return refuse(.badArguments, "ERR a period of \(seconds) seconds is too long: shorten it")
+        }
+        guard let limit = limit(maxBurst: maxBurst, tokens: tokens, period: period) else { return }
+        throttle(limit, key: key, cost: quantity)
+    }
+
+    /// `GCRA key max_burst tokens_per_period period [TOKENS count]`, where the period may have fractional seconds.
+    mutating func gcra(_ bytes: UnsafeRawBufferPointer) {
+        guard parser.argumentCount == 5 || parser.argumentCount == 7 else {
+            return refuse(.badArguments, wrongNumberText(.gcra))
+        }
+        let key = parser.argument(1, in: bytes)
+        guard let maxBurst = integer(2, bytes), let tokens = integer(3, bytes) else { return }
+        guard let period = Decimal.nanoseconds(parser.argument(4, in: bytes)), period >= 1_000_000_000 else {
+            let text = Session.text(parser.argument(4, in: bytes))
+            return refuse(.badArguments, "ERR the period must be a number of seconds from 1 upwards, not '\(text)'")
+        }
+        var count: Int64 = 1
+        if parser.argumentCount == 7 {
+            // Some early clients use another word.
+            let word = Session.text(parser.argument(5, in: bytes)).uppercased()
+            guard word == "TOKENS" || word == "NUM_REQUESTS" else { return refuse(.badArguments, "ERR syntax error") }
+            guard let given = integer(6, bytes) else { return }
+            count = given
+        }
+        guard isAcceptable(key: key, cost: count, called: "count"),
+            let limit = limit(maxBurst: maxBurst, tokens: tokens, period: period)
+        else { return }
+        throttle(limit, key: key, cost: count)
+    }
+
+    /// The limit that a command describes. Adds an error if it is invalid.
+    private mutating func limit(maxBurst: Int64, tokens: Int64, period: Int64) -> Limit? {
+        do throws(LimitError) {
+            return try limits.limit(maxBurst: maxBurst, tokens: tokens, period: period)
+        } catch {
+            refuse(.badArguments, "ERR \(error)")
+            return nil
+        }
+    }
+
+    private mutating func throttle(_ limit: Limit, key: UnsafeRawBufferPointer, cost: Int64) {
+        guard let directory else { return refuse(.starting, Decision.Cause.starting.errorText) }
+        ask(directory.bucket(limit: limit, key: key.bytes), key: key, cost: cost, drift: directory.drift)
+    }
+
+    /// `MR.ACQUIRE rule key [cost [CRITICAL]]`
+    mutating func acquire(_ bytes: UnsafeRawBufferPointer) {
+        guard parser.argumentCount <= 5 else { return refuse(.badArguments, wrongNumberText(.acquire)) }
+        let name = parser.argument(1, in: bytes)
+        let key = parser.argument(2, in: bytes)
+        var cost: Int64 = 1
+        if parser.argumentCount >= 4 {
+            guard let given = integer(3, bytes) else { return }
+            cost = given
+        }
+        var priority = Priority.normal
+        if parser.argumentCount == 5 {
+            guard let given = self.priority(4, bytes) else { return }
+            priority = given
+        }
+        guard isAcceptable(key: key, cost: cost, called: "cost") else { return }
+        guard let directory else { return refuse(.starting, Decision.Cause.starting.errorText) }
+        guard let bucket = directory.bucket(rule: name.bytes, key: key.bytes)?.with(priority) else {
+            return refuse(
+                .unknownRules, "ERR no such rule '\(Session.text(name))'; 'millrace rules list' shows all rules")
+        }
+        guard bucket.time(of: cost) != nil else {
+            return refuse(
+                .aboveBurst,
+                "ERR a cost of \(cost) is above the burst of rule '\(Session.text(name))', which is \(bucket.burst)"
+                    + (bucket.isPartlyClosed ? " for requests of normal priority" : "")
+                    + "; ask for less at a time, or raise the burst")
+        }
+        ask(bucket, key: key, cost: cost, drift: directory.drift)
+    }
+
+    private mutating func priority(_ index: Int, _ bytes: UnsafeRawBufferPointer) -> Priority? {
+        let argument = parser.argument(index, in: bytes)
+        if let priority = Priority(name: Session.text(argument).lowercased()) { return priority }
+        refuse(.badArguments, "ERR no such priority '\(Session.text(argument))'; use CRITICAL or NORMAL")
+        return nil
+    }
+
+    mutating func integer(_ index: Int, _ bytes: UnsafeRawBufferPointer) -> Int64? {
+        let argument = parser.argument(index, in: bytes)
+        if let value = Decimal.parse(argument) { return value }
+        refuse(.badArguments, "ERR Couldn't parse as integer: \(Session.text(argument))")
+        return nil
+    }
+
+    private mutating func isAcceptable(key: UnsafeRawBufferPointer, cost: Int64, called name: String) -> Bool {
+        guard key.count <= Rule.maximumKeyBytes else {
+            refuse(
+                .longKeys,
+                "ERR the key is \(key.count) bytes long, but the maximum is \(Rule.maximumKeyBytes); send a hash of it instead"
+            )
+            return false
+        }
+        guard cost >= 0 else {
+            refuse(
+                .badArguments,
+                "ERR \(name) must be 0 or more; CL.THROTTLE with a negative quantity gives tokens back"
+            )
+            return false
+        }
+        return true
+    }
+
+    private mutating func ask(_ bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64, drift: DriftBound) {
+        let now = burstClock ?? path.clock()
+        burstClock = now
+        if let decision = path.decide(bucket, cost: cost, drift: drift, now: now) {
+            counts.add(.decidedHere)
+            count(decision)
+            path.tell(decision, about: bucket, key: Array(key), cost: cost, at: now)
+            let reply = ThrottleReply(decision)
+            if replies.isEmpty { output.throttle(reply) } else { replies.append(.throttle(reply)) }
+            return
+        }
+        counts.add(.submitted)
+        let question = Question(of: cost, from: bucket)
+        let place = replies.append(.waiting(question))
+        requests.append(
+            question.request(
+                for: cost, from: bucket, key: Array(key), maximumWait: bucket.maximumWait,
+                number: UInt64(number) << 32 | UInt64(place)))
+    }
+
+    mutating func count(_ decision: Decision) {
+        switch decision.outcome {
+        case .allowed: counts.add(.allowed)
+        case .limited: counts.add(.limited)
+        case .unavailable: counts.add(decision.cause.counter)
+        }
+    }
+}
+
+extension ThrottleReply {
+    @inline(__always)
+    init(_ decision: Decision) {
+        self.init(
+            isLimited: !decision.isAllowed, limit: decision.limit, remaining: decision.remaining,
+            retryAfterNs: decision.retryAfter, resetAfterNs: decision.resetAfter)
+    }
+}

@@ -1,0 +1,220 @@
+import AccessTokens
+package import LimiterCore
+package import Slots
+
+/// The state of one client's connection. It consumes bytes, and produces replies and requests for the runtime.
+///
+/// It does no I/O: ``ConnectionHandler`` passes the input and sends the output. All commands of one read are decided
+/// with one reading of the clock, taken after the bytes arrived.
+package struct Session: ~Copyable {
+    /// What the client says about itself.
+    struct Identity {
+        var name = ""
+        var libraryName = ""
+        var libraryVersion = ""
+    }
+
+    /// The number of this connection in its ``ConnectionMailbox``: the upper half of its request numbers.
+    let number: UInt32
+    /// The number that `CLIENT ID` shows. It is unique in this server.
+    let clientID: Int
+    let peer: String
+    let options: RESPServer.Options
+    let path: DecisionPath
+    let totals: SharedCounts
+
+    var parser = CommandParser()
+    /// Replies that can be sent now.
+    package var output = ReplyBuffer()
+    /// Replies that cannot be sent yet.
+    var replies: ReplyQueue
+    /// Requests for the runtime. The connection submits and removes them.
+    package var requests: [PendingRequest] = []
+    /// The same for slots, with the numbers of their replies.
+    package var slotRequests: [(reply: UInt32, request: SlotRequest)] = []
+    package var counts = LocalCounts()
+    var identity = Identity()
+    var isAuthenticated: Bool
+    /// The token that the client has logged in with.
+    var token: AccessToken?
+    /// The state of the node's tokens when ``token`` was checked last.
+    private var tokenGeneration: Int
+    /// Whether to read no more commands, and to close the connection when all replies are sent.
+    package private(set) var isEnding = false
+
+    var limits = LimitCache()
+    private(set) var directory: RuleDirectory?
+    private var generation = -1
+    /// The time for all requests of the current read. Set when the first one needs it.
+    var burstClock: ClockTime?
+
+    package init(
+        number: UInt32, clientID: Int, peer: String, options: RESPServer.Options, path: DecisionPath,
+        totals: SharedCounts
+    ) {
+        self.number = number
+        self.clientID = clientID
+        self.peer = peer
+        self.options = options
+        self.path = path
+        self.totals = totals
+        replies = ReplyQueue(capacity: options.maximumWaiting)
+        tokenGeneration = options.access.generation
+        isAuthenticated = options.access.isOpen
+        if !isAuthenticated { parser.limits = .beforeAuthentication }
+    }
+
+    // MARK: Events
+
+    /// Whether so many replies are waiting that no more commands may be consumed.
+    package var isBlocked: Bool { replies.isFull || output.count + replies.heldBytes >= options.maximumOutput }
+
+    /// The memory of the replies that are not sent yet, in bytes.
+    package var heldBytes: Int { output.count + replies.heldBytes + replies.waitingBytes }
+
+    /// Whether all commands are answered.
+    package var isSettled: Bool { replies.isEmpty && requests.isEmpty && slotRequests.isEmpty }
+
+    /// Executes the commands at the beginning of `bytes`, until none is left or the session is blocked. Returns the
+    /// number of bytes that were consumed. Pass the others again, with further input appended.
+    package mutating func consume(_ bytes: UnsafeRawBufferPointer) -> Int {
+        burstClock = nil
+        // Read the generation first: if the rules change in between, they are only loaded once more.
+        let current = path.generation
+        if current != generation {
+            generation = current
+            directory = path.directory
+        }
+        if tokenGeneration != options.access.generation { checkTokenAgain() }
+        var taken = 0
+        while !isEnding, !isBlocked {
+            let rest = UnsafeRawBufferPointer(rebasing: bytes[taken...])
+            switch parser.next(rest) {
+            case .command(let length):
+                if parser.argumentCount > 0 { execute(rest) }
+                taken += length
+            case .incomplete: return taken
+            case .failed(let error):
+                counts.add(.protocolErrors)
+                reply { $0.error("ERR Protocol error: \(error)") }
+                isEnding = true
+            }
+        }
+        return isEnding ? bytes.count : taken
+    }
+
+    /// Handles a decision of the runtime. If the result is above 0, the request is admitted but must still wait: call
+    /// ``due(_:)`` after that many nanoseconds.
+    ///
+    /// Decisions for requests that are already decided, or were never made, are ignored.
+    package mutating func decided(_ number: UInt32, _ decision: Decision) -> Int64 {
+        guard case .waiting(let question) = replies[number] else {
+            counts.add(.strayDecisions)
+            return 0
+        }
+        let decision = question.answer(decision)
+        count(decision)
+        if decision.outcome == .unavailable {
+            let mark = output.count
+            output.error(decision.cause.errorText)
+            replies[number] = .bytes(output.cut(from: mark))
+            return 0
+        }
+        let reply = ThrottleReply(decision)
+        guard decision.isAllowed, decision.dueIn > 0 else {
+            replies[number] = .throttle(reply)
+            return 0
+        }
+        replies[number] = .notDue(reply)
+        return decision.dueIn
+    }
+
+    /// Completes the reply to an admitted request whose turn has come.
+    package mutating func due(_ number: UInt32) {
+        guard case .notDue(let reply) = replies[number] else { return counts.add(.strayDecisions) }
+        replies[number] = .throttle(reply)
+    }
+
+    /// Moves replies that are ready to ``output``.
+    package mutating func writeReplies() { replies.drain(into: &output) }
+
+    /// Ends the session with an error because other clients need the memory that it uses.
+    package mutating func evict() {
+        counts.add(.evictedConnections)
+        isEnding = true
+        // The error would have to wait behind the replies to earlier commands, and there may be no room for it.
+        guard isSettled else { return }
+        output.error(
+            "ERR this node is short of memory for unfinished commands, and this connection used the most; send "
+                + "smaller commands, and read the replies")
+    }
+
+    /// Executes no more commands. Earlier ones are still answered.
+    package mutating func end() { isEnding = true }
+
+    /// Logs the client out if its token was removed from the node's file, or has changed.
+    private mutating func checkTokenAgain() {
+        tokenGeneration = options.access.generation
+        if let token, !options.access.isValid(token) { logOut() }
+    }
+
+    // MARK: Commands
+
+    private mutating func execute(_ bytes: UnsafeRawBufferPointer) {
+        counts.add(.commands)
+        let name = parser.argument(0, in: bytes)
+        guard let command = CommandName(name) else {
+            counts.add(.unknownCommands)
+            let text = unknownCommandText(name, bytes)
+            return reply { $0.error(text) }
+        }
+        let arity = command.arity
+        guard arity >= 0 ? parser.argumentCount == arity : parser.argumentCount >= 0 &- arity else {
+            return refuse(.badArguments, wrongNumberText(command))
+        }
+        guard isAuthenticated || command == .auth || command == .hello || command == .quit || command == .reset else {
+            return refuse(.notAuthenticated, "NOAUTH Authentication required.")
+        }
+        switch command {
+        case .throttle: throttle(bytes)
+        case .acquire: acquire(bytes)
+        case .gcra: gcra(bytes)
+        case .enter: enter(bytes)
+        case .renew, .leave: slot(command, bytes)
+        default:
+            let mark = output.count
+            other(command, bytes)
+            // The reply is already in the output. Move it to the queue if earlier ones are still waiting.
+            if !replies.isEmpty, output.count > mark { replies.append(.bytes(output.cut(from: mark))) }
+        }
+    }
+
+    /// Adds a reply, behind those that are still waiting.
+    private mutating func reply(_ write: (inout ReplyBuffer) -> Void) {
+        let mark = output.count
+        write(&output)
+        if !replies.isEmpty { replies.append(.bytes(output.cut(from: mark))) }
+    }
+
+    mutating func refuse(_ counter: RESPCounter, _ text: String) {
+        counts.add(counter)
+        reply { $0.error(text) }
+    }
+
+    func wrongNumberText(_ command: CommandName) -> String {
+        command == .throttle
+            ? "ERR Usage: cl.throttle <key> <max_burst> <count per period> <period> [<quantity>]"
+            : "ERR wrong number of arguments for '\(command.text)' command"
+    }
+
+    private func unknownCommandText(_ name: UnsafeRawBufferPointer, _ bytes: UnsafeRawBufferPointer) -> String {
+        var text = "ERR unknown command '\(Session.text(name))', with args beginning with: "
+        for i in 1..<max(1, parser.argumentCount) where text.utf8.count < 256 {
+            text += "'\(Session.text(parser.argument(i, in: bytes)))' "
+        }
+        return text
+    }
+
+    /// The beginning of what a client sent, for error messages.
+    static func text(_ bytes: UnsafeRawBufferPointer) -> String { String(decoding: bytes.prefix(128), as: UTF8.self) }
+}

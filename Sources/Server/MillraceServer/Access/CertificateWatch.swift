@@ -1,0 +1,28 @@
+import Logging
+import PeerSecurity
+import ServiceLifecycle
+
+/// Notices when a node's certificate has been replaced, so that renewing it needs no restart.
+struct CertificateWatch: Service {
+    let identity: TLSIdentity
+    /// Where the other nodes reach this one.
+    let host: String
+    let logger: Logger
+
+    /// How often the files are checked.
+    private static let interval = Duration.seconds(5)
+
+    func run() async throws {
+        await cancelWhenGracefulShutdown {
+            while (try? await Task.sleep(for: Self.interval)) != nil {
+                switch await identity.reload(host: host) {
+                case .none: break
+                case .replaced(let expires):
+                    logger.info("the certificate was replaced", metadata: ["expires": "\(expires)"])
+                case .unusable(let error):
+                    logger.warning("the new certificate cannot be used, the old one stays in use: \(error)")
+                }
+            }
+        }
+    }
+}

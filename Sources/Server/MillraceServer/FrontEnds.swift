@@ -1,0 +1,88 @@
+import AccessTokens
+import Basics
+import GRPCFrontend
+import HTTPFrontend
+import NIOCore
+import PeerSecurity
+import RESPFrontend
+import ServiceLifecycle
+
+/// The ports for applications and operators: RESP, HTTP and gRPC. Each is open only if the options have an address for
+/// it.
+final class FrontEnds: Service {
+    private let node: Node
+    private let handler: NodeDriver
+    private let http: HTTPServer?
+    private let resp: RESPServer?
+    private let grpc: GRPCServer?
+
+    /// How long requests in progress may take when the ports close.
+    private static let closingSeconds = 1
+    /// How long Redis clients wait for a node that has just started. After that, they get an error that says what is
+    /// wrong.
+    private static let startTimeout = Duration.seconds(5)
+
+    init(node: Node, handler: NodeDriver, group: any EventLoopGroup) {
+        self.node = node
+        self.handler = handler
+        http = node.options.http.map { address in
+            var configuration = HTTPServer.Configuration(
+                host: address.host, port: address.port,
+                access: node.access(password: node.options.token, setting: "--token"), budget: node.budget,
+                shutdownSeconds: FrontEnds.closingSeconds)
+            configuration.prepareConnection = node.tls?.prepare
+            configuration.names = node.options.httpNames
+            return HTTPServer(
+                configuration, path: node.path, handler: handler, control: node, group: group, logger: node.logger)
+        }
+        resp = node.options.resp.map { address in
+            var options = RESPServer.Options(
+                host: address.host, port: address.port,
+                access: node.access(password: node.options.respPassword, setting: "--resp-password"),
+                budget: node.budget, shutdownTime: .seconds(Int64(FrontEnds.closingSeconds)))
+            options.prepareConnection = node.tls?.prepare
+            return RESPServer(options, path: node.path, handler: handler, group: group, logger: node.logger)
+        }
+        grpc = node.options.grpc.map { address in
+            var options = GRPCServer.Options(
+                host: address.host, port: address.port,
+                access: node.access(password: node.options.token, setting: "--token"), budget: node.budget,
+                isReady: { node.isReady == .ready }, shutdownTime: .seconds(Int64(FrontEnds.closingSeconds)))
+            options.prepareConnection = node.tls?.prepareHTTP2
+            return GRPCServer(
+                options, path: node.path, handler: handler, network: handler, group: group, logger: node.logger)
+        }
+    }
+
+    func run() async throws {
+        try await withThrowingTaskGroup(of: Void.self) { tasks in
+            if let http { tasks.addTask { try await self.open(http) } }
+            if let grpc { tasks.addTask { try await self.open(grpc) } }
+            if let resp {
+                tasks.addTask {
+                    // Until the node knows the rules, it could only refuse its first callers.
+                    await cancelWhenGracefulShutdown {
+                        await self.handler.firstReady.wait(atMost: FrontEnds.startTimeout)
+                    }
+                    try await self.open(resp)
+                }
+                tasks.addTask { if (try? await resp.listeningPort()) != nil { self.node.respIsOpen.reach() } }
+            }
+            // A node without any port also runs until it is shut down.
+            tasks.addTask { try await gracefulShutdown() }
+            // The first failure ends the others; `waitForAll` would wait for them.
+            for try await _ in tasks {}
+        }
+    }
+
+    /// Runs the server of a port. If it fails, the operator has to change its address.
+    private func open(_ server: any Service) async throws {
+        do { try await server.run() } catch { throw StartFailure(.configuration, "\(error)") }
+    }
+
+    /// Waits until the HTTP port is open, if there is one. Returns false if it cannot be opened.
+    func httpIsOpen() async -> Bool {
+        guard let http else { return true }
+        return (try? await http.listeningPort()) != nil
+    }
+}

@@ -1,0 +1,142 @@
+public import AdminAPI
+import ClusterState
+public import Descriptors
+public import HTTPFrontend
+import Holders
+public import LimiterCore
+import NodeRuntime
+public import Observations
+import Owners
+import PeerTransport
+import Raft
+public import Slots
+import WriteAheadLog
+
+/// The HTTP front end's access to the node, except for decisions.
+extension Node: NodeControl {
+    public var isReady: Readiness { notReadyReason.map { .notReady($0) } ?? .ready }
+
+    public func submit(_ request: SlotRequest, reply: @escaping @Sendable (SlotAnswer) -> Void) {
+        driver.submit(request, reply: reply)
+    }
+
+    public func withdraw(_ slot: SlotID) { driver.withdraw(slot) }
+
+    public func clusterStatus() async -> ClusterStatus {
+        guard let view = try? await driver.withRuntime({ runtime, _ in runtime.view }),
+            let (_, connected) = try? await driver.transportStatistics()
+        else { return stoppedStatus }
+        var status = ClusterStatus(
+            node: Int(options.node), incarnation: incarnation, version: Node.version, health: notReadyReason ?? "ok")
+        status.leader = view.raft.leader.map { Int($0.rawValue) }
+        status.term = view.raft.term
+        status.members = knownMembers(view).map { member in
+            ClusterStatus.Member(
+                id: Int(member.node.rawValue), address: "\(member.address)",
+                role: role(of: member.node, in: view.raft),
+                reachable: member.node == NodeID(options.node) || connected.contains(member.node))
+        }
+        status.ranges = view.ranges.map {
+            ClusterStatus.Range(id: $0.range.index, owner: $0.owner.map { Int($0.rawValue) }, epoch: $0.epoch)
+        }
+        status.commitIndex = view.raft.commitIndex
+        status.clusterTimeMs = view.newestStamp.ns / 1_000_000
+        return status
+    }
+
+    private func role(of id: NodeID, in raft: Status) -> String {
+        if id == raft.leader { return "leader" }
+        guard id == raft.id else { return raft.leader == nil ? "unknown" : "follower" }
+        switch raft.role {
+        case .follower: return "follower"
+        case .preCandidate, .candidate: return "candidate"
+        case .leader: return "leader"
+        }
+    }
+
+    /// The status of a node that is stopping.
+    private var stoppedStatus: ClusterStatus {
+        ClusterStatus(
+            node: Int(options.node), incarnation: incarnation, version: Node.version, health: "stopping")
+    }
+
+    /// The node that owns the range of a `CL.THROTTLE` key with this limit, as far as this node knows.
+    package func owner(ofKey key: String, limit: Limit) async -> UInt32? {
+        let bytes = Array(key.utf8)
+        guard let range = path.directory?.bucket(limit: limit, key: bytes.span.bytes).range else { return nil }
+        return try? await driver.withRuntime { runtime, _ in runtime.view.ranges[range.index].owner?.rawValue }
+    }
+
+    public func rules() async -> [VersionedRule] { path.directory?.rules ?? [] }
+
+    public func catchUp() async -> Bool {
+        guard driver.readiness == nil else { return false }
+        if case .applied = await driver.read() { return true }
+        return false
+    }
+
+    public func apply(_ rules: [Rule], by author: String) async throws(ControlError) -> UInt64 {
+        try await change(rules.map { .put($0) }, by: author)
+    }
+
+    public func rollBack(to version: UInt64, prefix: String, by author: String) async throws(ControlError) -> UInt64 {
+        try await change([.rollBack(to: version, prefix: prefix)], by: author)
+    }
+
+    public func ruleChanges() async -> [PastRuleChange] {
+        (try? await driver.withRuntime { runtime, _ in runtime.ruleChanges }) ?? []
+    }
+
+    public func delete(rule name: String, by author: String) async throws(ControlError) -> Bool {
+        // The log accepts only valid names.
+        guard Rule.isName(name) else { return false }
+        do { _ = try await change([.delete(name)], by: author) } catch {
+            // Only the log knows whether the rule exists, because this node's own list may be out of date.
+            if error.code == .refused { return false }
+            throw error
+        }
+        return true
+    }
+
+    public func apply(_ domain: Domain, rules: [Rule], by author: String) async throws(ControlError) -> UInt64 {
+        try await change([.putDomain(domain, rules: rules)], by: author)
+    }
+
+    public func delete(domain name: String, by author: String) async throws(ControlError) -> Bool {
+        // The log accepts only such names.
+        guard name.utf8.count <= Domain.maximumNameBytes else { return false }
+        do { _ = try await change([.deleteDomain(name)], by: author) } catch {
+            if error.code == .refused { return false }
+            throw error
+        }
+        return true
+    }
+
+    private func change(_ changes: [RuleChange], by author: String) async throws(ControlError) -> UInt64 {
+        switch await driver.change(changes, by: author) {
+        case .applied(let index): return index
+        case .refused(let why): throw ControlError(.refused, why)
+        case .notProposed(let why): throw ControlError(.unavailable, why)
+        case .unknown:
+            throw ControlError(
+                .timeout,
+                "the change was not committed in time and may still come into force: look at the rules before trying again"
+            )
+        }
+    }
+
+    public func hotKeys(rule: String?, top: Int) async -> [HotKey] {
+        (try? await driver.withRuntime { runtime, now in runtime.hotKeys(top, rule: rule, now: now) }) ?? []
+    }
+
+    public func observe(following key: FollowedKey?) async -> [NodeObservation] {
+        (try? await driver.observe(following: key)) ?? []
+    }
+
+    public func record(_ request: RecordingRequest) async -> [RecordingDesk.Part] {
+        (try? await driver.record(request)) ?? []
+    }
+
+    /// The program's version.
+    public static let version = "0.1.0"
+}

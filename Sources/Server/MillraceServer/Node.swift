@@ -1,0 +1,261 @@
+import Basics
+import ClusterState
+import Dispatch
+import FrontendBudget
+import LimiterCore
+public import Logging
+public import NIOCore
+import NIOPosix
+import NodeRuntime
+import PeerSecurity
+import PeerTransport
+import Raft
+import RuleFiles
+public import ServiceLifecycle
+import SystemTime
+import WriteAheadLog
+
+/// One node of a cluster, as a service.
+///
+/// `init` opens the log, and `run()` serves requests. A graceful shutdown hands the node's key ranges over before it
+/// closes the front ends. If the task is cancelled, the node stops at once. It can run only once.
+public final class Node: Service {
+    public let options: NodeOptions
+    let driver: NodeDriver
+    let path: DecisionPath
+    let incarnation: UInt64
+    let logger: Logger
+    /// Reached when Redis clients can connect.
+    let respIsOpen = Milestone()
+    /// What all ports for applications share.
+    let budget: FrontendBudget
+    /// The node's certificate; nil without TLS.
+    let tls: TLSIdentity?
+    private let wal: WriteAheadLog
+    private let diskClaim: DiskClaim
+    private let runtimeGroup: MultiThreadedEventLoopGroup
+    private let group: any EventLoopGroup
+    let tokenFile: TokenFile?
+    private let rulesAtStart: [RuleChange]
+    private let peerSeed: UInt64
+    private let onReady: @Sendable () -> Void
+
+    /// How many threads the front ends should have on this machine. One core is left for the runtime (decision 23).
+    public static var frontEndThreads: Int { max(1, min(System.coreCount - 1, 8)) }
+
+    /// The maximum time for closing the log. A disk that hangs must not keep the process alive.
+    private static let logTimeout = TimeAmount.seconds(1)
+
+    /// Opens the node's log, which may take seconds. The front ends will run on `group`. The runtime gets a thread of
+    /// its own.
+    ///
+    /// - Parameters:
+    ///   - onReady: called once all front ends answer and the node can decide.
+    ///   - onFatal: called once if the node must not continue. The process should end with the failure's code.
+    public init(
+        _ options: NodeOptions, group: any EventLoopGroup, logger: Logger, onReady: @escaping @Sendable () -> Void = {},
+        onFatal: @escaping @Sendable (StartFailure) -> Void
+    ) throws(StartFailure) {
+        try options.validate()
+        rulesAtStart = try options.rulesFile.map { file throws(StartFailure) in try readRules(file).changes } ?? []
+        tokenFile = try options.tokensFile.map { path throws(StartFailure) in try TokenFile(path: path) }
+        tls = try options.tls.map { files throws(StartFailure) in
+            do { return try TLSIdentity(files) } catch { throw StartFailure(.configuration, "\(error)") }
+        }
+        var logger = logger
+        logger[metadataKey: "node"] = "\(options.node)"
+        let decisionLog = try options.decisionLog.map { path throws(StartFailure) in try DecisionLog(path: path) }
+        let (wal, restored) = try Node.openLog(options, logger: logger)
+        var random = SystemRandomNumberGenerator()
+        incarnation = random.next() | 1
+        peerSeed = random.next()
+        path = DecisionPath(capacity: options.allowanceCapacity, clock: SystemClock.now, observer: decisionLog)
+        var configuration = NodeConfiguration(
+            node: NodeID(options.node), address: options.address, incarnation: incarnation, seed: random.next(),
+            genesis: Genesis(
+                secretHigh: random.next(), secretLow: random.next(), cluster: random.next(),
+                parameters: Node.parameters(timescale: options.timescale)),
+            timing: NodeConfiguration.Timing(percent: options.timescale))
+        configuration.founders = options.founders.map { NodeID($0) }
+        let runtime: NodeRuntime<DecisionPath>
+        do {
+            runtime = try NodeRuntime(configuration, restored: restored, store: path, now: SystemClock.now())
+        } catch {
+            wal.close()
+            throw StartFailure(.corrupted, "\(error)")
+        }
+        guard let diskClaim = DiskClaim(disk: runtime.disk) else {
+            wal.close()
+            throw StartFailure(
+                .configuration,
+                "another process on this machine runs with a copy of the data folder '\(options.dataFolder)', and two nodes "
+                    + "must not share a disk identity: stop that process, or start this node with an empty folder"
+            )
+        }
+        self.diskClaim = diskClaim
+        runtimeGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+        driver = NodeDriver(
+            runtime: runtime, loop: runtimeGroup.next(), wal: wal, decisionLog: decisionLog, logger: logger,
+            onFatal: onFatal)
+        self.options = options
+        let limits = ConnectionLimits(files: options.maximumFiles)
+        budget = FrontendBudget(maximumConnections: limits.applications, maximumRefusals: limits.refusals)
+        self.wal = wal
+        self.group = group
+        self.logger = logger
+        self.onReady = onReady
+        logger.info(
+            "log opened",
+            metadata: [
+                "data": "\(options.dataFolder)", "log_entries": "\(restored.entries.count)",
+                "term": "\(restored.hardState.term)",
+            ])
+    }
+
+    // MARK: Running
+
+    public func run() async throws {
+        do {
+            try await connectToPeers()
+            let frontEnds = FrontEnds(node: self, handler: driver, group: group)
+            // Operators do not need the service group's own log messages.
+            var quiet = logger
+            quiet.logLevel = max(logger.logLevel, .error)
+            let watchers: [any Service] =
+                (tokenFileWatcher.map { [$0] } ?? [])
+                + (tls.map { [CertificateWatch(identity: $0, host: options.address.host, logger: logger)] } ?? [])
+                + (options.source.map { [ClusterSearch(source: $0, driver: driver, logger: logger)] } ?? [])
+            // Services shut down from the last to the first. So the ports stay open until the ranges are handed over.
+            try await ServiceGroup(
+                services: watchers + [frontEnds, ClusterPart(node: self, frontEnds: frontEnds, onReady: onReady)],
+                logger: quiet
+            ).run()
+        } catch {
+            await close()
+            throw error
+        }
+        await close()
+        logger.info("stopped")
+    }
+
+    private func connectToPeers() async throws {
+        let configuration = peerConfiguration
+        do {
+            try await driver.loop.flatSubmit { self.driver.start(configuration, searches: self.options.source != nil) }
+                .get()
+        } catch {
+            throw StartFailure(.configuration, "\(error)")
+        }
+        logger.info(
+            "node started",
+            metadata: [
+                "cluster": "\(driver.clusterAtStart.map { String($0, radix: 16) } ?? "none yet")",
+                "address": "\(options.address)",
+                "incarnation": "\(String(incarnation, radix: 16))",
+            ])
+    }
+
+    private var peerConfiguration: PeerTransport.Configuration {
+        // The log knows the members. The configuration may know newer addresses.
+        var others = Dictionary(uniqueKeysWithValues: driver.membersAtStart.all.map { ($0.node, $0.address) })
+        let needed = others.isEmpty ? options.founders.map { NodeID($0) } : driver.electorsAtStart
+        for member in options.members where needed.contains(NodeID(member.id)) || others[NodeID(member.id)] != nil {
+            others[NodeID(member.id)] = member.address
+        }
+        others[NodeID(options.node)] = nil
+        var peers = PeerTransport.Configuration(
+            node: NodeID(options.node), cluster: driver.clusterAtStart ?? 0, incarnation: incarnation,
+            listen: options.address, peers: others, seed: peerSeed)
+        peers.expected = needed.filter { $0 != peers.node && $0.rawValue != 0 && others[$0] == nil }
+        peers.seeds = options.members.map(\.address).filter { $0 != options.address }
+        if !options.members.isEmpty { peers.oldName = options.members.map(\.description).joined(separator: ",") }
+        let limits = ConnectionLimits(files: options.maximumFiles)
+        peers.scaleTimes(percent: options.timescale)
+        peers.sharedClock = { SystemClock.wall() }
+        peers.clientListen = options.clients
+        if !options.secrets.isEmpty { peers.protection = SharedSecret(options.secrets) }
+        if options.usesDatagrams { peers.datagrams = SealedDatagrams() }
+        peers.clientRefusal = clientRefusal
+        if let tls {
+            if tls.files.authority != nil { peers.protection = MutualTLS(tls) }
+            peers.prepareClientConnection = tls.prepare
+        }
+        peers.clientBudget = budget
+        peers.maximumClients = min(options.maximumClients, limits.clients)
+        peers.maximumBufferedBytesPerClient = options.maximumBytesOfOneClient
+        peers.maximumHandshakes = limits.handshakes
+        return peers
+    }
+
+    /// Disconnects from the other nodes and closes the log.
+    private func close() async {
+        try? await driver.loop.flatSubmit { self.driver.stop() }.get()
+        let closed = NIOThreadPool.singleton.runIfActive(eventLoop: driver.loop) { self.wal.close() }
+        let timeout = driver.loop.makePromise(of: Void.self)
+        let timer = driver.loop.scheduleTask(in: Node.logTimeout) { timeout.succeed() }
+        closed.cascade(to: timeout)
+        try? await timeout.futureResult.get()
+        timer.cancel()
+        driver.firstReady.abandon()
+        respIsOpen.abandon()
+    }
+
+    /// The runtime's thread lives as long as the node. So calls after the node's end get an answer, too.
+    deinit { runtimeGroup.shutdownGracefully(queue: .global()) { _ in } }
+
+    /// Why the node cannot serve requests now, for an operator; nil if it is ready.
+    var notReadyReason: String? {
+        if let reason = driver.readiness { return reason }
+        return options.resp == nil || respIsOpen.isReached ? nil : "the port for Redis clients is about to open"
+    }
+
+    /// Waits until the node can decide and Redis clients can connect. Returns false if the node ends or the task is
+    /// cancelled first.
+    public func waitUntilReady() async -> Bool {
+        guard await driver.firstReady.wait() else { return false }
+        return options.resp == nil ? true : await respIsOpen.wait()
+    }
+
+    /// Applies the rules file of the options, if the cluster has no rules yet.
+    func applyRulesFile() async {
+        guard !rulesAtStart.isEmpty, path.directory?.rules.isEmpty == true else { return }
+        switch await driver.change(rulesAtStart, by: "--rules") {
+        case .applied(let index): logger.info("rules file applied", metadata: ["index": "\(index)"])
+        case .refused(let why), .notProposed(let why):
+            logger.warning("the rules file could not be applied", metadata: ["why": "\(why)"])
+        case .unknown:
+            logger.warning("no result came in time: the rules file may or may not have been applied")
+        }
+    }
+}
+
+// MARK: Starting
+
+extension Node {
+    private static func parameters(timescale: Int64) -> ClusterParameters {
+        var parameters = ClusterParameters()
+        parameters.horizon = parameters.horizon * timescale / 100
+        return parameters
+    }
+
+    private static func openLog(
+        _ options: NodeOptions, logger: Logger
+    ) throws(StartFailure) -> (WriteAheadLog, PersistedState) {
+        // The log says to which cluster it belongs.
+        let identity = DataIdentity(node: options.node, cluster: "")
+        do {
+            return try WriteAheadLog.open(directory: options.dataFolder, identity: identity) { notice in
+                logger.warning("log repaired", metadata: ["what": "\(notice)"])
+            }
+        } catch {
+            switch error {
+            case .corrupted: throw StartFailure(.corrupted, "\(error)")
+            case .identity: throw StartFailure(.configuration, "\(error)")
+            case .disk(let cause) where [.locked, .notPermitted, .outOfDescriptors].contains(cause.code):
+                // This is a mistake in the configuration and not a failure of the disk.
+                throw StartFailure(.configuration, "\(error)")
+            case .disk, .entryTooLarge, .queueFull: throw StartFailure(.disk, "\(error)")
+            }
+        }
+    }
+}

@@ -1,0 +1,148 @@
+public import Basics
+package import Discovery
+import Owners
+public import PeerSecurity
+
+/// The settings of one node.
+public struct NodeOptions: Sendable {
+    public var node: UInt32
+    /// The nodes that form the cluster, if it does not exist yet. Afterwards only their addresses count, as places to
+    /// look for it. Empty for a node that joins a cluster.
+    public var members: [Member]
+    /// Where this node listens for the others, and where they reach it.
+    public var address: Address
+    /// Where to look for the other nodes; nil if `members` are enough.
+    package var source: NodeSource?
+    /// The number of founders of a new cluster, if their addresses come only from `source`. Nodes 1 to this number
+    /// found the cluster, and others join it.
+    public var size: UInt32?
+    public var dataFolder: String
+    public var http: Address?
+    /// The DNS names under which operators open the page.
+    public var httpNames: [String] = []
+    public var resp: Address?
+    /// The address for Envoy's rate limit service.
+    public var grpc: Address?
+    /// The address for embedded clients.
+    public var clients: Address?
+    /// The shared secrets with which nodes authenticate each other. The node dials with the first and accepts all of
+    /// them. If empty, no secret protects the connections.
+    public var secrets: [ClusterSecret] = []
+    /// The password that RESP clients must send with `AUTH`.
+    public var respPassword: String?
+    /// The node's certificate. With it, all front ends speak TLS; with an authority, so do the nodes among themselves.
+    public var tls: TLSFiles?
+    /// A token that all applications share, for HTTP and embedded clients. It has only the scope `decide`.
+    public var token: String?
+    /// The file with the tokens that HTTP, RESP and embedded clients may use (``TokenList``).
+    public var tokensFile: String?
+    /// The rules file to apply once the cluster is formed, if it has no rules yet.
+    public var rulesFile: String?
+    /// Whether the node may listen on non-loopback addresses without TLS.
+    public var isInsecure = false
+    /// Scales all timeouts and intervals, in percent. Use 300 for a network across continents.
+    public var timescale: Int64 = 100
+    /// Whether short messages between owners and holders travel as datagrams. All nodes must have the same setting.
+    public var usesDatagrams = false
+    /// The file that records each admission (``DecisionLog``), for tests.
+    public var decisionLog: String?
+    /// The maximum number of buckets in this node's allowance table.
+    public var allowanceCapacity = 262_144
+    /// The maximum number of embedded clients.
+    public var maximumClients = Lender.maximumClients
+    /// The maximum number of bytes queued for one embedded client, except for rules.
+    package var maximumBytesOfOneClient = 32 << 20
+    /// The maximum number of open files and connections (``OpenFileLimit``).
+    public var maximumFiles = 65_536
+    /// Whether a stopping node first hands its ranges over. That is useless if all nodes stop together.
+    public var handsOver = true
+
+    /// - Parameter address: where the others reach this node; nil to take it from `members`.
+    public init(node: UInt32, members: [Member], address: Address? = nil, dataFolder: String) throws(StartFailure) {
+        guard let address = address ?? members.first(where: { $0.id == node })?.address else {
+            throw StartFailure(
+                .configuration,
+                members.isEmpty
+                    ? "--address is missing: say where the other nodes will reach this one, such as 10.0.0.4:7104"
+                    : "node \(node) is not among the members \(members.map(\.description).joined(separator: ",")): "
+                        + "give --node one of their numbers, or add it to --cluster on every node")
+        }
+        self.node = node
+        self.members = members
+        self.address = address
+        self.dataFolder = dataFolder
+    }
+
+    /// The nodes that form the cluster, if it does not exist yet. Empty for a node that joins one.
+    ///
+    /// They are the same on each node, whatever a name server answers to one of them. So no two groups can each form a
+    /// cluster.
+    var founders: [UInt32] {
+        guard let size else { return members.map(\.id) }
+        return node <= size ? (0..<size).map { $0 + 1 } : []
+    }
+
+    /// Throws if the options are invalid. Call this before anything is started.
+    public func validate() throws(StartFailure) {
+        guard (1...UInt32(Member.maximumMembers)).contains(size ?? 1) else {
+            throw StartFailure(
+                .configuration, "--size: a new cluster has 1 to \(Member.maximumMembers) nodes; use three or five")
+        }
+        guard node > 0, !members.isEmpty || source != nil else {
+            throw StartFailure(
+                .configuration, "a node needs a positive number, and members or an address to find its cluster")
+        }
+        guard (20...10_000).contains(timescale) else {
+            throw StartFailure(.configuration, "the timescale must be from 20 to 10000 percent, not \(timescale)")
+        }
+        guard maximumFiles >= ConnectionLimits.minimumFiles else {
+            throw StartFailure(
+                .configuration,
+                "the process may open only \(maximumFiles) files per node, and connections count as files: at least "
+                    + "\(ConnectionLimits.minimumFiles) are needed. Raise the limit (ulimit -n, LimitNOFILE= in systemd)"
+            )
+        }
+        try checkPorts()
+        guard secrets.isEmpty || tls?.authority == nil else {
+            throw StartFailure(
+                .configuration,
+                "nodes authenticate with either a secret or certificates, not both: omit --secret-file or --tls-ca"
+            )
+        }
+    }
+
+    /// Traffic that leaves this machine must be encrypted, and callers must authenticate.
+    private func checkPorts() throws(StartFailure) {
+        guard !isInsecure else { return }
+        let ports: [(name: String, address: Address?, flag: String, password: (flag: String, value: String?))] = [
+            ("HTTP", http, "--http", ("--token", token)), ("RESP", resp, "--resp", ("--resp-password", respPassword)),
+            ("gRPC", grpc, "--grpc", ("--token", token)),
+            ("the port for embedded clients", clients, "--clients", ("--token", token)),
+        ]
+        for (name, address, flag, password) in ports {
+            guard let address, !address.isLoopback else { continue }
+            if tls == nil {
+                throw StartFailure(
+                    .configuration,
+                    "\(name) would listen on \(address) without TLS, where anybody could read and send: choose a loopback "
+                        + "address for \(flag), add a certificate with --tls-cert and --tls-key, or add --insecure if you "
+                        + "trust the network")
+            }
+            if password.value == nil, tokensFile == nil {
+                throw StartFailure(
+                    .configuration,
+                    "\(name) would serve anybody who reaches \(address): add --tokens or \(password.flag), choose a loopback address for "
+                        + "\(flag), or add --insecure if you trust the network")
+            }
+        }
+        var others = [address] + members.map(\.address)
+        if case .addresses(let seeds)? = source { others += seeds }
+        if secrets.isEmpty, tls?.authority == nil, let open = others.first(where: { !$0.isLoopback }) {
+            throw StartFailure(
+                .configuration,
+                "the nodes would talk over \(open) in the clear, and accept anyone as a node: make a secret with "
+                    + "'millrace secret new' and give it to all nodes with --secret-file, or add --insecure if you trust the "
+                    + "network between them")
+        }
+    }
+}

@@ -1,0 +1,206 @@
+import Basics
+import Discovery
+import Foundation
+import PeerSecurity
+public import Logging
+import RuleFiles
+import Yams
+
+/// A node's settings as text. The environment overrides the YAML file, and the command line overrides both.
+public struct Settings: Sendable {
+    private var values: [String: (value: String, source: String)] = [:]
+
+    /// The names of all settings.
+    public static let names = [
+        "node", "cluster", "size", "join", "address", "data", "http", "resp", "grpc", "clients", "rules",
+        "http-names", "resp-password",
+        "token", "tokens",
+        "secret-file", "tls-cert", "tls-key", "tls-ca", "insecure",
+        "timescale", "udp",
+        "log-level",
+        "decision-log",
+    ]
+    private static let maximumBytes = 1 << 20
+
+    /// Reads the settings of a file, if there is one, and then the `MILLRACE_*` environment variables.
+    public init(configFile: String?, environment: [String: String]) throws(StartFailure) {
+        if let file = configFile ?? environment["MILLRACE_CONFIG"] { try read(file) }
+        for name in environment.keys.sorted() where name.hasPrefix("MILLRACE_") && name != "MILLRACE_CONFIG" {
+            let key = name.dropFirst("MILLRACE_".count).lowercased().replacingOccurrences(of: "_", with: "-")
+            guard Settings.names.contains(key) else {
+                throw StartFailure(
+                    .configuration, "the environment variable \(name) is not known: \(Settings.suggestion(for: key))")
+            }
+            values[key] = (environment[name]!, "environment variable \(name)")
+        }
+    }
+
+    private mutating func read(_ file: String) throws(StartFailure) {
+        guard let data = FileManager.default.contents(atPath: file) else {
+            throw StartFailure(
+                .configuration, "cannot read the configuration file '\(file)': check the path given with --config")
+        }
+        guard data.count <= Settings.maximumBytes, let text = String(data: data, encoding: .utf8) else {
+            throw StartFailure(.configuration, "\(file): a configuration file is UTF-8 text of at most 1 MiB")
+        }
+        let root: Yams.Node?
+        do { root = try Yams.compose(yaml: text) } catch {
+            throw StartFailure(.configuration, "\(file) is not YAML: \(error)")
+        }
+        guard let root else { return }
+        guard let mapping = root.mapping else {
+            throw StartFailure(.configuration, "\(file):1: write one 'name: value' a line")
+        }
+        for (key, value) in mapping {
+            let name = key.string ?? ""
+            let place = "\(file):\(key.mark?.line ?? 1)"
+            guard Settings.names.contains(name) else {
+                throw StartFailure(
+                    .configuration, "\(place): '\(name)' is not a setting: \(Settings.suggestion(for: name))")
+            }
+            guard values[name] == nil else {
+                throw StartFailure(.configuration, "\(place): '\(name)' is set twice: keep one")
+            }
+            guard let scalar = value.scalar?.string else {
+                throw StartFailure(.configuration, "\(place): '\(name)' takes one value")
+            }
+            values[name] = (scalar, place)
+        }
+    }
+
+    private static func suggestion(for name: String) -> String { "the settings are \(names.joined(separator: ", "))" }
+
+    /// Sets a value from the command line, if there is one.
+    public mutating func set(_ name: String, _ value: String?) {
+        precondition(Settings.names.contains(name), "no setting is called \(name)")
+        if let value { values[name] = (value, "--\(name)") }
+    }
+
+    private func flag(_ name: String) throws(StartFailure) -> Bool {
+        guard let (text, source) = values[name] else { return false }
+        guard let value = Bool(text) else {
+            throw StartFailure(.configuration, "\(source): write true or false, not '\(text)'")
+        }
+        return value
+    }
+
+    private func required(_ name: String, _ remedy: String) throws(StartFailure) -> String {
+        guard let value = values[name]?.value, !value.isEmpty else {
+            throw StartFailure(.configuration, "--\(name) is missing: \(remedy)")
+        }
+        return value
+    }
+
+    private func number<Number: FixedWidthInteger>(_ name: String, _ text: String) throws(StartFailure) -> Number {
+        guard let number = Number(text) else {
+            throw StartFailure(
+                .configuration, "\(values[name]?.source ?? name): '\(text)' is not a valid number for \(name)")
+        }
+        return number
+    }
+
+    public func logLevel() throws(StartFailure) -> Logger.Level {
+        guard let text = values["log-level"]?.value else { return .info }
+        guard let level = Logger.Level(rawValue: text) else {
+            throw StartFailure(
+                .configuration,
+                "'\(text)' is not a log level: use \(Logger.Level.allCases.map(\.rawValue).joined(separator: ", "))")
+        }
+        return level
+    }
+
+    private func httpNames() throws(StartFailure) -> [String] {
+        guard let (text, source) = values["http-names"] else { return [] }
+        let names = text.split { $0 == "," || $0 == " " }.map(String.init)
+        for name in names where !name.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-._".contains($0)) }) {
+            throw StartFailure(
+                .configuration,
+                "\(source): '\(name)' is not a DNS name: write it without a port or a wildcard, such as limits.example.com"
+            )
+        }
+        return names
+    }
+
+    private func tlsFiles() throws(StartFailure) -> TLSFiles? {
+        guard values["tls-cert"] != nil || values["tls-key"] != nil || values["tls-ca"] != nil else { return nil }
+        return TLSFiles(
+            certificate: try required("tls-cert", "name the file with the node's certificate"),
+            key: try required("tls-key", "name the file with the certificate's private key"),
+            authority: values["tls-ca"]?.value)
+    }
+
+    /// The members that `--cluster` numbers; none if it only says where nodes are, or if the node joins a cluster.
+    private func members() throws(StartFailure) -> [Member] {
+        guard values["join"] == nil else {
+            guard values["size"] == nil else {
+                throw StartFailure(
+                    .configuration, "--size belongs to --cluster, for a new cluster: omit it for a node that joins one")
+            }
+            guard values["cluster"] == nil else {
+                throw StartFailure(
+                    .configuration,
+                    "--cluster lists the members of a new cluster, and --join names one of an existing cluster: keep one of them"
+                )
+            }
+            return []
+        }
+        let text = try required(
+            "cluster",
+            "list all members of a new cluster, such as 1=127.0.0.1:7101,2=127.0.0.1:7102,3=127.0.0.1:7103; to add "
+                + "this node to an existing one, name one of its members with --join")
+        if values["size"] != nil {
+            guard !isNumbered(text) else {
+                throw StartFailure(.configuration, "--cluster numbers the members already: omit --size")
+            }
+            return []
+        }
+        guard isNumbered(text) else {
+            throw StartFailure(
+                .configuration,
+                "--cluster '\(text)' does not say which nodes form the cluster: write each as NUMBER=HOST:PORT, or add "
+                    + "--size 3 for the nodes 1, 2 and 3")
+        }
+        return try Member.parse(list: text)
+    }
+
+    /// Whether a value of `--cluster` maps node numbers to addresses. A path may also contain '='.
+    private func isNumbered(_ text: String) -> Bool {
+        text.contains("=") && !text.hasPrefix("file:") && !text.hasPrefix("srv:")
+    }
+
+    /// Where to look for nodes whose addresses are not in the settings.
+    private func source() throws(StartFailure) -> NodeSource? {
+        guard let value = values["join"] ?? (values["size"] == nil ? nil : values["cluster"]) else { return nil }
+        do { return try NodeSource(parsing: value.value) } catch {
+            throw StartFailure(.configuration, "\(value.source): \(error)")
+        }
+    }
+
+    public func nodeOptions() throws(StartFailure) -> NodeOptions {
+        let node: UInt32 = try number(
+            "node", try required("node", "give this node its number in the cluster, such as --node 1"))
+        var options = try NodeOptions(
+            node: node, members: try members(),
+            address: try values["address"].map { value throws(StartFailure) in try Address(value.value) },
+            dataFolder: try required("data", "name the folder for this node's log"))
+        options.source = try source()
+        options.size = try values["size"].map { value throws(StartFailure) in try number("size", value.value) }
+        if let text = values["http"]?.value { options.http = try Address(text) }
+        options.httpNames = try httpNames()
+        if let text = values["resp"]?.value { options.resp = try Address(text) }
+        if let text = values["grpc"]?.value { options.grpc = try Address(text) }
+        if let text = values["clients"]?.value { options.clients = try Address(text) }
+        options.rulesFile = values["rules"]?.value
+        options.respPassword = values["resp-password"]?.value
+        options.token = values["token"]?.value
+        options.tls = try tlsFiles()
+        if let file = values["secret-file"]?.value { options.secrets = try readSecrets(file) }
+        options.tokensFile = values["tokens"]?.value
+        options.usesDatagrams = try flag("udp")
+        if let text = values["timescale"]?.value { options.timescale = try number("timescale", text) }
+        options.decisionLog = values["decision-log"]?.value
+        options.isInsecure = try flag("insecure")
+        try options.validate()
+        return options
+    }
+}

@@ -1,0 +1,96 @@
+import ArgumentParser
+import Basics
+import CommandLineSupport
+import Foundation
+import Logging
+import MillraceServer
+import NIOPosix
+import PeerSecurity
+import ServiceLifecycle
+
+/// `millrace dev`: a whole cluster in one process, to try things out.
+struct Dev: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract: "Run a whole cluster in this process, with data in a temporary folder.",
+        discussion: """
+            Node i answers Redis clients on port 6380+i, HTTP on 8080+i, Envoy (gRPC) on 9080+i and embedded clients on \
+            7200+i, all on 127.0.0.1; the nodes talk to each other on 7100+i. Ctrl-C stops it cleanly and removes the data.
+            """)
+
+    @Option(help: "How many nodes: 1, 3 or 5.")
+    var nodes = 3
+
+    @Option(help: ArgumentHelp("Rules to start with, YAML or JSON.", valueName: "file"))
+    var rules: String?
+
+    @Flag(help: "Encrypt everything with TLS, with certificates for this run only.")
+    var tls = false
+
+    @Option(help: "How much to log: trace, debug, info, notice, warning, error or critical.")
+    var logLevel: Logger.Level = .warning
+
+    @Option(help: .hidden)
+    var portOffset = 0
+
+    func validate() throws {
+        guard [1, 3, 5].contains(nodes) else {
+            throw ValidationError("--nodes \(nodes): a cluster has 1, 3 or 5 nodes (a majority must be able to agree)")
+        }
+    }
+
+    func run() async throws {
+        try await withExitCodes {
+            setUpLogging(logLevel)
+            let data = FileManager.default.temporaryDirectory.appendingPathComponent("millrace-dev-\(getpid())")
+            defer { try? FileManager.default.removeItem(at: data) }
+            let members = (1...nodes).map {
+                Member(id: UInt32($0), address: Address(host: "127.0.0.1", port: 7100 + portOffset + $0))
+            }
+            let secret = ClusterSecret.random()
+            let certificate = try tls ? ThrowawayFiles(in: data).files : nil
+            let all = try members.map { member in
+                var options = try NodeOptions(
+                    node: member.id, members: members, dataFolder: data.appendingPathComponent("\(member.id)").path)
+                if let certificate { options.tls = certificate } else { options.secrets = [secret] }
+                options.resp = Address(host: "127.0.0.1", port: 6380 + portOffset + Int(member.id))
+                options.http = Address(host: "127.0.0.1", port: 8080 + portOffset + Int(member.id))
+                options.grpc = Address(host: "127.0.0.1", port: 9080 + portOffset + Int(member.id))
+                options.clients = Address(host: "127.0.0.1", port: 7200 + portOffset + Int(member.id))
+                options.rulesFile = rules
+                return options
+            }
+            try await NodeProcess(nodes: all) { say(welcome(all)) }.run()
+        }
+    }
+
+    private func welcome(_ nodes: [NodeOptions]) -> String {
+        let resp = nodes.map { "\($0.resp!.port)" }
+        let http = nodes.map { "\($0.http!.port)" }
+        let grpc = nodes.map { "\($0.grpc!.port)" }
+        let clients = nodes.map { "\($0.clients!.port)" }
+        // With TLS, clients need to know who issued the certificate.
+        let authority = nodes[0].tls?.authority
+        let redis = authority.map { "redis-cli --tls --cacert \($0)" } ?? "redis-cli"
+        let curl = authority.map { "curl -s --cacert \($0) https://" } ?? "curl -s "
+        let (variable, scheme) = authority.map { ("MILLRACE_TLS_CA=\($0) ", "https://") } ?? ("", "")
+        return """
+
+            Millrace is up: \(nodes.count) node\(nodes.count == 1 ? "" : "s") on 127.0.0.1, \
+            Redis protocol on \(resp.joined(separator: ", ")), HTTP on \(http.joined(separator: ", ")), \
+            gRPC for Envoy on \(grpc.joined(separator: ", ")), embedded clients on \(clients.joined(separator: ", ")).
+
+            Try, in another terminal:
+
+              \(redis) -p \(resp[0]) CL.THROTTLE user:1 15 30 60      # 16 at once, then 30 a minute
+              \(redis) -p \(resp.last!) CL.THROTTLE user:1 15 30 60      # another node, the same bucket
+
+              echo '{"rules":[{"name":"api","rate":{"tokens":100,"per":"1s"},"burst":200}]}' > rules.json
+              \(variable)millrace rules apply -f rules.json --http \(scheme)127.0.0.1:\(http[0])
+              \(curl)127.0.0.1:\(http.last!)/v1/acquire -d '{"rule":"api","key":"user:42","cost":1}'
+
+              \(variable)millrace status --http \(scheme)127.0.0.1:\(http[0])
+
+            Ctrl-C stops it.
+            """
+    }
+}

@@ -1,0 +1,45 @@
+import LimiterCore
+import TerminalOutput
+
+/// The key that `millrace top` follows, and its latest state.
+struct Following: Sendable {
+    /// The `unknown` event of `GET /v1/events`.
+    struct Unknown: Decodable, Sendable {
+        var reason: String
+    }
+
+    let rule: String
+    let key: String
+    private(set) var news = "waiting for the nodes …"
+    /// The range and its owner; empty while they are not known.
+    private(set) var place = ""
+
+    init(rule: String, key: String) {
+        self.rule = rule
+        self.key = key
+    }
+
+    /// Reads a rule, a space and a key; nil if the text is not that.
+    init?(_ text: String) {
+        guard let space = text.firstIndex(of: " "), space > text.startIndex else { return nil }
+        self.init(rule: String(text[..<space]), key: String(text[space...].dropFirst()))
+    }
+
+    mutating func take(_ state: HotKey) {
+        news =
+            "\(Screen.count(Double(state.tokens))) of \(Screen.count(Double(state.limit))) tokens left, "
+            + "\(Screen.count(state.admittedPerSecond)) admitted/s; "
+            + "\(Screen.count(state.refusedPerSecond)) requests refused/s; holders: \(state.holders)"
+        place = " (range \(state.range), \(state.owner.map { "node \($0)" } ?? "no owner"))"
+    }
+
+    mutating func take(_ unknown: Unknown) { (news, place) = (unknown.reason.visible, "") }
+
+    var title: String { "following \(rule) \(key)".visible }
+
+    var query: String { "?rule=\(Following.percentEncoded(rule))&key=\(Following.percentEncoded(key))" }
+
+    private static func percentEncoded(_ text: String) -> String {
+        text.utf8.map { ($0 < 16 ? "%0" : "%") + String($0, radix: 16) }.joined()
+    }
+}

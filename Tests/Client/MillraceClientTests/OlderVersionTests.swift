@@ -1,0 +1,177 @@
+import Basics
+import Holders
+import LimiterCore
+import MillraceServer
+import NIOCore
+import NIOPosix
+import PeerTransport
+import Synchronization
+import TestSupport
+import Observations
+import Testing
+import Wire
+
+@testable import MillraceClient
+
+/// Clients and nodes of version 1 of their protocol, which knew neither rules that are tried nor recordings.
+@Suite(.inRealTime, .timeLimit(.minutes(5))) struct OlderVersionTests {
+    @Test("An older client stays connected when a rule is tried and somebody records")
+    func olderClient() async throws {
+        let api = try rule("api", 10, burst: 10)
+        try await TestCluster.with(nodes: 1, [api]) { cluster in
+            let old = try await OldClient.connect(to: cluster.addresses[0])
+            #expect(try await eventually { try old.rules() == ["api"] })
+            try await withClient(of: cluster) { client in
+                let next = try Rule(name: "next", limit: api.limit).trying(beside: "api")
+                try await cluster.put([api, next])
+                let isTold = try await eventually {
+                    _ = await cluster.nodes[0].record(.init(id: 1, sampled: .max))
+                    guard let directory = client.path.directory else { return false }
+                    return directory.isRecorded && directory.rules.contains { $0.rule.tries == "api" }
+                }
+                #expect(isTold)
+                // Messages arrive in order. So the old client has understood all of them if it knows this rule.
+                try await cluster.put([api, next, try rule("last", 1, burst: 1)])
+                #expect(try await eventually { try old.rules() == ["api", "last"] })
+            }
+            #expect(old.isConnected)
+            try await old.close()
+        }
+    }
+
+    @Test("A client speaks the older version to a node that knows no other one")
+    func olderNode() async throws {
+        let group = MultiThreadedEventLoopGroup.singleton
+        let node = try await ServerBootstrap(group: group)
+            .childChannelInitializer { channel in
+                channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(OldNode()) }
+            }
+            .bind(host: "127.0.0.1", port: 0).get()
+        let address = "127.0.0.1:\(node.localAddress!.port!)"
+        let client = try MillraceClient(.init(nodes: .list([address])), logger: quiet)
+        let running = Task { try await client.run() }
+        let isServed = try await eventually { client.path.directory?.rules.map(\.rule.name) == ["api"] }
+        #expect(isServed, "\(client.driver.trouble ?? "")")
+        running.cancel()
+        _ = await running.result
+        try await node.close()
+    }
+}
+
+/// The part of an old client that reads what its node sends.
+private final class OldClient: ChannelInboundHandler, Sendable {
+    typealias InboundIn = ByteBuffer
+
+    private struct State {
+        var decoder = FrameDecoder(maximumFrameBytes: 16 << 20)
+        var frames: [Frame] = []
+        var channel: (any Channel)?
+    }
+
+    private let state = Mutex(State())
+
+    static func connect(to address: String) async throws -> OldClient {
+        let (client, port) = (OldClient(), Int(address.split(separator: ":").last ?? "") ?? 0)
+        let channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+            .channelInitializer { $0.pipeline.addHandler(client) }
+            .connect(host: "127.0.0.1", port: port).get()
+        client.state.withLock { $0.channel = channel }
+        var writer = ByteWriter()
+        writer.write(raw: Array("MILLRACE".utf8))
+        writer.write(UInt16(1))
+        writer.write("old")
+        writer.write("")
+        var hello = ByteBuffer()
+        hello.append(.clientHello, body: writer.bytes)
+        try await channel.writeAndFlush(hello)
+        return client
+    }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        state.withLock { state in
+            unwrapInboundIn(data).withUnsafeReadableBytes { state.decoder.append($0) }
+            while let frame = try? state.decoder.next() { state.frames.append(frame) }
+        }
+    }
+
+    var isConnected: Bool { state.withLock { $0.channel?.isActive ?? false } }
+
+    func close() async throws { try await state.withLock { $0.channel }?.close() }
+
+    /// The names of the rules in the last message with rules. Throws if this client could not read everything so far.
+    func rules() throws -> [String] {
+        let frames = state.withLock { $0.frames }
+        guard let welcome = frames.first else { return [] }
+        guard welcome.kind == .clientWelcome, welcome.body.prefix(2) == [1, 0] else {
+            throw DecodingFailure("the node answered with \(welcome)")
+        }
+        return try frames.dropFirst().compactMap { try OldClient.rules(in: $0) }.last ?? []
+    }
+
+    /// Reads a message as version 1 did: nil if it has no rules.
+    private static func rules(in frame: Frame) throws -> [String]? {
+        guard frame.kind == .message else { throw DecodingFailure("a frame of kind \(frame.kind)") }
+        var reader = ByteReader(slice: frame.body)
+        let (format, kind) = (try reader.read(UInt8.self), try reader.read(UInt8.self))
+        guard format == 3, (64...68).contains(kind) else { throw DecodingFailure("a message of kind \(kind)") }
+        guard kind == 64 else { return nil }
+        // The node's process, the cluster, the secret, the drift, the version, and which part this is.
+        _ = try reader.read(rawCount: 12 + 8 + 16 + 8 + 8 + 4)
+        let names = try (0..<(try reader.read(UInt32.self))).map { _ in
+            // The version comes first. The limit, the longest wait and `onIsolation` follow the name.
+            _ = try reader.read(UInt64.self)
+            let name = try reader.readString()
+            _ = try reader.read(rawCount: 24 + 8 + 1)
+            let (_, _, reserve) = (try reader.readBool(), try reader.readBool(), try reader.read(UInt8.self))
+            guard reserve <= 99 else { throw DecodingFailure("\(name) reserves \(reserve) %") }
+            try skipOverrides(&reader)
+            for _ in 0..<(try reader.read(UInt32.self)) {
+                _ = try reader.read(rawCount: 8 + 24)
+                try skipOverrides(&reader)
+            }
+            return name
+        }
+        try reader.finish()
+        return names
+    }
+
+    private static func skipOverrides(_ reader: inout ByteReader) throws {
+        for _ in 0..<(try reader.read(UInt32.self)) {
+            _ = try reader.readString()
+            _ = try reader.read(rawCount: 24)
+        }
+    }
+}
+
+/// Welcomes clients of version 1, and sends them one rule. It refuses all others, as version 1 did.
+private final class OldNode: ChannelInboundHandler {
+    typealias InboundIn = ByteBuffer
+    typealias OutboundOut = ByteBuffer
+
+    private var decoder = FrameDecoder(maximumFrameBytes: 1 << 20)
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        unwrapInboundIn(data).withUnsafeReadableBytes { decoder.append($0) }
+        while let frame = try? decoder.next() {
+            guard frame.kind == .clientHello else { continue }
+            context.writeAndFlush(wrapOutboundOut(answer(to: frame.body)), promise: nil)
+        }
+    }
+
+    private func answer(to hello: ArraySlice<UInt8>) -> ByteBuffer {
+        var answer = ByteBuffer()
+        guard hello.dropFirst(8).prefix(2) == [1, 0] else {
+            answer.append(.refusal, body: Refusal(.otherVersion, "this node speaks version 1").encoded())
+            return answer
+        }
+        let node = Tenant(node: NodeID(1), incarnation: 1)
+        answer.append(
+            .clientWelcome, body: ClientWelcome(node: node.node, incarnation: node.incarnation, version: 1).encoded())
+        let rules = (try? rule("api", 10, burst: 10)).map { [VersionedRule(rule: $0, version: 1)] } ?? []
+        let message = ClientRules(
+            node: node, cluster: ClientRules.Cluster(id: 1, secretHigh: 2, secretLow: 3, rho: 500_000), version: 4,
+            part: 0, parts: 1, rules: rules)
+        answer.append(.message, body: ClientCodec.encode(.rules(message)))
+        return answer
+    }
+}

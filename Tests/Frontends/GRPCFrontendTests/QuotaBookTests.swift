@@ -1,0 +1,175 @@
+import Basics
+import FrontendTestSupport
+import GRPCMessages
+import LimiterCore
+import Quotas
+import SwiftProtobuf
+import TestSupport
+import Testing
+
+@testable import EnvoyRateLimit
+@testable import GRPCFrontend
+
+/// Which data planes get what when rules and streams change, and how many there can be.
+@Suite struct QuotaBookTests {
+    private static func bucket(_ number: UInt64, tokens: Int64 = 60) throws -> RequestedBucket {
+        RequestedBucket(
+            id: BucketID(high: number, low: number), range: RangeID(rawValue: 0),
+            limit: try Limit(tokens: tokens, per: 60_000_000_000, burst: tokens))
+    }
+
+    private static func report(_ user: String, _ target: DescriptorCheck.Target) -> QuotaReport {
+        QuotaReport(name: ["user": user], usage: QuotaUsage(denied: 1, isFirst: true), target: target)
+    }
+
+    private let stream = QuotaStreamID(rawValue: 1)
+    private let now = ClockTime(ns: 1_000_000_000_000)
+
+    private func allow(_ requests: [PendingRequest], in book: inout QuotaBook) -> [QuotaOrder] {
+        for request in requests {
+            book.decided(request.number, Decision(outcome: .allowed, limit: 60, remaining: 30), at: now)
+        }
+        return book.takeSteps().messages.map(\.order)
+    }
+
+    @Test func aChangedRuleHasAnotherBucket() throws {
+        var book = QuotaBook()
+        book.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
+        let old = book.takeSteps().requests
+        #expect(old.map(\.cost) == [30])
+        book.report(Self.report("a", .bucket(try Self.bucket(2, tokens: 6), key: [])), from: stream, at: now)
+        let new = book.takeSteps().requests
+        #expect(new.map(\.cost) == [3])
+        // The old bucket's answer comes too late.
+        #expect(allow(old, in: &book).isEmpty)
+        #expect(allow(new, in: &book) == [.assign(QuotaAssignment(tokens: 3, seconds: 60, isFirst: true))])
+        book.report(Self.report("a", .free), from: stream, at: now)
+        #expect(book.takeSteps().messages.map(\.order) == [.allowAll] && book.isEmpty)
+    }
+
+    @Test func aStreamThatEndsTakesItsSubscriptionsAlong() throws {
+        var book = QuotaBook()
+        for user in ["a", "b"] {
+            book.report(Self.report(user, .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
+        }
+        let requests = book.takeSteps().requests
+        #expect(requests.count == 1)
+        book.end(stream)
+        #expect(book.isEmpty && allow(requests, in: &book).isEmpty)
+        // It comes back, and the old answer does not count for it.
+        book.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
+        let next = book.takeSteps().requests
+        #expect(allow(requests, in: &book).isEmpty)
+        #expect(allow(next, in: &book).count == 1)
+    }
+
+    @Test func otherNodesHearOfTheDemand() throws {
+        var (book, other) = (QuotaBook(), QuotaBook())
+        let bucket = try Self.bucket(1)
+        for _ in 0..<2 { book.report(Self.report("a", .bucket(bucket, key: [])), from: stream, at: now) }
+        let taken = book.takeNotice()
+        let notice = try #require(taken)
+        // Nothing is known of a new data plane. So it counts as one that uses the limit: a request in a second.
+        #expect(notice == DemandNotice([.init(bucket: bucket.id, demand: 1)]))
+        #expect(book.takeNotice() == nil)
+        // A node without data planes for the bucket forgets this, and one with some asks for less.
+        let request = Self.report("b", .bucket(bucket, key: []))
+        other.hear(notice, from: NodeID(1), at: now)
+        other.report(request, from: stream, at: now)
+        let first = other.takeSteps().requests
+        #expect(first.map(\.cost) == [30])
+        other.hear(DemandNotice([.init(bucket: bucket.id, demand: 9)]), from: NodeID(1), at: now)
+        other.decided(first[0].number, Decision(outcome: .limited, limit: 60, resetAfter: 31_000_000_000), at: now)
+        // It has a tenth of the demand: 1 of the 15 that are half of what is left, and one for the beginning.
+        #expect(other.takeSteps().requests.map(\.cost) == [2])
+
+        book.end(stream)
+        #expect(book.takeNotice() == DemandNotice([.init(bucket: bucket.id, demand: 0)]))
+    }
+
+    @Test func figuresSayWhatDataPlanesGot() throws {
+        var book = QuotaBook()
+        book.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
+        _ = allow(book.takeSteps().requests, in: &book)
+        let report = QuotaReport(
+            name: ["user": "a"], usage: QuotaUsage(allowed: 20, denied: 4), target: .bucket(try Self.bucket(1), key: [])
+        )
+        book.report(report, from: stream, at: now + 5_000_000_000)
+        var expected = QuotaFigures()
+        (expected.subscriptions, expected.assignments, expected.tokens) = (1, 1, 30)
+        (expected.allowed, expected.denied) = (20, 5)
+        #expect(book.figures == expected)
+        book.end(stream)
+        #expect(book.figures.subscriptions == 0)
+    }
+
+    @Test func bucketsAreLookedAtFromTimeToTime() throws {
+        var book = QuotaBook()
+        let slow = RequestedBucket(
+            id: BucketID(high: 9, low: 9), range: RangeID(rawValue: 0),
+            limit: try Limit(tokens: 24, per: 86_400_000_000_000, burst: 24))
+        book.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
+        book.report(Self.report("b", .bucket(slow, key: [])), from: stream, at: now)
+        for request in book.takeSteps().requests {
+            book.decided(request.number, .unavailable(.isolated, limit: 60), at: now)
+        }
+        #expect(book.takeSteps().messages.count == 2)
+        // After some ticks, each is asked for again.
+        var costs: [Int64] = []
+        for tick in 1...40 {
+            book.proceed(at: now + Int64(tick) * QuotaBook.tickTime)
+            costs += book.takeSteps().requests.map(\.cost)
+        }
+        #expect(costs == [30, 12])
+    }
+
+    @Test func theNumberOfSubscriptionsIsLimited() throws {
+        var book = QuotaBook()
+        for i in 0..<QuotaBook.maximumSubscriptions {
+            book.report(Self.report("\(i)", .bucket(try Self.bucket(UInt64(i + 1)), key: [])), from: stream, at: now)
+        }
+        #expect(book.takeSteps().requests.count == QuotaBook.maximumSubscriptions)
+        let next = Self.report("next", .bucket(try Self.bucket(1), key: []))
+        book.report(next, from: stream, at: now)
+        #expect(book.takeSteps().messages.map(\.order) == [.abandon])
+        book.report(Self.report("0", .free), from: stream, at: now)
+        _ = book.takeSteps()
+        book.report(next, from: stream, at: now)
+        #expect(book.takeSteps().messages.isEmpty)
+    }
+
+    /// Reports with changed bytes, and any answers of the buckets, at any times.
+    @Test func changedReportsNeverTrap() throws {
+        let path = DecisionPath(capacity: 100, shards: 1) { [now] in now }
+        try TestServer.apply(TestServer.domain, to: path)
+        let directory = try #require(path.directory)
+        var message = RateLimitQuotaUsageReports()
+        message.bucketQuotaUsages = [["user": "1"], ["path": "/a"], ["blocked": "1"], ["user": "2"]].map { name in
+            var usage = RateLimitQuotaUsageReports.BucketQuotaUsage()
+            usage.bucketID.bucket = name
+            (usage.timeElapsed.seconds, usage.numRequestsAllowed, usage.numRequestsDenied) = (5, 1000, 3)
+            return usage
+        }
+        let valid = try message.serializedBytes() as [UInt8]
+        var (random, book, time, assignments) = (SplitMix64(seed: 1), QuotaBook(), now, 0)
+        for _ in FuzzRun("quota reports", usually: 2_000) {
+            var bytes = valid
+            random.change(&bytes)
+            time = time + random.within(0...10_000_000_000)
+            let stream = QuotaStreamID(rawValue: UInt64(random.below(3)))
+            for usage in (try? RateLimitQuotaUsageReports(readablePartOf: bytes))?.bucketQuotaUsages ?? [] {
+                book.report(QuotaReport(usage, domain: "web", in: directory), from: stream, at: time)
+            }
+            if random.chance(oneIn: 20) { book.end(stream) }
+            book.proceed(at: time)
+            let steps = book.takeSteps()
+            assignments += RateLimitQuotaResponse(steps.messages).bucketAction.count
+            for request in steps.requests {
+                let outcome: Decision.Outcome = [.allowed, .limited, .unavailable][random.below(3)]
+                let decision = Decision(outcome: outcome, limit: random.number(), resetAfter: random.number())
+                book.decided(request.number, decision, at: time)
+            }
+        }
+        #expect(assignments > 100)
+    }
+}

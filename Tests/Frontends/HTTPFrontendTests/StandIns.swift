@@ -1,0 +1,175 @@
+import AdminAPI
+import Basics
+import Descriptors
+import FrontendTestSupport
+import HTTPFrontend
+import LimiterCore
+import Observations
+import Slots
+import Synchronization
+
+/// Replaces the node, with all rules in memory.
+final class PlainControl: NodeControl {
+    struct State {
+        var readiness = Readiness.ready
+        var rules: [VersionedRule] = []
+        var index: UInt64 = 10
+        var failure: ControlError?
+        var changes: [PastRuleChange] = []
+        /// Calls of ``rollBack(to:prefix:by:)``.
+        var rollbacks: [String] = []
+        /// The members with their addresses. Changes are complete at once.
+        var members: [NodeID: Address] = [NodeID(1): Address(host: "10.0.0.1", port: 7101)]
+        /// The domains by their names.
+        var domains: [String: Domain] = [:]
+    }
+
+    let state = Mutex(State())
+    let slots = PlainSlots()
+    private let path: DecisionPath
+
+    init(path: DecisionPath) {
+        self.path = path
+        publish([])
+    }
+
+    private func publish(_ rules: [VersionedRule]) {
+        let domains = state.withLock { Array($0.domains.values) }
+        path.setDirectory(
+            RuleDirectory(
+                rules: rules, hash: KeyedHash(secret: (1, 2)), drift: DriftBound(partsPerBillion: 500_000),
+                index: DomainIndex(domains)))
+    }
+
+    var isReady: Readiness { state.withLock { $0.readiness } }
+
+    func clusterStatus() async -> ClusterStatus {
+        var status = ClusterStatus(node: 1, incarnation: 2, version: "0.1.0", health: "no leader \"yet\"")
+        status.term = 5
+        status.members = [.init(id: 1, address: "127.0.0.1:7101", role: "follower", reachable: true)]
+        status.ranges = [.init(id: 0, owner: 1, epoch: 3), .init(id: 1, owner: nil, epoch: 4)]
+        status.commitIndex = 17
+        status.clusterTimeMs = 42
+        return status
+    }
+
+    func members() async -> MemberList {
+        let members = state.withLock { $0.members }
+        return MemberList(
+            members: members.keys.sorted().map {
+                .init(id: Int($0.rawValue), address: "\(members[$0]!)", state: .joining, behind: 7)
+            }, leader: nil)
+    }
+
+    func changeMembers(add: [NodeID: Address], remove: [NodeID]) async throws(ControlError) {
+        let failure: ControlError? = state.withLock { state in
+            if let failure = state.failure { return failure }
+            state.members.merge(add) { $1 }
+            for node in remove { state.members[node] = nil }
+            return nil
+        }
+        if let failure { throw failure }
+    }
+
+    func transferLeadership(to target: NodeID?) async throws(ControlError) -> NodeID { target ?? NodeID(3) }
+
+    func backup() async throws(ControlError) -> [UInt8] {
+        if let failure = state.withLock({ $0.failure }) { throw failure }
+        return Array("a backup".utf8)
+    }
+
+    func rules() async -> [VersionedRule] { state.withLock { $0.rules } }
+
+    func catchUp() async -> Bool { isReady == .ready }
+
+    func ruleChanges() async -> [PastRuleChange] { state.withLock { $0.changes } }
+
+    func rollBack(to version: UInt64, prefix: String, by author: String) async throws(ControlError) -> UInt64 {
+        let result: Result<UInt64, ControlError> = state.withLock { state in
+            if let failure = state.failure { return .failure(failure) }
+            state.rollbacks.append("\(version) '\(prefix)' by '\(author)'")
+            state.index += 1
+            return .success(state.index)
+        }
+        return try result.get()
+    }
+
+    func apply(_ rules: [Rule], by author: String) async throws(ControlError) -> UInt64 {
+        let result: Result<(UInt64, [VersionedRule]), ControlError> = state.withLock { state in
+            if let failure = state.failure { return .failure(failure) }
+            state.index += 1
+            for rule in rules {
+                state.changes.insert(
+                    PastRuleChange(
+                        version: state.index, name: rule.name,
+                        origin: ChangeOrigin(author: author, wallTimeMs: 1_700_000_000_000),
+                        before: state.rules.first { $0.rule.name == rule.name }?.rule, after: rule), at: 0)
+                state.rules.removeAll { $0.rule.name == rule.name }
+                state.rules.append(VersionedRule(rule: rule, version: state.index))
+            }
+            return .success((state.index, state.rules))
+        }
+        let (index, all) = try result.get()
+        publish(all)
+        return index
+    }
+
+    func delete(rule name: String, by author: String) async throws(ControlError) -> Bool {
+        let result: Result<(Bool, [VersionedRule]), ControlError> = state.withLock { state in
+            if let failure = state.failure { return .failure(failure) }
+            let count = state.rules.count
+            state.rules.removeAll { $0.rule.name == name }
+            return .success((state.rules.count < count, state.rules))
+        }
+        let (wasThere, all) = try result.get()
+        publish(all)
+        return wasThere
+    }
+
+    func apply(_ domain: Domain, rules: [Rule], by author: String) async throws(ControlError) -> UInt64 {
+        state.withLock { $0.domains[domain.name] = domain }
+        return try await apply(rules, by: author)
+    }
+
+    func delete(domain name: String, by author: String) async throws(ControlError) -> Bool {
+        state.withLock { $0.domains.removeValue(forKey: name) != nil }
+    }
+
+    func hotKeys(rule: String?, top: Int) async -> [HotKey] {
+        [
+            HotKey(
+                key: "user:\"1\"", rule: rule ?? "any", tokens: 3, limit: 5, holders: top,
+                perSecond: (admitted: 1.5, refused: .infinity))
+        ]
+    }
+
+    func submit(_ request: SlotRequest, reply: @escaping @Sendable (SlotAnswer) -> Void) {
+        slots.submit(request, rules: state.withLock { $0.rules }, reply: reply)
+    }
+
+    func withdraw(_ slot: SlotID) { slots.withdraw(slot) }
+
+    func observe(following key: FollowedKey?) async -> [NodeObservation] {
+        var observation = NodeObservation(node: NodeID(1))
+        observation.keys = await hotKeys(rule: "api", top: 2).map { key in
+            var key = key
+            key.refusedPerSecond = 2
+            return key
+        }
+        observation.followed =
+            key.map {
+                [
+                    HotKey(
+                        key: $0.key, rule: $0.rule, tokens: 4, limit: 5, holders: 1,
+                        perSecond: (admitted: 1, refused: 0))
+                ]
+            } ?? []
+        return [observation]
+    }
+
+    func record(_ request: RecordingRequest) async -> [RecordingDesk.Part] {
+        [RecordingDesk.Part(node: NodeID(2), batch: Array("\(request.sampled)".utf8))]
+    }
+
+    func metricsText() async -> String { "# HELP millrace_up Whether the node runs.\nmillrace_up 1\n" }
+}

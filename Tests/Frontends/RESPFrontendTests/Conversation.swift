@@ -1,0 +1,53 @@
+import LimiterCore
+import RESPFrontend
+
+/// A session without a socket: text in, text out.
+struct Conversation: ~Copyable {
+    var session: Session
+    let node: TestNode
+    let totals = SharedCounts()
+    private var unread: [UInt8] = []
+
+    init(_ node: TestNode, _ options: RESPServer.Options = .init()) {
+        self.node = node
+        session = Session(
+            number: 7, clientID: 1, peer: "127.0.0.1:1", options: options, path: node.path, totals: totals)
+    }
+
+    /// Sends commands, separated by line breaks, and returns their replies. The limiter decides all requests at once.
+    mutating func send(_ text: String) -> String {
+        let isHolding = node.limiter.isHolding
+        feed(Array(text.split(separator: "\n").joined(separator: "\r\n").utf8) + [0x0d, 0x0a])
+        while !isHolding, !session.requests.isEmpty {
+            let requests = session.requests
+            session.requests = []
+            for request in requests { _ = session.decided(place(request), node.limiter.decide(request)) }
+            session.writeReplies()
+            feed([])
+        }
+        return take()
+    }
+
+    /// Adds input to what was not consumed.
+    mutating func feed(_ bytes: [UInt8]) {
+        unread += bytes
+        let offered = unread
+        let taken = offered.withUnsafeBytes { session.consume($0) }
+        unread.removeFirst(taken)
+    }
+
+    var unreadCount: Int { unread.count }
+
+    /// The replies since the last call, with `|` for line breaks.
+    mutating func take() -> String {
+        session.writeReplies()
+        let text = session.output.withBytes { String(decoding: $0, as: UTF8.self) }
+        session.output.removeAll()
+        return text.split(separator: "\r\n", omittingEmptySubsequences: false).dropLast().joined(separator: "|")
+    }
+
+    func place(_ request: PendingRequest) -> UInt32 {
+        precondition(request.number >> 32 == 7)
+        return UInt32(truncatingIfNeeded: request.number)
+    }
+}

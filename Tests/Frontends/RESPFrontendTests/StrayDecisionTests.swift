@@ -1,0 +1,113 @@
+import Basics
+import LimiterCore
+import RESPFrontend
+import Testing
+import TestSupport
+
+/// A client gets one reply for each command, even if the runtime repeats decisions or mixes them up.
+@Suite struct StrayDecisionTests {
+    /// A decision of a new owner that does not know the exact state of an empty bucket.
+    static func allowedLater(_ seconds: Int64) -> Decision {
+        Decision(
+            outcome: .allowed, limit: 5, remaining: 0, retryAfter: -1, resetAfter: 200_000_000_000,
+            dueIn: seconds * 1_000_000_000)
+    }
+
+    @Test func requestsAboveTheBurstAreAnsweredAtOnce() throws {
+        let node = try TestNode()
+        node.limiter.isHolding = true
+        var conversation = Conversation(node)
+        #expect(conversation.send("CL.THROTTLE k 4 1 40 6") == "")
+        let place = conversation.place(try #require(conversation.session.requests.first))
+        #expect(conversation.session.decided(place, Self.allowedLater(4)) == 0, "the reply is complete")
+        #expect(conversation.take() == "*5|:1|:5|:0|:-1|:200")
+        conversation.session.due(place)
+        #expect(conversation.send("PING") == "+PONG")
+    }
+
+    @Test func requestsForZeroTokensAreNeverDelayed() throws {
+        let node = try TestNode()
+        node.limiter.isHolding = true
+        var conversation = Conversation(node)
+        #expect(conversation.send("CL.THROTTLE k 4 1 3600 0\nPING") == "")
+        let place = conversation.place(try #require(conversation.session.requests.first))
+        #expect(conversation.session.decided(place, Self.allowedLater(360)) == 0)
+        #expect(conversation.take() == "*5|:0|:5|:0|:-1|:200|+PONG")
+    }
+
+    @Test func repeatedDecisionsAreCountedAndIgnored() throws {
+        let node = try TestNode()
+        node.limiter.isHolding = true
+        var conversation = Conversation(node)
+        #expect(conversation.send("CL.THROTTLE k 4 1 40\nPING") == "")
+        let place = conversation.place(try #require(conversation.session.requests.first))
+        #expect(conversation.session.decided(place, Self.allowedLater(4)) == 4_000_000_000)
+        #expect(conversation.session.decided(place, Self.allowedLater(0)) == 0)
+        #expect(conversation.session.decided(place &+ 1, Self.allowedLater(0)) == 0, "a PING waits there")
+        #expect(conversation.session.decided(place &- 1, Self.allowedLater(0)) == 0)
+        #expect(conversation.take() == "", "its turn has not come")
+        conversation.session.due(place)
+        conversation.session.due(place)
+        #expect(conversation.take() == "*5|:0|:5|:0|:-1|:200|+PONG")
+        #expect(conversation.session.counts[.strayDecisions] == 4)
+    }
+
+    /// Decisions with extreme numbers for requests that wait, are answered, or were never made.
+    @Test(arguments: 0..<20)
+    func anyDecisionsInAnyOrder(seed: UInt64) throws {
+        var random = SplitMix64(seed: seed)
+        let node = try TestNode()
+        node.limiter.isHolding = true
+        var options = RESPServer.Options()
+        options.maximumWaiting = 1 + random.below(40)
+        var conversation = Conversation(node, options)
+        let commands = [
+            "PING", "CL.THROTTLE a 4 1 40", "CL.THROTTLE a 4 1 40 0", "CL.THROTTLE a 4 1 40 6", "MR.ACQUIRE slow k",
+            "CL.THROTTLE a 0 1 1152921504 9223372036854775807", "MR.ACQUIRE api k 0", "NOPE", "ECHO x",
+        ]
+        var asked = 0
+        var replies = 0
+        var places: [UInt32] = [0]
+        var later: [UInt32] = []
+        func read(_ text: String) { replies += text.split(separator: "|").count { "*-+$".contains($0.first!) } }
+        for _ in 0..<3000 {
+            switch random.below(6) {
+            case 0...1 where asked < 1000:
+                asked += 1
+                read(conversation.send(commands[random.below(commands.count)]))
+                places += conversation.session.requests.map { UInt32(truncatingIfNeeded: $0.number) }
+                conversation.session.requests = []
+            case 2:
+                if !later.isEmpty { conversation.session.due(later.remove(at: random.below(later.count))) }
+            default:
+                let place = places[random.below(places.count)] &+ UInt32(random.below(3)) &- 1
+                if conversation.session.decided(place, Self.anyDecision(&random)) > 0 { later.append(place) }
+            }
+            read(conversation.take())
+        }
+        // In the end, the runtime decides everything. Each command must have one reply.
+        for _ in 0..<3000 where conversation.unreadCount > 0 || !conversation.session.isSettled {
+            places += conversation.session.requests.map { UInt32(truncatingIfNeeded: $0.number) }
+            conversation.session.requests = []
+            for place in places { _ = conversation.session.decided(place, Self.allowedLater(0)) }
+            for place in later { conversation.session.due(place) }
+            read(conversation.take())
+            conversation.feed([])
+        }
+        read(conversation.take())
+        #expect(replies == asked, "seed \(seed)")
+    }
+
+    static let extremes: [Int64] = [.min, .min + 1, -1, 0, 1, 999_999, 1_000_000_000, .max - 1, .max]
+
+    static func anyDecision(_ random: inout SplitMix64) -> Decision {
+        func number() -> Int64 { extremes[random.below(extremes.count)] }
+        var decision = Decision(
+            outcome: Decision.Outcome(rawValue: UInt8(random.below(3)))!, limit: number(), remaining: number(),
+            retryAfter: number(), resetAfter: number(), dueIn: number())
+        decision.cause = Decision.Cause(rawValue: UInt8(random.below(5)))!
+        decision.isIsolated = random.below(2) == 0
+        decision.isShadowed = random.below(2) == 0
+        return decision
+    }
+}

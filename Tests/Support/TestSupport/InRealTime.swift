@@ -1,0 +1,92 @@
+internal import Dispatch
+internal import Glibc
+internal import Synchronization
+public import Testing
+
+/// Runs a test after those that only compute, on a thread of its own. Use it for tests with sockets, processes or time
+/// limits.
+///
+/// All tests start at once and share as many threads as there are cores. Beside tests that compute, working connections
+/// would look dead. A test that blocks its thread would also hold up all others. Tests in real time mostly wait, so a
+/// few of them run together.
+public struct InRealTime: TestTrait, SuiteTrait, TestScoping {
+    public var isRecursive: Bool { true }
+
+    /// Ends when this process is nearly idle for the first time.
+    private static let computing = Task(executorPreference: OwnThread()) {
+        var before: clock_t
+        repeat {
+            before = clock()
+            usleep(200_000)
+        } while clock() - before > 40_000
+    }
+
+    /// A function waits for the other tests before its time limit begins. Each of its cases then gets a thread.
+    public func scopeProvider(for test: Test, testCase: Test.Case?) -> Self? { test.isSuite ? nil : self }
+
+    public func provideScope(
+        for test: Test, testCase: Test.Case?, performing function: @concurrent @Sendable () async throws -> Void
+    ) async throws {
+        await Self.computing.value
+        guard testCase != nil else { return try await function() }
+        await Turnstile.tests.enter()
+        defer { Turnstile.tests.leave() }
+        try await withoutActuallyEscaping(function) { function in
+            // Unstructured tasks of the test do not inherit the thread. But they inherit the priority, so they run
+            // first.
+            try await Task(executorPreference: OwnThread(), priority: .high) { try await function() }.value
+        }
+    }
+}
+
+extension Trait where Self == InRealTime {
+    /// ``InRealTime``.
+    public static var inRealTime: Self { Self() }
+}
+
+/// A serial queue. The system gives it a thread whenever it has work.
+private final class OwnThread: TaskExecutor {
+    private let queue = DispatchQueue(label: "a test in real time")
+
+    func enqueue(_ job: consuming ExecutorJob) {
+        let job = UnownedJob(job)
+        queue.async { job.runSynchronously(on: self.asUnownedTaskExecutor()) }
+    }
+}
+
+/// Lets a limited number of tests pass at a time, in the order in which they came.
+private final class Turnstile: Sendable {
+    static let tests = Turnstile(places: 8)
+
+    private struct State {
+        var free: Int
+        var waiting: [CheckedContinuation<Void, Never>] = []
+    }
+
+    private let state: Mutex<State>
+
+    init(places: Int) { state = Mutex(State(free: places)) }
+
+    func enter() async {
+        await withCheckedContinuation { continuation in
+            let isFree = state.withLock { state in
+                guard state.free == 0 else {
+                    state.free -= 1
+                    return true
+                }
+                state.waiting.append(continuation)
+                return false
+            }
+            if isFree { continuation.resume() }
+        }
+    }
+
+    func leave() {
+        let next = state.withLock { state -> CheckedContinuation<Void, Never>? in
+            guard state.waiting.isEmpty else { return state.waiting.removeFirst() }
+            state.free += 1
+            return nil
+        }
+        next?.resume()
+    }
+}

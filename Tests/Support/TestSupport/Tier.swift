@@ -1,0 +1,30 @@
+internal import Foundation
+public import Testing
+
+/// How much a test needs, and so which command runs it. The environment variable `MILLRACE_TESTS` names the tier.
+public enum Tier: String, CaseIterable, Sendable {
+    /// `swift test`: only Swift, loopback and temporary folders.
+    case quick
+    /// `.ci/system`: real clients, a browser, and networks that break.
+    case system
+    /// `.ci/long`: all inputs of the fuzzers, long faults, and the documented times on a release build.
+    case long
+
+    public static let current: Tier = {
+        guard let name = ProcessInfo.processInfo.environment["MILLRACE_TESTS"] else { return .quick }
+        guard let tier = Tier(rawValue: name) else {
+            fatalError("MILLRACE_TESTS is quick, system or long, not \(name)")
+        }
+        return tier
+    }()
+
+    public static var isLong: Bool { current == .long }
+}
+
+extension Trait where Self == ConditionTrait {
+    /// The test runs in the system tier, and in the long one. `.ci/system` finds it by a suite named `SystemTests`.
+    public static var system: Self { .enabled(if: Tier.current != .quick, "run .ci/system") }
+
+    /// The test runs only in the long tier.
+    public static var long: Self { .enabled(if: Tier.isLong, "run .ci/long") }
+}

@@ -1,0 +1,74 @@
+import Testing
+
+/// The folders of `Sources` say what a target may import (docs/decisions/0001-package.md).
+@Suite struct ImportTests {
+    /// For each group, the other groups that it may import.
+    private static let below: [Substring: Set<Substring>] = [
+        "Core": [],
+        "Cluster": ["Core"],
+        "Platform": ["Core"],
+        "Client": ["Core", "Cluster", "Platform"],
+        "Frontends": ["Core", "Cluster", "Platform"],
+        "Server": ["Core", "Cluster", "Platform", "Frontends"],
+    ]
+    private static let deciding: Set<Substring> = ["Core", "Cluster"]
+    private static let standardLibrary: Set<Substring> = ["Builtin", "Swift", "Synchronization"]
+
+    private static let groups = Dictionary(SourceFile.ofProduct.map { ($0.target, $0.group) }) { first, _ in first }
+    private static let imports = Dictionary(SourceFile.ofProduct.map { ($0.target, Set($0.imports)) }) { $0.union($1) }
+
+    /// These targets, and all modules that they import directly or through others.
+    private static func closure(of targets: Substring...) -> Set<Substring> {
+        var (found, next): (Set<Substring>, [Substring]) = ([], targets)
+        while let module = next.popLast() {
+            if found.insert(module).inserted { next += imports[module] ?? [] }
+        }
+        return found
+    }
+
+    @Test func groupsImportOnlyThoseBelowThem() throws {
+        #expect(Set(Self.groups.values) == Set(Self.below.keys))
+        for (target, modules) in Self.imports {
+            let own = try #require(Self.groups[target])
+            for module in modules.subtracting(Self.standardLibrary) {
+                guard let group = Self.groups[module] else {
+                    #expect(!Self.deciding.contains(own), "\(target) decides, and imports \(module)")
+                    continue
+                }
+                #expect(group == own || Self.below[own]?.contains(group) == true, "\(target) imports \(module)")
+            }
+        }
+    }
+
+    @Test func noFrontEndImportsAnother() {
+        let frontEnds = Set(Self.groups.keys.filter { $0.hasSuffix("Frontend") })
+        #expect(frontEnds.count == 3)
+        for target in frontEnds { #expect(Self.closure(of: target).intersection(frontEnds) == [target]) }
+    }
+
+    private static let client = closure(of: "MillraceThrottled", "MillraceOutgoing", "MillraceHummingbird")
+
+    @Test func anApplicationBuildsOnlyWhatTheClientNeeds() {
+        let ours = Self.client.filter { Self.groups[$0] != nil && Self.groups[$0] != "Client" }
+        #expect(ours == ["Basics", "Discovery", "Holders", "LimiterCore", "Slots", "SystemTime", "Wire"])
+    }
+
+    /// The tests run on Linux with Glibc, where the compiler would not notice.
+    @Test func theClientImportsTheCLibraryOfEachPlatform() {
+        let files = SourceFile.ofProduct.filter { Self.client.contains($0.target) && $0.imports.contains("Glibc") }
+        #expect(!files.isEmpty)
+        for file in files { #expect(Set(file.imports).isSuperset(of: ["Darwin", "Musl"]), "\(file.path)") }
+    }
+
+    @Test func decidingCodeReadsNoClockAndDrawsNoChance() {
+        let forbidden = [
+            "Date()", "ContinuousClock", "SuspendingClock", ".random(", "UUID()", "SystemRandomNumberGenerator",
+            "Task {", " async ",
+        ]
+        for file in SourceFile.ofProduct where Self.deciding.contains(file.group) {
+            for line in file.lines where forbidden.contains(where: line.has) {
+                #expect(line.isComment, "\(file.path): \(line)")
+            }
+        }
+    }
+}
