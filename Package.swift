@@ -161,7 +161,7 @@ let testTargets: [Target] = [
     tests("Platform/SystemTimeTests", "SystemTime"),
     tests("Platform/FrontendBudgetTests", "FrontendBudget", nioEmbedded),
     tests("Platform/PeerTransportTests", "PeerSecurity", nioEmbedded),
-    tests("Platform/PeerSecurityTests", "PeerSecurity", cryptoExtras),
+    tests("Platform/PeerSecurityTests", "PeerSecurity", cryptoExtras, nioEmbedded),
     tests("Platform/WriteAheadLogTests", "WriteAheadLog"),
     tests(
         "Client/MillraceClientTests", "CAllocationCount", "MillraceClient", "MillraceServer", inMemoryTracing,

@@ -14,7 +14,7 @@ public struct AccessToken: Hashable, Sendable {
     /// The length of the random part of a secret, in bytes.
     private static let secretBytes = 32
     /// The first characters of each secret, so that people and scanners recognise one that has leaked.
-    private static let secretPrefix = "millrace-token-"
+    package static let secretPrefix = "millrace-token-"
 
     init(name: String, hash: [UInt8], scopes: [Scope]) {
         self.name = name

@@ -1,3 +1,5 @@
+package import GRPCMessages
+
 /// Why a call fails, as gRPC reports it to the client.
 package struct CallFailure: Error, Equatable {
     /// The codes of gRPC that Millrace uses. It never sends UNKNOWN, since Envoy would let the request pass.
@@ -15,8 +17,19 @@ package struct CallFailure: Error, Equatable {
     package var code: Code
     /// What is wrong, and what to do.
     package var message: String
+    /// Whether the visitor of a proxy can cause it. Envoy lets a request pass if its call fails, so such a failure
+    /// is answered with ``refusal`` instead.
+    package var isCausedByVisitor = false
 
-    package init(_ code: Code, _ message: String) {
+    /// The answer OVER_LIMIT, without the statuses of descriptors.
+    package static var refusal: RateLimitResponse {
+        var response = RateLimitResponse()
+        response.overallCode = .overLimit
+        return response
+    }
+
+    package init(_ code: Code, _ message: String, isCausedByVisitor: Bool = false) {
+        self.isCausedByVisitor = isCausedByVisitor
         self.code = code
         self.message = message
     }

@@ -6,7 +6,7 @@ import SwiftProtobuf
 /// How a request's descriptors find their limits.
 extension DescriptorCheck {
     /// The maximum number of descriptors in a request.
-    static let maximumDescriptors = 64
+    static let maximumDescriptors = 256
 
     /// Finds the limits of all descriptors of a request. Throws if it is invalid.
     static func checks(for request: RateLimitRequest, in directory: RuleDirectory) throws(CallFailure) -> [Self] {
@@ -16,7 +16,8 @@ extension DescriptorCheck {
         guard (1...maximumDescriptors).contains(request.descriptors.count) else {
             throw CallFailure(
                 .invalidArgument,
-                "\(request.descriptors.count) descriptors: send 1 to \(maximumDescriptors) in a request")
+                "\(request.descriptors.count) descriptors: send 1 to \(maximumDescriptors) in a request",
+                isCausedByVisitor: !request.descriptors.isEmpty)
         }
         let hits = Int64(max(1, request.hitsAddend))
         guard !request.domain.hasTooManyMarks, let tree = directory.domain(named: request.domain) else {

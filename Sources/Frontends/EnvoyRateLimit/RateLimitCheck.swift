@@ -160,12 +160,12 @@ package struct RateLimitCheck: Sendable {
         return try service.answer(response, keeping: gathering, from: address, until: now + time).encoded
     }
 
-    /// The answer to Envoy. Throws if a limit could not be decided: then nothing is used.
+    /// The answer to Envoy. Throws if a limit could not be decided, and no other one refuses: then nothing is used.
     mutating func finish(on path: DecisionPath, now: ClockTime) throws(CallFailure) -> RateLimitResponse {
         let undecided = descriptors.first { $0.decision?.outcome == .unavailable }?.decision
         let isAdmitted = undecided == nil && !isRefused
         if !isAdmitted || reserving == nil { gathering?.finish(isAdmitted: isAdmitted, on: path, now: now) }
-        if let undecided { throw CallFailure(undecided.cause) }
+        if let undecided, !isRefusedByDecided { throw CallFailure(undecided.cause) }
         var response = RateLimitResponse()
         response.overallCode = isAdmitted ? .ok : .overLimit
         response.statuses = descriptors.map { $0.status(isCharged: isAdmitted) }
@@ -176,6 +176,16 @@ package struct RateLimitCheck: Sendable {
     package func giveUp(on path: DecisionPath, now: ClockTime) { gathering?.giveUp(on: path, now: now) }
 
     private var isRefused: Bool { gathering?.isRefusedAtOnce == true || RateLimitCheck.isOver(descriptors) }
+
+    /// Whether the request is refused whatever the limits say that could not be decided.
+    private var isRefusedByDecided: Bool {
+        RateLimitCheck.isOver(
+            descriptors.map { check in
+                var check = check
+                if check.decision?.outcome == .unavailable { check.decision = nil }
+                return check
+            })
+    }
 
     /// Whether a request as a whole is over the limit. Quotas refuse it only if all of them are exhausted.
     private static func isOver(_ descriptors: [DescriptorCheck]) -> Bool {
@@ -195,6 +205,7 @@ extension CallFailure {
             case .notUpgraded: "some nodes run an older version, which cannot do this: upgrade all nodes"
             case .starting: "this node does not know the rules yet: wait until it is ready, or ask another node"
             }
-        self.init(.unavailable, reason)
+        // A flood of new keys fills the queue.
+        self.init(.unavailable, reason, isCausedByVisitor: cause == .overloaded)
     }
 }

@@ -18,7 +18,7 @@ package struct RateLimitService {
 
     /// Decides a request from the node's table if that is possible. With `isCharge`, it reports what was used already.
     package mutating func start(_ message: [UInt8], isCharge: Bool = false) throws(CallFailure) -> Step {
-        let request = try RateLimitRequest(message: message)
+        let request = try RateLimitRequest(anyTextIn: message)
         return try start(RateLimitCheck(request, in: currentDirectory()), isCharge: isCharge)
     }
 

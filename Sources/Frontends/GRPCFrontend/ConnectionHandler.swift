@@ -52,7 +52,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
         init(_ method: Method, timeout: TimeAmount?) {
             self.method = method
             self.timeout = timeout
-            messages = MessageReader(maximumBytes: method.maximumMessageBytes, splits: method == .streamQuotas)
+            messages = method.reader
         }
 
         /// The memory that this call currently uses, in bytes.
@@ -109,6 +109,9 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     /// The maximum number of bytes that wait until a data plane reads its assignments. These repeat the names in its
     /// report.
     static let maximumUnreadBytes = 4 * MessageReader.maximumReportBytes
+    /// While a connection holds more bytes than this, long rate limit requests are refused. Otherwise visitors could
+    /// make the node close their proxy's connection for lack of memory.
+    static let crowdedBytes = 8 << 20
     /// The memory that an open stream needs here and in the HTTP/2 handler, in bytes.
     static let streamBytes = 1 << 10
     /// How often watchers of the node's health are served.
@@ -325,6 +328,9 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
         guard var call = calls.removeValue(forKey: stream) else { return }
         call.messages.append(data)
         call.isInputEnded = isLast
+        if call.method == .shouldRateLimit, heldBytes > ConnectionHandler.crowdedBytes {
+            call.messages.maximumBytes = MessageReader.maximumMessageBytes
+        }
         do throws(CallFailure) {
             while let message = try call.messages.next() {
                 // Most calls end here.
@@ -332,7 +338,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
             }
             if isLast { try checkEnd(of: call) }
         } catch {
-            write(stream, .end(error, hasHead: call.hasHead))
+            fail(call, error, on: stream)
             return close(call)
         }
         keep(call, on: stream)
@@ -351,7 +357,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
 
     private func end(_ stream: HTTP2StreamID, _ failure: CallFailure) {
         guard let call = calls.removeValue(forKey: stream) else { return }
-        write(stream, .end(failure, hasHead: call.hasHead))
+        fail(call, failure, on: stream)
         close(call)
     }
 
@@ -477,7 +483,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
         close(call)
         switch result {
         case .success(let response): respond(response, on: stream)
-        case .failure(let failure): write(stream, .end(failure, hasHead: call.hasHead))
+        case .failure(let failure): fail(call, failure, on: stream)
         }
     }
 
@@ -513,6 +519,14 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
         write(stream, .head)
         write(stream, .message(message))
         write(stream, .end)
+    }
+
+    private func fail(_ call: Call, _ failure: CallFailure, on stream: HTTP2StreamID) {
+        guard call.method == .shouldRateLimit, failure.isCausedByVisitor else {
+            return write(stream, .end(failure, hasHead: call.hasHead))
+        }
+        logger.debug("refused without a decision", metadata: ["reason": "\(failure.message)"])
+        respond(CallFailure.refusal.encoded, on: stream)
     }
 
     /// Sends one of several messages.

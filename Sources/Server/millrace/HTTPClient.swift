@@ -65,6 +65,7 @@ struct HTTPClient {
         silentSeconds: Int64? = nil, _ body: (AsyncHTTPClient.HTTPClient) async throws -> Result
     ) async throws -> Result {
         var tls = TLSConfiguration.makeClientConfiguration()
+        tls.minimumTLSVersion = .tlsv12
         if let authority { tls.trustRoots = .file(authority) }
         var configuration = AsyncHTTPClient.HTTPClient.Configuration(
             tlsConfiguration: tls,

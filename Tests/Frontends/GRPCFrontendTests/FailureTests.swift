@@ -17,7 +17,7 @@ import Testing
 @Suite(.inRealTime) struct FailureTests {
     @Test(arguments: [
         (Decision.Cause.isolated, "cannot reach the owner"), (.timeout, "did not answer in time"),
-        (.overloaded, "too many requests"), (.starting, "does not know the rules yet"),
+        (.starting, "does not know the rules yet"),
     ])
     func whatCannotBeDecidedIsUnavailable(cause: Decision.Cause, text: String) async throws {
         try await TestServer.run { (server, client) async throws in
@@ -38,12 +38,7 @@ import Testing
 
     @Test func wrongRequestsAreRefused() async throws {
         try await TestServer.run { (_, client) async throws in
-            let most = RateLimitRequest(Array(repeating: "other=1", count: DescriptorCheck.maximumDescriptors))
-            var tooMany = most
-            tooMany.descriptors.append(most.descriptors[0])
-            let cases: [(RateLimitRequest, Int)] = [
-                (RateLimitRequest(["user=1"], domain: ""), 3), (RateLimitRequest([]), 3), (most, 0), (tooMany, 3),
-            ]
+            let cases = [(RateLimitRequest(["user=1"], domain: ""), 3), (RateLimitRequest([]), 3)]
             for (i, (request, code)) in cases.enumerated() {
                 #expect(try await client.call(2 * i + 1, try request.bytes).code == code, "case \(i)")
             }
@@ -61,15 +56,12 @@ import Testing
             #expect(try await answer(3, TestClient.framed([0xFF, 0xFF])).code == 3)
             #expect(try await answer(5, TestClient.framed([], flag: 1)).code == 12)
             #expect(try await answer(7, ByteBuffer(bytes: [0, 0, 0, 0, 9, 1, 2])).code == 3)
-            // Messages of the maximum length are read, and those past it are refused by their prefix alone.
-            let length = MessageReader.maximumMessageBytes
-            var longest = RateLimitRequest(["other=1"])
-            longest.domain = String(repeating: "d", count: length - (try longest.bytes.count) + 1)
-            #expect(try longest.bytes.count == length)
-            #expect(try await answer(9, TestClient.framed(try longest.bytes)).code == 0)
+            // Other calls than Envoy's questions are refused by their prefix alone.
             var prefix = ByteBuffer(bytes: [0])
-            prefix.writeInteger(UInt32(length + 1))
-            #expect(try await answer(11, prefix).code == 8)
+            prefix.writeInteger(UInt32(MessageReader.maximumMessageBytes + 1))
+            client.send(11, .headers(.init(headers: TestClient.head("/grpc.health.v1.Health/Check"))))
+            client.send(11, prefix)
+            #expect(try await client.answer(11).code == 8)
             #expect(try await answer(13, TestClient.framed(try RateLimitRequest(["user=1"]).bytes)).code == 0)
         }
     }

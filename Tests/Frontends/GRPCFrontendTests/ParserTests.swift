@@ -43,7 +43,7 @@ import Testing
         let fields: [[UInt8]] = [[0x0A, 2, 7, 7], [0x12, 3, 7, 7, 7], [0x12, 0]]
         let bytes = [fields.flatMap { $0 }, [9]].flatMap { Array(ByteBuffer(message: $0).readableBytesView) }
         func parts(_ bytes: [UInt8], size: Int, maximum: Int = 5) throws -> [[UInt8]] {
-            var reader = MessageReader(maximumBytes: maximum, splits: true)
+            var reader = MessageReader(maximumBytes: maximum, overlong: .splits)
             var found: [[UInt8]] = []
             for start in stride(from: 0, to: bytes.count, by: size) {
                 reader.append(ByteBuffer(bytes: bytes[start..<min(bytes.count, start + size)]))

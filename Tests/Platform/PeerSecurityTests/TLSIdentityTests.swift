@@ -1,4 +1,7 @@
 import Foundation
+import NIOCore
+import NIOEmbedded
+import NIOSSL
 import Testing
 
 @testable import PeerSecurity
@@ -25,6 +28,27 @@ final class TLSIdentityTests {
         TLSFiles(
             certificate: try write("cert", made.certificate), key: try write("key", made.key),
             authority: try write("ca", authority.pem))
+    }
+
+    @Test("The application ports need TLS 1.2 or later", arguments: [TLSVersion.tlsv1, .tlsv11, .tlsv12, .tlsv13])
+    func versions(version: TLSVersion) throws {
+        let identity = try TLSIdentity(files(authority.make()))
+        var trust = TLSConfiguration.makeClientConfiguration()
+        trust.certificateVerification = .none
+        (trust.minimumTLSVersion, trust.maximumTLSVersion) = (version, version)
+        for prepare in [identity.prepare, identity.prepareHTTP2] {
+            let handler = try NIOSSLClientHandler(context: NIOSSLContext(configuration: trust), serverHostname: nil)
+            let (client, server) = (EmbeddedChannel(handler: handler), EmbeddedChannel())
+            try prepare(server)
+            let address = try SocketAddress(ipAddress: "127.0.0.1", port: 1)
+            for channel in [server, client] { channel.connect(to: address, promise: nil) }
+            client.writeAndFlush(ByteBuffer(string: "PING"), promise: nil)
+            for (from, to) in repeatElement([(client, server), (server, client)], count: 4).joined() {
+                while let bytes = try from.readOutbound(as: ByteBuffer.self) { _ = try? to.writeInbound(bytes) }
+            }
+            let received = try server.readInbound(as: ByteBuffer.self).map { String(buffer: $0) }
+            #expect(received == ([.tlsv12, .tlsv13].contains(version) ? "PING" : nil))
+        }
     }
 
     @Test("What cannot be used is refused, and the message names the file")

@@ -4,12 +4,24 @@ import NIOCore
 /// Takes the messages out of the data of a call. Each has a prefix of five bytes: whether it is compressed, and its
 /// length.
 struct MessageReader {
+    /// What happens to a message that is longer than the maximum.
+    enum Overlong {
+        /// The call fails as soon as the prefix has arrived.
+        case fails
+        /// The message is returned as several, each with some of its fields. An Envoy reports all its buckets at once,
+        /// and forgets one only when it is told to. So it would never recover from a refused report.
+        case splits
+        /// The message is dropped as it arrives, and the call fails at its end. An earlier answer would make Envoy
+        /// cancel the call, and too many cancellations end a connection.
+        case skips
+    }
+
     private var input = ByteBuffer()
-    private let maximumBytes: Int
+    var maximumBytes: Int
     /// Whether the input's storage has other bytes, too: earlier messages, or the rest of a read from the socket.
     private var hasSurplus = false
-    private let splits: Bool
-    /// How many bytes of a message that is read in parts have not been returned yet.
+    private let overlong: Overlong
+    /// How many bytes of a message that is read in parts or skipped are still to come.
     private var unread = 0
     /// The total length of the last message returned, in bytes.
     private(set) var lastLength = 0
@@ -17,14 +29,13 @@ struct MessageReader {
     static let prefixBytes = 5
     /// The maximum length of most messages, in bytes.
     static let maximumMessageBytes = 64 << 10
-    /// The maximum length of a part of a report to the quota service, in bytes.
+    /// The maximum length of a rate limit request, and of a part of a report to the quota service, in bytes. Envoy
+    /// copies up to 60 KiB of a visitor's header fields into each descriptor.
     static let maximumReportBytes = 1 << 20
 
-    /// With `splits`, a longer message is returned as several, each with some of its fields. An Envoy reports all its
-    /// buckets at once, and forgets one only when it is told to. So it would never recover from a refused report.
-    init(maximumBytes: Int = maximumMessageBytes, splits: Bool = false) {
+    init(maximumBytes: Int = maximumMessageBytes, overlong: Overlong = .fails) {
         self.maximumBytes = maximumBytes
-        self.splits = splits
+        self.overlong = overlong
     }
 
     /// Whether a message has begun and is not complete.
@@ -53,16 +64,12 @@ struct MessageReader {
         }
         guard let length = input.getInteger(at: input.readerIndex + 1, as: UInt32.self) else { return nil }
         lastLength = Int(length)
-        if splits, length > maximumBytes {
+        if overlong != .fails, length > maximumBytes {
             input.moveReaderIndex(forwardBy: MessageReader.prefixBytes)
             unread = lastLength
             return try nextPart()
         }
-        guard length <= maximumBytes else {
-            throw CallFailure(
-                .resourceExhausted,
-                "the message has \(length) bytes, but the maximum is \(maximumBytes)")
-        }
+        guard length <= maximumBytes else { throw tooLong }
         guard input.readableBytes >= MessageReader.prefixBytes + Int(length) else { return nil }
         input.moveReaderIndex(forwardBy: MessageReader.prefixBytes)
         hasSurplus = true
@@ -76,8 +83,21 @@ struct MessageReader {
         input = input.readableBytes == 0 ? ByteBuffer() : ByteBuffer(bytes: input.readableBytesView)
     }
 
+    private var tooLong: CallFailure {
+        CallFailure(
+            .resourceExhausted, "the message has \(lastLength) bytes, but the maximum is \(maximumBytes)",
+            isCausedByVisitor: true)
+    }
+
     /// The next fields of a long message that are complete; nil if there are none.
     private mutating func nextPart() throws(CallFailure) -> ByteBuffer? {
+        guard overlong == .splits else {
+            let skipped = min(unread, input.readableBytes)
+            input.moveReaderIndex(forwardBy: skipped)
+            (unread, hasSurplus) = (unread - skipped, true)
+            if unread == 0 { throw tooLong }
+            return nil
+        }
         var length = 0
         while length < unread, let field = try lengthOfField(at: input.readerIndex + length) {
             guard field <= unread - length else {

@@ -34,9 +34,13 @@ enum Method: CaseIterable {
     /// Whether a call may have any number of messages. It ends when the client has sent the last one.
     var takesManyMessages: Bool { self == .streamQuotas || self == .reflect || self == .reflectAlpha }
 
-    /// The maximum length of a message, in bytes.
-    var maximumMessageBytes: Int {
-        self == .streamQuotas ? MessageReader.maximumReportBytes : MessageReader.maximumMessageBytes
+    /// A reader for the messages of one call.
+    var reader: MessageReader {
+        switch self {
+        case .shouldRateLimit: MessageReader(maximumBytes: MessageReader.maximumReportBytes, overlong: .skips)
+        case .streamQuotas: MessageReader(maximumBytes: MessageReader.maximumReportBytes, overlong: .splits)
+        default: MessageReader()
+        }
     }
 
     /// Whether callers need a token. Health and reflection reveal no secrets.

@@ -1,4 +1,5 @@
 public import AccessTokens
+import Basics
 public import FrontendBudget
 import HTTPTypes
 import HummingbirdCore
@@ -99,7 +100,7 @@ public final class HTTPServer: Service {
             gubernator: GubernatorRoutes(acquirer: acquirer, control: control),
             slots: SlotRoutes(handler: control), events: EventRoutes(control: control),
             recording: RecordRoute(control: control), access: configuration.access,
-            isLoopback: ["localhost", "::1"].contains(configuration.host) || configuration.host.hasPrefix("127."),
+            isLoopback: Address(host: configuration.host, port: configuration.port).isLoopback,
             names: Set((configuration.names + [configuration.host]).map { $0.lowercased() }))
     }
 

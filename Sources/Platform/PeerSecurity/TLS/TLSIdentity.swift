@@ -139,6 +139,7 @@ public final class TLSIdentity: Sendable {
         let sources = chain.map { NIOSSLCertificateSource.certificate($0) }
         var accepting = TLSConfiguration.makeServerConfiguration(
             certificateChain: sources, privateKey: .privateKey(key))
+        accepting.minimumTLSVersion = .tlsv12
         accepting.shutdownTimeout = shutdownTimeout
         do {
             var http2 = accepting

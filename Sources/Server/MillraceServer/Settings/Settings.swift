@@ -1,3 +1,4 @@
+import AccessTokens
 import Basics
 import Discovery
 import Foundation
@@ -20,19 +21,63 @@ public struct Settings: Sendable {
         "log-level",
         "decision-log",
     ]
+    /// The settings that keep callers out. A template that leaves one of them empty must not open the node.
+    private static let guards = ["resp-password", "token", "tokens", "secret-file", "tls-cert", "tls-key", "tls-ca"]
     private static let maximumBytes = 1 << 20
 
-    /// Reads the settings of a file, if there is one, and then the `MILLRACE_*` environment variables.
-    public init(configFile: String?, environment: [String: String]) throws(StartFailure) {
+    /// What the operator should know about the settings.
+    public private(set) var warnings: [String] = []
+
+    /// Reads the settings of a file, if there is one, then the environment, and then the flags that were given.
+    ///
+    /// A setting's variable is `MILLRACE_NAME`, or `MILLRACE_SERVE_NAME`, which only a node reads.
+    public init(
+        configFile: String?, environment: [String: String], flags: [String: String?] = [:]
+    ) throws(StartFailure) {
         if let file = configFile ?? environment["MILLRACE_CONFIG"] { try read(file) }
-        for name in environment.keys.sorted() where name.hasPrefix("MILLRACE_") && name != "MILLRACE_CONFIG" {
-            let key = name.dropFirst("MILLRACE_".count).lowercased().replacingOccurrences(of: "_", with: "-")
-            guard Settings.names.contains(key) else {
+        let own = environment.keys.sorted().filter { $0.hasPrefix("MILLRACE_SERVE_") }
+        let shared = environment.keys.sorted().filter { $0.hasPrefix("MILLRACE_") && !own.contains($0) }
+        for variable in shared + own where !Settings.ofCommands.contains(variable) && variable != "MILLRACE_CONFIG" {
+            let name = variable.trimmingPrefix("MILLRACE_").trimmingPrefix("SERVE_").lowercased()
+                .replacing("_", with: "-")
+            guard Settings.names.contains(name) else {
                 throw StartFailure(
-                    .configuration, "the environment variable \(name) is not known: \(Settings.suggestion(for: key))")
+                    .configuration,
+                    "the environment variable \(variable) is not known: \(Settings.suggestion(for: name))")
             }
-            values[key] = (environment[name]!, "environment variable \(name)")
+            values[name] = (environment[variable]!, "environment variable \(variable)")
         }
+        for case (let name, let value?) in flags {
+            precondition(Settings.names.contains(name), "no setting is called \(name)")
+            values[name] = (value, "--\(name)")
+        }
+        readVariablesOfCommands(environment)
+    }
+
+    /// The variables with which the other commands reach a node. Operators export them in the shell that starts one.
+    private static let ofCommands = ["MILLRACE_TOKEN", "MILLRACE_TLS_CA"]
+
+    /// Takes these variables as deprecated names of `token` and `tls-ca`, unless they are meant for the other commands.
+    private mutating func readVariablesOfCommands(_ environment: [String: String]) {
+        // A token of a token file would lose its scopes, and work after it was revoked. But a node that has no other
+        // way to check its callers must not end up open.
+        if let token = environment["MILLRACE_TOKEN"],
+            !token.hasPrefix(AccessToken.secretPrefix) || values["tokens"] == nil && values["token"] == nil
+        {
+            takeDeprecated("token", token, from: "MILLRACE_TOKEN")
+        }
+        if let file = environment["MILLRACE_TLS_CA"], values["tls-cert"] != nil, values["secret-file"] == nil {
+            takeDeprecated("tls-ca", file, from: "MILLRACE_TLS_CA")
+        }
+    }
+
+    private mutating func takeDeprecated(_ name: String, _ value: String, from variable: String) {
+        let own = variable.replacing("MILLRACE_", with: "MILLRACE_SERVE_")
+        // Like every variable, it overrides only the file.
+        if let source = values[name]?.source, source == "--\(name)" || source.hasSuffix(own) { return }
+        values[name] = (value, "environment variable \(variable)")
+        warnings.append(
+            "--\(name) comes from \(variable), which is meant for the other commands: set \(own) instead, or unset it")
     }
 
     private mutating func read(_ file: String) throws(StartFailure) {
@@ -51,6 +96,7 @@ public struct Settings: Sendable {
         guard let mapping = root.mapping else {
             throw StartFailure(.configuration, "\(file):1: write one 'name: value' a line")
         }
+        var seen: Set<String> = []
         for (key, value) in mapping {
             let name = key.string ?? ""
             let place = "\(file):\(key.mark?.line ?? 1)"
@@ -58,23 +104,22 @@ public struct Settings: Sendable {
                 throw StartFailure(
                     .configuration, "\(place): '\(name)' is not a setting: \(Settings.suggestion(for: name))")
             }
-            guard values[name] == nil else {
+            guard seen.insert(name).inserted else {
                 throw StartFailure(.configuration, "\(place): '\(name)' is set twice: keep one")
             }
             guard let scalar = value.scalar?.string else {
                 throw StartFailure(.configuration, "\(place): '\(name)' takes one value")
             }
-            values[name] = (scalar, place)
+            if value.null == nil {
+                values[name] = (scalar, place)
+            } else if Settings.guards.contains(name) {
+                throw StartFailure(
+                    .configuration, "\(place): '\(name)' has no value: give it one, or remove the line to do without")
+            }
         }
     }
 
     private static func suggestion(for name: String) -> String { "the settings are \(names.joined(separator: ", "))" }
-
-    /// Sets a value from the command line, if there is one.
-    public mutating func set(_ name: String, _ value: String?) {
-        precondition(Settings.names.contains(name), "no setting is called \(name)")
-        if let value { values[name] = (value, "--\(name)") }
-    }
 
     private func flag(_ name: String) throws(StartFailure) -> Bool {
         guard let (text, source) = values[name] else { return false }
@@ -200,6 +245,10 @@ public struct Settings: Sendable {
         if let text = values["timescale"]?.value { options.timescale = try number("timescale", text) }
         options.decisionLog = values["decision-log"]?.value
         options.isInsecure = try flag("insecure")
+        for name in ["token", "resp-password"] {
+            guard let (text, source) = values[name], text.isEmpty else { continue }
+            throw StartFailure(.configuration, "\(source): '\(name)' is empty: give it a value, or remove it")
+        }
         try options.validate()
         return options
     }

@@ -111,35 +111,42 @@ struct Serve: AsyncParsableCommand {
     @Option(help: ArgumentHelp("Log every admission to this file (for tests).", valueName: "file", visibility: .hidden))
     var decisionLog: String?
 
+    private var flags: [String: String?] {
+        [
+            "node": node.map(String.init),
+            "cluster": cluster,
+            "size": size.map(String.init),
+            "join": join,
+            "address": address,
+            "data": data,
+            "http": http,
+            "http-names": httpNames,
+            "resp": resp,
+            "grpc": grpc,
+            "clients": clients,
+            "rules": rules,
+            "resp-password": respPassword,
+            "token": token,
+            "secret-file": secretFile,
+            "tokens": tokens,
+            "tls-cert": tlsCert,
+            "tls-key": tlsKey,
+            "tls-ca": tlsCa,
+            "insecure": insecure ? "true" : nil,
+            "timescale": timescale.map(String.init),
+            "udp": udp ? "true" : nil,
+            "log-level": logLevel,
+            "decision-log": decisionLog,
+        ]
+    }
+
     func run() async throws {
         try await withExitCodes {
-            var settings = try Settings(configFile: config, environment: ProcessInfo.processInfo.environment)
-            settings.set("node", node.map(String.init))
-            settings.set("cluster", cluster)
-            settings.set("size", size.map(String.init))
-            settings.set("join", join)
-            settings.set("address", address)
-            settings.set("data", data)
-            settings.set("http", http)
-            settings.set("http-names", httpNames)
-            settings.set("resp", resp)
-            settings.set("grpc", grpc)
-            settings.set("clients", clients)
-            settings.set("rules", rules)
-            settings.set("resp-password", respPassword)
-            settings.set("token", token)
-            settings.set("secret-file", secretFile)
-            settings.set("tokens", tokens)
-            settings.set("tls-cert", tlsCert)
-            settings.set("tls-key", tlsKey)
-            settings.set("tls-ca", tlsCa)
-            settings.set("insecure", insecure ? "true" : nil)
-            settings.set("timescale", timescale.map(String.init))
-            settings.set("udp", udp ? "true" : nil)
-            settings.set("log-level", logLevel)
-            settings.set("decision-log", decisionLog)
+            let settings = try Settings(
+                configFile: config, environment: ProcessInfo.processInfo.environment, flags: flags)
             let options = try settings.nodeOptions()
             setUpLogging(try settings.logLevel())
+            for warning in settings.warnings { Logger(label: "millrace").warning("\(warning)") }
             try await NodeProcess(nodes: [options]) {}.run()
         }
     }
