@@ -1,11 +1,12 @@
 import Foundation
+import TestSupport
 import Testing
 
 extension SystemTests {
     /// schemathesis reads `/openapi.json`, sends what it allows and what it does not, and compares the answers with it.
     @Suite(.timeLimit(.minutes(10)))
     struct OpenAPITests {
-        @Test("A node does what its description says")
+        @Test("A node does what its description says", .long)
         func description() throws {
             let program = try Tool.path("schemathesis")
             try ClusterHarness.run(nodes: 3) { cluster in

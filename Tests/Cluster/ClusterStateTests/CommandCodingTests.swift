@@ -52,7 +52,7 @@ struct CommandCodingTests {
             taken += 1
             if try Command(decoding: command.encoded()) != command { Issue.record("\(bytes)") }
         }
-        #expect(taken > 500)
+        #expect(taken > FuzzRun.share(of: 500))
     }
 
     @Test("The error for a newer format or kind says to upgrade; for an older format it says what to do instead")

@@ -2,6 +2,7 @@ import Basics
 @testable import ClusterState
 import LimiterCore
 import Raft
+import TestSupport
 import Testing
 
 /// Which changes of a rule make new buckets, and what refuses a change.
@@ -172,7 +173,8 @@ struct RuleVersionTests {
         #expect(state.rules.map(\.version) == [3] && state.rules[0].previous.map(\.version) == [1])
     }
 
-    @Test("All rules can be deleted at once; one more can be deleted when the buckets of the others have refilled")
+    @Test(
+        "All rules can be deleted at once; one more can be deleted when the buckets of the others have refilled", .long)
     func maximumDeletedRules() throws {
         var state = ReplicatedState()
         let names = (0..<DeletedRules.maximumCount).map { "r\($0)" }
@@ -206,7 +208,7 @@ struct RuleVersionTests {
         #expect(state.rules == before)
     }
 
-    @Test("The maximum number of rules, and one more")
+    @Test("The maximum number of rules, and one more", .long)
     func maximumRules() {
         var state = ReplicatedState()
         let most = (0..<RuleDirectory.maximumRules).map { RuleChange.put(rule("r\($0)")) }

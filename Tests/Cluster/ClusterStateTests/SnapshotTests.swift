@@ -20,7 +20,9 @@ struct SnapshotTests {
         return play(&writer, entries: entries).snapshot()
     }
 
-    @Test("A restored state has the same bytes, and behaves the same from then on", arguments: 0..<8)
+    @Test(
+        "A restored state has the same bytes, and behaves the same from then on",
+        arguments: Tier.sample(0..<8, first: 2))
     func restored(block: Int) throws {
         for seed in (block * 10)..<(block * 10 + 10) {
             let length = LogIndex(20 + 30 * (seed % 10))
@@ -89,7 +91,7 @@ struct SnapshotTests {
             generator.change(&bytes)
             if (try? unreadable(bytes)) != nil { taken += 1 }
         }
-        #expect(taken > 10)
+        #expect(taken > FuzzRun.share(of: 10))
     }
 
     @Test("A state that is newer than its snapshot claims is refused")

@@ -47,6 +47,6 @@ import Testing
             valid += 1
             _ = DescriptorTree(domain).match([.init(key: "user", value: "1"), .init(key: "path", value: "/a")])
         }
-        #expect(valid > 100)
+        #expect(valid > FuzzRun.share(of: 100))
     }
 }

@@ -98,7 +98,7 @@ import Testing
             }
             if batch.bytes != changed { Issue.record("\(changed)") }
         }
-        #expect(refused > 1_000)
+        #expect(refused > FuzzRun.share(of: 1_000))
         #expect(throws: (any Error).self) { try RecordedBatch(decoding: bytes + [0]) }
     }
 }

@@ -3,6 +3,7 @@ import ClusterState
 import LimiterCore
 import NodeRuntime
 import Simulator
+import TestSupport
 import Testing
 
 /// What a crash of its owner costs a bucket (design, section 3), as callers see it.
@@ -20,7 +21,7 @@ import Testing
         var limit: Limit
     }
 
-    @Test(arguments: [24, 25] as [UInt64], [false, true])
+    @Test(arguments: Tier.sample([24, 25] as [UInt64]), [false, true])
     func aCrashCostsTheSlackAndAHorizon(seed: UInt64, isLeader: Bool) throws {
         let rules = try Self.limits.enumerated().map { i, terms in
             let limit = try Limit(tokens: terms.tokens, per: terms.seconds * second, burst: terms.burst)

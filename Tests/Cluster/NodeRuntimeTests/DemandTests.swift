@@ -2,6 +2,7 @@ import Holders
 import LimiterCore
 import NodeRuntime
 import Simulator
+import TestSupport
 import Testing
 
 /// The second half of the promise: under steady over-demand without faults, at least 0.98 of what an ideal bucket
@@ -41,7 +42,7 @@ import Testing
         ),
     ]
 
-    @Test(arguments: kinds)
+    @Test(arguments: Tier.sample(kinds, first: 2))
     func everythingAnIdealBucketWouldAdmit(_ kind: Kind) throws {
         let rule = try Rule(
             name: "r", limit: limit(kind.tokens, per: kind.period, burst: kind.burst), exact: kind.exact)
@@ -115,7 +116,7 @@ import Testing
 
     /// If a bucket refills slowly, no holder gets an allowance. Otherwise one holder would keep the tokens that another
     /// one asks for.
-    @Test(arguments: [81, 82, 83, 84, 85, 86] as [UInt64], [4, 12] as [Int64])
+    @Test(arguments: Tier.sample([81, 82, 83, 84, 85, 86] as [UInt64]), [4, 12] as [Int64])
     func fewTokensAreNotStranded(seed: UInt64, burst: Int64) throws {
         let rule = try Rule(name: "few", limit: limit(2, per: 3_600 * second, burst: burst))
         let cluster = cluster(seed: seed, [rule])

@@ -2,6 +2,7 @@ import ClusterState
 import LimiterCore
 import NodeRuntime
 import Simulator
+import TestSupport
 import Testing
 
 /// Embedded clients in virtual time, with the library's own value. The promise covers nodes and clients together.
@@ -63,7 +64,7 @@ import Testing
         Kind(name: "sixty clients", tokens: 2_000, burst: 500, clients: 60, perSecond: 50, seconds: 2),
     ]
 
-    @Test(arguments: kinds)
+    @Test(arguments: Tier.sample(kinds))
     func clientsUseWhatAnIdealBucketWouldAdmit(_ kind: Kind) throws {
         let rule = try Rule(name: "r", limit: limit(kind.tokens, per: kind.period, burst: kind.burst))
         let cluster = cluster(seed: 5, clients: kind.clients, [rule])
@@ -99,7 +100,7 @@ import Testing
     }
 
     /// Clients die with allowances, restart and pause. Nodes crash, hang and are cut off.
-    @Test(arguments: [1] as [UInt64])
+    @Test(.long, arguments: [1] as [UInt64])
     func thePromiseHoldsWhileClientsAndNodesFail(seed: UInt64) throws {
         let rules = [
             try Rule(name: "fast", limit: limit(1_000, burst: 300)),

@@ -4,6 +4,7 @@ import LimiterCore
 import NodeRuntime
 import Raft
 import Simulator
+import TestSupport
 import Testing
 
 @Suite struct FailoverTests {
@@ -32,7 +33,7 @@ import Testing
         return keys
     }
 
-    @Test(arguments: [21, 22, 23] as [UInt64], [false, true])
+    @Test(arguments: Tier.sample([21, 22, 23] as [UInt64]), [false, true])
     func aDeadOwnersKeysAreServedAgain(seed: UInt64, isLeader: Bool) throws {
         let cluster = cluster(seed: seed, try FailoverTests.rules())
         let victim = isLeader ? cluster.leader! : (cluster.leader! + 1) % 3
@@ -53,7 +54,7 @@ import Testing
     }
 
     /// If only the process dies, its machine refuses connections. Then nobody waits for the detection time.
-    @Test(arguments: 101...110 as ClosedRange<UInt64>, [false, true])
+    @Test(arguments: Tier.sample(101...110 as ClosedRange<UInt64>), [false, true])
     func anEndedProcessIsReplacedAtOnce(seed: UInt64, isLeader: Bool) throws {
         let cluster = cluster(seed: seed, try FailoverTests.rules())
         let victim = isLeader ? cluster.leader! : (cluster.leader! + 1) % 3
@@ -72,7 +73,7 @@ import Testing
 
     /// A cut and a crash leave no majority, so nobody is served. After the repair there has to be an election, and the
     /// dead node's ranges need new owners.
-    @Test(arguments: 1...10 as ClosedRange<UInt64>)
+    @Test(arguments: Tier.sample(1...10 as ClosedRange<UInt64>))
     func everybodyIsServedSoonAfterARepairWithADeadNode(seed: UInt64) throws {
         let cluster = cluster(seed: seed, [try Rule(name: "r", limit: limit(1_000, burst: 1_000))])
         cluster.keepsDecisions = true
@@ -102,7 +103,7 @@ import Testing
 
     /// What the log had reserved for a bucket counts as used after a crash: a tenth of the burst, and what a horizon
     /// refills (design, section 3).
-    @Test(arguments: [24, 25, 26] as [UInt64])
+    @Test(arguments: Tier.sample([24, 25, 26] as [UInt64]))
     func aCrashCostsABucketATenthOfItsBurst(seed: UInt64) throws {
         let burst: Int64 = 200
         let cluster = cluster(seed: seed, [try Rule(name: "daily", limit: limit(1, burst: burst))])
@@ -125,7 +126,7 @@ import Testing
 
     /// An owner that is cut off from the log but not from the holders may continue to grant for a while. Together with
     /// its successor, it never admits too much.
-    @Test(arguments: [31, 32] as [UInt64])
+    @Test(arguments: Tier.sample([31, 32] as [UInt64]))
     func zombieOwnerAndItsSuccessorKeepThePromiseTogether(seed: UInt64) throws {
         let cluster = cluster(seed: seed, try FailoverTests.rules()) {
             $0.conditions.rho = 20_000_000
@@ -164,7 +165,7 @@ import Testing
     }
 
     /// Only a leader can assign ranges. If it stopped at once, its keys would have to wait for the next leader.
-    @Test(arguments: 45...48 as ClosedRange<UInt64>)
+    @Test(arguments: Tier.sample(45...48 as ClosedRange<UInt64>))
     func aLeaderSeesItsRangesInUseElsewhereBeforeItStops(seed: UInt64) throws {
         let cluster = cluster(seed: seed, try FailoverTests.rules())
         let leader = cluster.leader!
@@ -189,7 +190,7 @@ import Testing
     }
 
     /// Nothing planned pauses a key for longer than 100 ms, beyond the key's own interval.
-    @Test(arguments: 80...85 as ClosedRange<UInt64>, [false, true])
+    @Test(arguments: Tier.sample(80...85 as ClosedRange<UInt64>), [false, true])
     func aRemovedNodeGivesItsRangesAwayFirst(seed: UInt64, isLeader: Bool) throws {
         let cluster = cluster(seed: seed, try FailoverTests.rules())
         let victim = isLeader ? cluster.leader! : (cluster.leader! + 1) % 3
@@ -236,7 +237,7 @@ import Testing
 
     /// A stopping node never gets back a range that it has returned, whichever message reaches the leader first. No
     /// token is lost.
-    @Test(arguments: 60...71 as ClosedRange<UInt64>)
+    @Test(arguments: Tier.sample(60...71 as ClosedRange<UInt64>))
     func drainedRangesDoNotComeBack(seed: UInt64) throws {
         let daily = try Rule(name: "daily", limit: limit(100, per: 86_400 * second, burst: 100))
         let cluster = cluster(seed: seed, [daily])
@@ -315,7 +316,7 @@ import Testing
 
     /// When its owner dies, a slow and drained key loses the tokens of the outage and one reserved stretch. That also
     /// holds if the owner comes back at once, with a clock that knows nothing of the time before.
-    @Test(arguments: [51, 52] as [UInt64], [3_600 * second, 20 * millisecond, 300 * millisecond])
+    @Test(arguments: Tier.sample([51, 52] as [UInt64]), [3_600 * second, 20 * millisecond, 300 * millisecond])
     func aDrainedSlowKeyLosesLittle(seed: UInt64, restart: Int64) throws {
         let slow = try Rule(name: "slow", limit: limit(60, per: 60 * second, burst: 30))
         let cluster = cluster(seed: seed, [slow])

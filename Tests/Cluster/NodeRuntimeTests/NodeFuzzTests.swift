@@ -151,6 +151,6 @@ import TestSupport
                 #expect(decision?.isAllowed == true, "seed \(seed): node \(node + 1) does not serve a new key")
             }
         }
-        #expect(taken > 450, "too few of the changed messages pass the checks")
+        #expect(taken > FuzzRun.share(of: 450), "too few of the changed messages pass the checks")
     }
 }

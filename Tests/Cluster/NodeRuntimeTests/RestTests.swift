@@ -3,6 +3,7 @@ import LimiterCore
 import NodeRuntime
 import Raft
 import Simulator
+import TestSupport
 import Testing
 
 /// An idle node counts several ticks at once.
@@ -33,7 +34,7 @@ import Testing
         #expect(cluster.run(atMost: second) { $0.resting == $0.living })
     }
 
-    @Test(arguments: 1...5 as ClosedRange<UInt64>, [false, true])
+    @Test(arguments: Tier.sample(1...5 as ClosedRange<UInt64>), [false, true])
     func restingNodesReplaceASilentOneInTime(seed: UInt64, isLeader: Bool) throws {
         let cluster = try restingCluster(seed: seed)
         let victim = isLeader ? cluster.leader! : (cluster.leader! + 1) % 3
@@ -45,7 +46,7 @@ import Testing
         #expect(isReplaced)
     }
 
-    @Test(arguments: 1...5 as ClosedRange<UInt64>)
+    @Test(arguments: Tier.sample(1...5 as ClosedRange<UInt64>))
     func followersOfASilentLeaderStopRestingBeforeAnyElection(seed: UInt64) throws {
         let cluster = try restingCluster(seed: seed)
         cluster.crash(cluster.leader!, parts: 0)

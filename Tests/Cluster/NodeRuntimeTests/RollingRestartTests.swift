@@ -3,6 +3,7 @@ import ClusterState
 import LimiterCore
 import NodeRuntime
 import Simulator
+import TestSupport
 import Testing
 
 /// What drained keys notice while their ranges go to other nodes and come back.
@@ -34,7 +35,7 @@ struct RollingRestartTests {
 
     @Test(
         "No slow key pauses for more than 100 ms while one of five nodes takes the lead and leaves",
-        arguments: 1...2 as ClosedRange<UInt64>)
+        arguments: Tier.sample(1...2 as ClosedRange<UInt64>))
     func leaderLeaves(seed: UInt64) throws {
         let cluster = cluster(seed: seed, nodes: 5, [try Rule(name: "r", limit: limit(2, burst: 120))])
         let leaver = (cluster.leader! + 1) % 5

@@ -1,6 +1,7 @@
 import LimiterCore
 import NodeRuntime
 import Simulator
+import TestSupport
 import Testing
 
 /// Costs that are known only afterwards: what a reservation left, charges, and tokens that are given back.
@@ -12,7 +13,9 @@ import Testing
             seed: seed, [try Rule(name: "llm", limit: limit(tokens, per: period, burst: tokens))])
     }
 
-    @Test("What a reservation did not use can be used at any node within a second, and once", arguments: 0..<6)
+    @Test(
+        "What a reservation did not use can be used at any node within a second, and once",
+        arguments: Tier.sample(0..<6))
     func reservationsLeaveTokens(seed: UInt64) throws {
         let cluster = try cluster(seed: seed)
         let at = Int(seed % 3)

@@ -3,6 +3,7 @@ import LimiterCore
 import NodeRuntime
 import Simulator
 import Slots
+import TestSupport
 import Testing
 
 /// Requests in progress: whole clusters whose callers take slots, work and give them back.
@@ -90,7 +91,9 @@ import Testing
         }
     }
 
-    @Test("A leader dies: those at work keep their slots, and free ones are granted within 1.2 s", arguments: 0..<5)
+    @Test(
+        "A leader dies: those at work keep their slots, and free ones are granted within 1.2 s",
+        arguments: Tier.sample(0..<5))
     func leaderDies(seed: UInt64) throws {
         let cluster = try cluster(seed: 10 + seed, slots: 4, lease: 5 * second)
         let leader = cluster.leader!

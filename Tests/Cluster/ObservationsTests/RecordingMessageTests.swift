@@ -16,6 +16,6 @@ import Testing
             taken += 1
             if message.bytes != bytes { Issue.record("\(bytes)") }
         }
-        #expect(taken > 100)
+        #expect(taken > FuzzRun.share(of: 100))
     }
 }

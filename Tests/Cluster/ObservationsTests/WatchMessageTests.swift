@@ -54,7 +54,7 @@ import Testing
             watch.receive(message, from: NodeID(2), now: ClockTime(ns: 0))
             _ = ClusterTraffic(watch.look(following: nil, now: ClockTime(ns: 0)))
         }
-        #expect(refused > 1_000)
+        #expect(refused > FuzzRun.share(of: 1_000))
     }
 
     @Test("A text at its limit is kept, and a longer one is cut between two characters")

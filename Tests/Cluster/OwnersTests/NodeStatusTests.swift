@@ -62,6 +62,6 @@ import TestSupport
             taken += 1
             if NodeStatus(decoding: status.encoded()) != status { Issue.record("\(bytes)") }
         }
-        #expect(taken > 100)
+        #expect(taken > FuzzRun.share(of: 100))
     }
 }

@@ -51,6 +51,6 @@ import Testing
                 _ = division.bought(remaining: 5, at: now)
             }
         }
-        #expect(accepted > 100)
+        #expect(accepted > FuzzRun.share(of: 100))
     }
 }

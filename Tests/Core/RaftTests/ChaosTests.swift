@@ -1,11 +1,12 @@
 import Basics
+import TestSupport
 import Testing
 
 /// Checks the properties of the paper's figure 3 under all faults that its section 2 allows.
 struct ChaosTests {
     @Test(
         "Safety at every step, progress after healing",
-        arguments: [3, 5], [(true, true), (true, false), (false, true), (false, false)])
+        arguments: Tier.sample([3, 5]), Tier.sample([(true, true), (true, false), (false, true), (false, false)]))
     func sweep(size: Int, switches: (preVote: Bool, checkQuorum: Bool)) {
         let seen = sweep(
             seeds: 1...40,
@@ -20,7 +21,7 @@ struct ChaosTests {
 
     @Test(
         "The same while members change, and disks are emptied or replaced by older copies; also after an upgrade",
-        arguments: [3, 5], [false, true])
+        arguments: Tier.sample([3, 5]), Tier.sample([false, true]))
     func members(size: Int, isUpgraded: Bool) {
         var seen: [Chaos.Event: Int] = [:]
         for (preVote, checkQuorum) in [(true, true), (true, false), (false, true), (false, false)] {

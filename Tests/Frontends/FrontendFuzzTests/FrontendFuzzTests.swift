@@ -42,7 +42,7 @@ import Testing
             }
             #expect(nodes.cluster.problems().isEmpty, "seed \(seed): \(nodes.cluster.problems())")
         }
-        #expect(decisions > 1_000, "too few of the changed requests reach a node")
+        #expect(decisions > FuzzRun.share(of: 1_000), "too few of the changed requests reach a node")
     }
 }
 

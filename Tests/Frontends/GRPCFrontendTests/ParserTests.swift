@@ -92,9 +92,12 @@ import Testing
             for request in requests {
                 check.answer(Int(request.number), .unavailable(.timeout, limit: request.bucket.burst), nil)
             }
-            if (try? check.finish(on: path, now: path.clock())) != nil { Issue.record("answered: \(bytes)") }
+            // Only another limit that refuses can decide it.
+            if let answer = try? check.finish(on: path, now: path.clock()) {
+                #expect(answer.overallCode == .overLimit, "\(bytes)")
+            }
         }
-        #expect(valid > 300)
+        #expect(valid > FuzzRun.share(of: 300))
     }
 
     @Test func changedTimeoutsAndPrefixesNeverTrap() {
@@ -112,7 +115,7 @@ import Testing
                 while (try? reader.next()) != nil { messages += 1 }
             }
         }
-        #expect(valid > 100 && messages > 100)
+        #expect(valid > FuzzRun.share(of: 100) && messages > FuzzRun.share(of: 100))
     }
 
     @Test func changedReflectionRequestsNeverTrap() {
@@ -127,7 +130,7 @@ import Testing
             _ = Reflection.answer(changed)
             valid += 1
         }
-        #expect(valid > 100)
+        #expect(valid > FuzzRun.share(of: 100))
     }
 }
 

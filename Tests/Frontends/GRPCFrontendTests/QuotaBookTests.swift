@@ -123,7 +123,7 @@ import Testing
         #expect(costs == [30, 12])
     }
 
-    @Test func theNumberOfSubscriptionsIsLimited() throws {
+    @Test(.long) func theNumberOfSubscriptionsIsLimited() throws {
         var book = QuotaBook()
         for i in 0..<QuotaBook.maximumSubscriptions {
             book.report(Self.report("\(i)", .bucket(try Self.bucket(UInt64(i + 1)), key: [])), from: stream, at: now)
@@ -170,6 +170,6 @@ import Testing
                 book.decided(request.number, decision, at: time)
             }
         }
-        #expect(assignments > 100)
+        #expect(assignments > FuzzRun.share(of: 100))
     }
 }

@@ -153,6 +153,6 @@ import Testing
             if (try? limiter.reserve(bytes, from: "", at: service)) != nil { valid += 1 }
             if (try? service.commit(bytes)) != nil { Issue.record("committed: \(bytes)") }
         }
-        #expect(valid > 10)
+        #expect(valid > FuzzRun.share(of: 10))
     }
 }

@@ -82,7 +82,7 @@ import Testing
         #expect(try await verdicts(message) { $0.handler.fail(.isolated) } == refused)
     }
 
-    @Test func manyLongRequestsAtOnceDoNotEndTheConnection() async throws {
+    @Test(.long) func manyLongRequestsAtOnceDoNotEndTheConnection() async throws {
         let message = TestClient.framed(try request(ofLength: MessageReader.maximumReportBytes))
         try await TestServer.run { (_, client) async throws in
             // Together they exceed the memory of all front ends.

@@ -206,7 +206,7 @@ import TestSupport
                 if !(0...bytes.count).contains(error.offset) { Issue.record("\(bytes)") }
             }
         }
-        #expect(valid > 100)
+        #expect(valid > FuzzRun.share(of: 100))
     }
 
     /// Some of the words join the character before or after them, so that a separator is part of a longer character.
@@ -221,6 +221,6 @@ import TestSupport
             if (try? Address(parsing: text)) != nil { validAddresses += 1 }
             _ = BrowserCheck.isOwnAddress(BrowserCheck.host(of: text))
         }
-        #expect(validTargets > 100 && validAddresses > 100)
+        #expect(validTargets > FuzzRun.share(of: 100) && validAddresses > FuzzRun.share(of: 100))
     }
 }

@@ -155,7 +155,7 @@ import Testing
             valid += 1
             if domain.ruleNames != rules.map(\.name) { Issue.record("\(text)") }
         }
-        #expect(valid > 100)
+        #expect(valid > FuzzRun.share(of: 100))
     }
 
     @Test func aKeyMayHaveAStar() throws {

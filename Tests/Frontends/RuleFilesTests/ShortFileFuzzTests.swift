@@ -39,6 +39,6 @@ import Testing
             let text = String(decoding: mutator.nextChanged(), as: UTF8.self)
             if (try? RuleFile.contents(text, file: "f", format: format)) != nil { valid += 1 }
         }
-        #expect(valid > 10)
+        #expect(valid > FuzzRun.share(of: 10))
     }
 }

@@ -41,7 +41,7 @@ struct HostileFrameTests {
                 refused += 1
             }
         }
-        #expect(taken > 1_000 && refused > 1_000)
+        #expect(taken > FuzzRun.share(of: 1_000) && refused > FuzzRun.share(of: 1_000))
     }
 
     @Test("A datagram whose number or content was changed is dropped")

@@ -22,6 +22,6 @@ import Testing
             taken += 1
             if message.encoded() != bytes || read.encoded()[...] != message.credential { Issue.record("\(bytes)") }
         }
-        #expect(taken > 100)
+        #expect(taken > FuzzRun.share(of: 100))
     }
 }

@@ -1,6 +1,7 @@
 import Basics
 import Holders
 import LimiterCore
+import TestSupport
 import Testing
 
 @testable import millrace
@@ -165,7 +166,7 @@ private let second: Int64 = 1_000_000_000
         #expect(text.count == 7 && names == [#"{"key":0,"name":"low"}"#])
     }
 
-    @Test("One key more than the maximum halves them; at the maximum of requests the recording is full")
+    @Test("One key more than the maximum halves them; at the maximum of requests the recording is full", .long)
     func maximum() {
         var recording = Recording()
         let keys = (0...Recording.maximumKeys).map { key("\($0)", sample: UInt32($0) << 15) }

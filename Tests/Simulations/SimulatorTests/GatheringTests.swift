@@ -1,10 +1,13 @@
+import TestSupport
 import Testing
 
 @testable import Simulator
 
 /// Requests for several permits, and reservations, during faults.
 @Suite struct GatheringTests {
-    @Test("Tokens that are put back can be admitted only once more", arguments: [Profile.calm, .clients, .clock, .all])
+    @Test(
+        "Tokens that are put back can be admitted only once more",
+        arguments: Tier.sample([Profile.calm, .clients, .clock, .all]))
     func returnedTokens(profile: Profile) throws {
         for seed in 1...2 as ClosedRange<UInt64> {
             var schedule = profile.schedule(seed: seed, seconds: 3)

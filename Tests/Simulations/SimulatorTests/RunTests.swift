@@ -1,11 +1,12 @@
 import Foundation
+import TestSupport
 import Testing
 
 @testable import Simulator
 
 /// Runs are repeatable, schedules can be saved and changed, and broken clusters are noticed.
 @Suite struct RunTests {
-    @Test(arguments: [Profile.all, .raft, .clock, .elections, .takeovers])
+    @Test(arguments: Tier.sample([Profile.all, .raft, .clock, .elections, .takeovers]))
     func aSeedIsARun(profile: Profile) throws {
         let first = try Run.run(profile.schedule(seed: 11, seconds: 2))
         let again = try Run.run(profile.schedule(seed: 11, seconds: 2))

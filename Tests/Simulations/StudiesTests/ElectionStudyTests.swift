@@ -1,4 +1,5 @@
 import StudyTools
+import TestSupport
 import Testing
 
 @testable import Elections
@@ -6,7 +7,7 @@ import Testing
 @Suite struct ElectionStudyTests {
     /// The stored files are what `simulate elections --small --out docs/internals/studies` writes, and that is the same
     /// everywhere.
-    @Test func theSmallStudyIsTheStoredOne() throws {
+    @Test(.long) func theSmallStudyIsTheStoredOne() throws {
         let tables = ElectionStudy(seed: 1, size: .small).run()
         #expect(tables.map(\.name) == ElectionStudy.names)
         try Documents.expectStored(tables, by: "simulate elections")

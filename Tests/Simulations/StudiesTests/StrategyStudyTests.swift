@@ -1,5 +1,6 @@
 import LimiterCore
 import StudyTools
+import TestSupport
 import Testing
 
 @testable import Strategies
@@ -7,7 +8,7 @@ import Testing
 @Suite struct StrategyStudyTests {
     /// The stored files are what `simulate strategies --small --out docs/internals/studies` writes, and that is the same
     /// everywhere.
-    @Test func theSmallStudyIsTheStoredOne() throws {
+    @Test(.long) func theSmallStudyIsTheStoredOne() throws {
         let tables = StrategyStudy(seed: 1, size: .small).run()
         #expect(tables.map(\.name) == StrategyStudy.names)
         try Documents.expectStored(tables, by: "simulate strategies")

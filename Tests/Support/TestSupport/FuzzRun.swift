@@ -21,6 +21,10 @@ public struct FuzzRun: Sequence, IteratorProtocol {
         isCampaign = wanted != nil
     }
 
+    /// How often something must happen in this tier, if it must happen `count` times in the usual number of inputs.
+    /// Fewer inputs vary more, so a tenth of them must reach a twentieth.
+    public static func share(of count: Int) -> Int { Tier.isLong ? count : count / 20 }
+
     public mutating func next() -> Int? {
         if isCampaign, tried == count || tried % 16 == 0 && ContinuousClock.now - start >= nextReport { report() }
         guard tried < count else { return nil }

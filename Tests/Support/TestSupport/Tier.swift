@@ -19,6 +19,11 @@ public enum Tier: String, CaseIterable, Sendable {
     }()
 
     public static var isLong: Bool { current == .long }
+
+    /// The cases of a slow test: all of them in the long tier, and the first ones in the others.
+    public static func sample<Cases: Collection>(_ all: Cases, first count: Int = 1) -> [Cases.Element] {
+        Array(all.prefix(isLong ? all.count : count))
+    }
 }
 
 extension Trait where Self == ConditionTrait {

@@ -100,7 +100,7 @@ struct ClientMessageTests {
             try? message.validateFromClient()
             try? message.validateFromNode()
         }
-        #expect(taken > 500)
+        #expect(taken > FuzzRun.share(of: 500))
     }
 
     @Test("The error for an unknown version or kind says what to upgrade")

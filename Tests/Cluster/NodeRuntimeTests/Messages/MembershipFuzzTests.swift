@@ -19,6 +19,6 @@ import Testing
             random.change(&bytes)
             if (try? Membership(encoded: bytes)) != nil { taken += 1 }
         }
-        #expect(taken > 20)
+        #expect(taken > FuzzRun.share(of: 20))
     }
 }

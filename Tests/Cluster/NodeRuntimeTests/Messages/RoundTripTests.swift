@@ -119,7 +119,9 @@ struct RoundTripTests {
             taken += 1
             if encodedLike(bytes, message) != bytes { Issue.record("\(bytes)") }
         }
-        #expect(refused > 1_000 && taken > 1_000, "\(refused) refused, \(taken) taken")
+        #expect(
+            refused > FuzzRun.share(of: 1_000) && taken > FuzzRun.share(of: 1_000), "\(refused) refused, \(taken) taken"
+        )
     }
 
     @Test("Random bytes never trap")
