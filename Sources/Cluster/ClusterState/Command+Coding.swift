@@ -10,7 +10,7 @@ extension Command {
     public var firstFormat: Format {
         switch self {
         case .rules(let changes, _, _): changes.reduce(.fixedMembers) { max($0, $1.firstFormat) }
-        case .genesis, .assign, .covers, .release: .fixedMembers
+        case .genesis, .rulesOfFormat3, .assign, .covers, .release: .fixedMembers
         case .members, .upgrade: .members
         case .slots: .slots
         }
@@ -29,6 +29,8 @@ extension Command {
             writer.write(request)
             writer.write(origin)
             writer.write(each: changes) { $0.write($1) }
+        case .rulesOfFormat3(let changes, let request):
+            return Format3.encode(changes, request)
         case .assign(let assignments):
             writer.write(UInt8(3))
             writer.write(each: assignments) { writer, assignment in
@@ -72,6 +74,10 @@ extension Command {
     }
 
     public init(decoding bytes: [UInt8]) throws(DecodingFailure) {
+        if bytes.first == Format3.entryNumber {
+            self = try Format3.command(decoding: bytes)
+            return
+        }
         var reader = ByteReader(bytes)
         let format = try reader.readFormat(of: "log entries")
         let kind = try reader.read(UInt8.self)
@@ -169,7 +175,7 @@ extension ByteWriter {
 }
 
 extension ByteWriter {
-    fileprivate mutating func write(_ change: RuleChange) {
+    mutating func write(_ change: RuleChange) {
         switch change {
         case .put(let rule):
             write(UInt8(0))

@@ -132,6 +132,8 @@ public struct ReleaseChunk: Hashable, Sendable {
 public enum Command: Hashable, Sendable {
     case genesis(Genesis)
     case rules([RuleChange], RequestID, by: ChangeOrigin = .unknown)
+    /// Rule changes that release d699631 logged. They are applied as that release applied them.
+    case rulesOfFormat3([RuleChange], RequestID)
     case assign([Assignment])
     /// A batch of an owner's covers. The request identity tells the owner which of its batches was applied.
     case covers([Cover], RequestID)

@@ -118,6 +118,8 @@ public struct ReplicatedState: ~Copyable {
             let events = slots.rulesChanged(at: index) { [rules] in rules.slots($0) }
             if format >= .offers { slots.makeOffers(of: events, proposedBy: request.incarnation) }
             return effects + [.slots(events, nil)]
+        case .rulesOfFormat3(let changes, let request):
+            return apply(format3: changes, request, at: index)
         case .assign(let assignments):
             return assignments.filter { ranges[$0.range].assign($0, index: index) }.map { .assigned($0.range) }
         case .covers(let covers, let request):
@@ -227,6 +229,17 @@ public struct ReplicatedState: ~Copyable {
         return (changed ? [.rulesChanged] : []) + [.done(request, refusal: nil)]
     }
 
+    private mutating func apply(format3 changes: [RuleChange], _ request: RequestID, at index: LogIndex) -> [Effect] {
+        // Such an entry knows nothing of slots, trials and domains.
+        guard format == .fixedMembers else { return [.done(request, refusal: "the log has left format 3")] }
+        let before = rules
+        do { rules = try Format3.rules(before, after: changes, at: index) } catch {
+            return [.done(request, refusal: error.description)]
+        }
+        history = Format3.history(of: rules)
+        return (rules != before ? [.rulesChanged] : []) + [.done(request, refusal: nil)]
+    }
+
     /// The changes that put `new` rules in the place of those that a domain had.
     private static func replace(_ old: Domain?, by new: [Rule], among rules: [VersionedRule]) -> [RuleChange] {
         let kept = Set(new.map(\.name))
@@ -269,7 +282,7 @@ public struct ReplicatedState: ~Copyable {
     /// Reads a snapshot. It may come from another node, which says that it ends with the entry `last` of the log.
     public init(snapshot bytes: [UInt8], upTo last: LogIndex = .max) throws(DecodingFailure) {
         self.init()
-        var reader = ByteReader(bytes)
+        var reader = ByteReader(bytes.first == Format3.snapshotNumber ? try Format3.convert(snapshot: bytes) : bytes)
         let number = try reader.read(UInt8.self)
         guard let format = Format.allCases.first(where: { $0.snapshotNumber == number }) else {
             throw DecodingFailure(format: number, of: "snapshots", known: Format.newest.snapshotNumber)

@@ -59,8 +59,8 @@ struct CommandCodingTests {
     func unknown() {
         #expect(failure([11, 1]) == "log entries of format 11 are not known to this version of Millrace: upgrade it")
         #expect(
-            failure([3, 1])
-                == "log entries of format 3 were written by an earlier version of Millrace, and this one reads format 10: run "
+            failure([2, 1])
+                == "log entries of format 2 were written by an earlier version of Millrace, and this one reads format 10: run "
                 + "that version; a single node of a running cluster may be given an empty data folder instead (docs/operating/upgrades.md)"
         )
         #expect(failure([4, 9]) == "log entries of kind 9 are not known to this version of Millrace: upgrade it")

@@ -1,0 +1,159 @@
+#!/usr/bin/env python3
+"""Makes the fixtures of a release with that release's program. README.md says what they hold.
+
+usage: make-folders.py PROGRAM RELEASE FIRST_PORT [killed] [stopped] [snapshot] [backup]
+"""
+
+import http.client
+import json
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+PROGRAM, RELEASE, FIRST_PORT, WANTED = sys.argv[1], sys.argv[2], int(sys.argv[3]), sys.argv[4:]
+NODES = [1, 2, 3]
+PEER, HTTP, RESP = FIRST_PORT, FIRST_PORT + 10, FIRST_PORT + 20
+
+
+def eventually(condition):
+    deadline = time.monotonic() + 120
+    while time.monotonic() < deadline:
+        try:
+            if condition():
+                return
+        except OSError:
+            pass
+        time.sleep(0.2)
+    sys.exit("the cluster did not answer as expected")
+
+
+def call(method, path, body=None):
+    connection = http.client.HTTPConnection("127.0.0.1", HTTP + 1, timeout=30)
+    connection.request(method, path, body and json.dumps(body), {"Content-Type": "application/json"})
+    response = connection.getresponse()
+    return response.status, response.read()
+
+
+def put(name, tokens=1, burst=5, **more):
+    rule = {"name": name, "rate": {"tokens": tokens, "per": "1h"}, "burst": burst, **more}
+    eventually(lambda: call("PUT", "/v1/rules", {"rules": [rule]})[0] == 200)
+
+
+def delete(name):
+    eventually(lambda: call("DELETE", f"/v1/rules/{name}")[0] in (200, 204))
+
+
+def spend(command, most=1000):
+    """Repeats a request until it is refused, or has been admitted `most` times."""
+    with socket.create_connection(("127.0.0.1", RESP + 1), timeout=30) as connection:
+        for admitted in range(most):
+            connection.sendall(command.encode() + b"\r\n")
+            reply = connection.recv(1024)
+            if admitted > 0 and reply.startswith(b"*5\r\n:1\r\n"):
+                return
+            if not reply.startswith(b"*5\r\n:0\r\n"):
+                sys.exit(f"{command}: {reply}")
+
+
+def use(phase):
+    for name in ["plain", "changed", "again", "deleted"]:
+        put(f"{phase}-{name}")
+    put(f"{phase}-part", burst=100)
+    put(f"{phase}-exact", exact=True)
+    put(f"{phase}-reserve", burst=10, reserveForCritical="20%")
+    put(f"{phase}-override", overrides={"spent": {"rate": {"tokens": 2, "per": "1h"}, "burst": 9}})
+    put(f"{phase}-options", onLimit={"delay": "2s"}, onIsolation="share", shadow=True)
+    delete(f"{phase}-deleted")
+    delete(f"{phase}-again")
+    put(f"{phase}-again")
+    for name in ["plain", "changed", "again", "exact", "override"]:
+        spend(f"MR.ACQUIRE {phase}-{name} spent 1")
+    spend(f"MR.ACQUIRE {phase}-reserve spent 1 CRITICAL")
+    spend(f"MR.ACQUIRE {phase}-part spent 30", most=1)
+    spend(f"CL.THROTTLE {phase} 4 1 3600 1")
+    put(f"{phase}-changed", tokens=2)
+
+
+class Cluster:
+    def __enter__(self):
+        self.temporary = tempfile.TemporaryDirectory()
+        self.folder = Path(self.temporary.name)
+        self.processes = {}
+        return self
+
+    def __exit__(self, *_):
+        self.end(signal.SIGKILL, NODES)
+        self.temporary.cleanup()
+
+    def start(self):
+        members = ",".join(f"{n}=127.0.0.1:{PEER + n}" for n in NODES)
+        for n in NODES:
+            command = [PROGRAM, "serve", "--node", str(n), "--cluster", members, "--data", self.folder / f"data-{n}"]
+            command += ["--http", f"127.0.0.1:{HTTP + n}", "--resp", f"127.0.0.1:{RESP + n}"]
+            self.processes[n] = subprocess.Popen(command)
+        self.wait_for_owners(NODES)
+
+    def wait_for_owners(self, nodes):
+        def is_whole():
+            ranges = json.loads(call("GET", "/v1/cluster")[1]).get("ranges", [])
+            return {r.get("owner") for r in ranges} == set(nodes) and call("GET", "/readyz")[0] == 200
+
+        eventually(is_whole)
+
+    def end(self, how, nodes):
+        processes = [self.processes.pop(n) for n in nodes if n in self.processes]
+        for process in processes:
+            process.send_signal(how)
+        for process in processes:
+            process.wait()
+
+    def fill_log(self):
+        """Makes large entries that compress well, until nodes 1 and 2 have taken a snapshot."""
+        limit = {"rate": {"tokens": 1, "per": "1h"}}
+        overrides = {f"{i}{'x' * 4000}": limit for i in range(100)}
+        while not all(any(self.folder.glob(f"data-{n}/snapshot-*")) for n in [1, 2]):
+            put("filler", overrides=overrides)
+        delete("filler")
+
+    def pack(self, name):
+        folders = [f"data-{n}" for n in NODES]
+        subprocess.run(["tar", "-czf", f"{RELEASE}-{name}.tar.gz", "-C", self.folder, *folders], check=True)
+
+
+if "killed" in WANTED:
+    with Cluster() as cluster:
+        cluster.start()
+        use("early")
+        cluster.end(signal.SIGKILL, [3])
+        cluster.wait_for_owners([1, 2])
+        use("late")
+        cluster.end(signal.SIGKILL, NODES)
+        cluster.pack("killed")
+
+if "stopped" in WANTED:
+    with Cluster() as cluster:
+        cluster.start()
+        use("early")
+        use("late")
+        if "backup" in WANTED:
+            subprocess.run([PROGRAM, "backup", f"{RELEASE}.backup", "--http", f"127.0.0.1:{HTTP + 1}"], check=True)
+        cluster.end(signal.SIGTERM, NODES)
+        cluster.pack("stopped")
+
+if "snapshot" in WANTED:
+    with Cluster() as cluster:
+        cluster.start()
+        use("early")
+        cluster.end(signal.SIGTERM, [3])
+        cluster.wait_for_owners([1, 2])
+        cluster.fill_log()
+        use("late")
+        cluster.end(signal.SIGKILL, NODES)
+        cluster.pack("snapshot-killed")
+        cluster.start()
+        cluster.end(signal.SIGTERM, NODES)
+        cluster.pack("snapshot-stopped")
