@@ -47,7 +47,7 @@ struct HuntCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "hunt", abstract: "One planted bug, until it is found.", shouldDisplay: false)
 
-    @Option var bug: String
+    @Option(name: [.long, .customLong("mutant")]) var bug: String
     @Option var seeds: UInt64
 
     func run() async throws {

@@ -26,6 +26,28 @@ public protocol RateLimiting: Sendable {
     func acquire(
         _ rule: String, key: String, cost: Int, priority: MillraceClient.Priority, within time: Duration
     ) async throws -> MillraceClient.Decision
+
+    /// Answers without waiting for a turn, with normal priority. A stand-in need not implement it.
+    func tryAcquire(_ rule: String, key: String, cost: Int) async throws -> MillraceClient.Decision
+
+    /// Waits for its turn, with normal priority. A stand-in need not implement it.
+    func acquire(_ rule: String, key: String, cost: Int, within time: Duration) async throws -> MillraceClient.Decision
+}
+
+extension RateLimiting {
+    /// Calls ``tryAcquire(_:key:cost:priority:)`` with normal priority.
+    @_disfavoredOverload
+    public func tryAcquire(_ rule: String, key: String, cost: Int) async throws -> MillraceClient.Decision {
+        try await tryAcquire(rule, key: key, cost: cost, priority: .normal)
+    }
+
+    /// Calls ``acquire(_:key:cost:priority:within:)`` with normal priority.
+    @_disfavoredOverload
+    public func acquire(
+        _ rule: String, key: String, cost: Int, within time: Duration
+    ) async throws -> MillraceClient.Decision {
+        try await acquire(rule, key: key, cost: cost, priority: .normal, within: time)
+    }
 }
 
 extension MillraceClient: RateLimiting {}

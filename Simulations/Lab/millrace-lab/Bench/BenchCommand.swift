@@ -193,7 +193,7 @@ struct Bench: AsyncParsableCommand {
     struct Bounds: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "bounds",
-            abstract: "Requests that need a bound in the log, with fdatasync.")
+            abstract: "Requests that need a bound in the log, with fdatasync.", aliases: ["reserve"])
 
         @OptionGroup var load: Load
 

@@ -22,6 +22,7 @@ extension Node {
         metrics.add(view.ownerCounters)
         metrics.add(view.holderCounters)
         metrics.add(view.lenderCounters, transport)
+        metrics.addFormerNames(of: view.lenderCounters, transport)
         metrics.add(driver.logStatistics)
         metrics.add(transport, connected: connected)
         metrics.add(driver.quotaFigures.withLock { $0 })
