@@ -257,7 +257,9 @@ final class PeerConnection: ChannelInboundHandler {
         case (.awaitingHello, .hello):
             try greeted(frame.body)
         case (.awaitingClientHello, .clientHello):
-            try clientGreeted(frame.body)
+            try clientGreeted(frame.body, at: .clients)
+        case (.awaitingHello, .clientHello) where transport.acceptsClientsAtPeersPort:
+            try clientGreeted(frame.body, at: .peers)
         case (.awaitingHello, .greeting):
             let failure = ProtectionFailure.listenerHasNoSecret
             transport.unprotected(self, failure)
@@ -314,11 +316,11 @@ final class PeerConnection: ChannelInboundHandler {
     }
 
     /// Accepts or refuses an embedded client that has sent its hello.
-    private func clientGreeted(_ body: ArraySlice<UInt8>) throws(ProtocolViolation) {
+    private func clientGreeted(_ body: ArraySlice<UInt8>, at port: PeerTransport.Audience) throws(ProtocolViolation) {
         let reading = try ClientHello.read(body)
         if let refusal = transport.refusal(ofClient: reading) { return transport.refuseClient(self, refusal) }
         guard case .hello(let hello) = reading else { return end() }
-        guard let client = transport.clientArrived(self, hello) else {
+        guard let client = transport.clientArrived(self, hello, at: port) else {
             return transport.refuseClient(self, transport.refusalOfTooManyClients)
         }
         timeout?.cancel()

@@ -24,9 +24,9 @@ struct ClientPortTests {
         return (node, peers, try #require(try await node.on { $0.transport.boundClientAddress }))
     }
 
-    @Test("a client is welcome there, and told where to go at the other port")
+    @Test("a client is welcome there, and with TLS it is told where to go at the other port")
     func ports() async throws {
-        let (node, peers, clients) = try await node()
+        let (node, peers, clients) = try await node { $0.prepareClientConnection = { _ in } }
         let client = try await RawPeer.dial(clients)
         try await client.write(Self.clientHello)
         try await client.until { $0.frames.map(\.kind) == [.clientWelcome] }
@@ -37,6 +37,27 @@ struct ClientPortTests {
         #expect(refusal?.text.contains("port \(clients.port)") == true)
         #expect(try await node.on { $0.transport.statistics.clients } == 1)
         try await client.close()
+        try await node.stop()
+    }
+
+    @Test("without a secret and TLS, the peers' port takes clients that have a valid token")
+    func clientsAtPeersPort() async throws {
+        let (node, peers, clients) = try await node()
+        var welcome: [RawPeer] = []
+        for (address, version) in [(peers, 1), (peers, 2), (clients, 1)] as [(Address, UInt16)] {
+            let client = try await RawPeer.dial(address)
+            try await client.write(frame(.clientHello, ClientHello(name: "c", token: "t", version: version).encoded()))
+            try await client.until { $0.frames.map(\.kind) == [.clientWelcome] }
+            welcome.append(client)
+        }
+        let areFirst = try await node.on { node in
+            node.transport.clientIDs.map { node.transport.isOfFirstRelease(client: $0) }
+        }
+        #expect(areFirst == [true, false, false])
+        let stranger = try await RawPeer.dial(peers)
+        try await stranger.write(frame(.clientHello, ClientHello(name: "c", token: "wrong").encoded()))
+        #expect(try await stranger.refusal()?.reason == .unauthorised)
+        for raw in welcome { try await raw.close() }
         try await node.stop()
     }
 
@@ -196,9 +217,9 @@ struct ClientPortTests {
         try await node.stop()
     }
 
-    @Test("a node without a port for clients tells them what is missing")
+    @Test("a node with TLS and without a port for clients tells them what is missing")
     func noPort() async throws {
-        let node = TestNode(2)
+        let node = TestNode(2) { $0.prepareClientConnection = { _ in } }
         let client = try await RawPeer.dial(try await node.start())
         try await client.write(Self.clientHello)
         #expect(try await client.refusal()?.text.contains("--clients") == true)

@@ -9,8 +9,9 @@ import Slots
 ///     kind     UInt8    ``Kind``
 ///     body
 public enum ClientCodec {
-    /// The only supported format. Format 1 had neither weights nor priorities, and 2 had no settlements.
-    static let formatVersion: UInt8 = 3
+    /// The format of this code. Format 1 had neither weights nor priorities, and 2 had no settlements. Nodes translate
+    /// to and from format 2 in `FirstReleaseCodec`.
+    package static let formatVersion: UInt8 = 3
 
     enum Kind: UInt8 {
         case rules = 64

@@ -11,6 +11,8 @@ final class ClientLink {
     let address: String
     /// The version of the protocol that it speaks.
     let version: UInt16
+    /// The port that it has dialled.
+    let port: PeerTransport.Audience
     private let connection: PeerConnection
     /// When the client last sent anything.
     var lastHeard: NIODeadline
@@ -28,13 +30,15 @@ final class ClientLink {
     var isDirty = false
 
     init(
-        id: UInt64, hello: ClientHello, connection: PeerConnection, budget: FrontendBudget, at now: NIODeadline
+        id: UInt64, hello: ClientHello, port: PeerTransport.Audience, connection: PeerConnection,
+        budget: FrontendBudget, at now: NIODeadline
     ) {
         self.id = id
         name = Refusal.printable(hello.name)
         token = hello.token
         address = connection.countedAddress
         version = hello.version
+        self.port = port
         self.connection = connection
         allotment = FrontendBudget.Allotment(of: budget)
         lastHeard = now

@@ -4,7 +4,7 @@ import Logging
 public import NIOCore
 import Wire
 
-// Embedded clients connect to a port of their own.
+// Embedded clients connect to a port of their own, or to the peers' port of a node without a secret and without TLS.
 
 extension PeerTransport {
     /// Queues a message for a client, until the next ``flush()``. Messages for clients that are gone are dropped. A
@@ -39,6 +39,18 @@ extension PeerTransport {
 
     /// Whether a client speaks an older version of the protocol. It must not be sent features of later versions.
     public func isOlder(client id: UInt64) -> Bool { clients[id].map { $0.version < ClientHello.version } ?? false }
+
+    /// Whether a client is of release d699631. Its hello has version 1, like that of some later clients, but no other
+    /// client of that version dials the peers' port.
+    public func isOfFirstRelease(client id: UInt64) -> Bool {
+        clients[id].map { $0.version == 1 && $0.port == .peers } ?? false
+    }
+
+    /// Programs written for release d699631 dial the peers' port. It cannot offer them TLS, and where it is protected,
+    /// applications must stay out.
+    var acceptsClientsAtPeersPort: Bool {
+        configuration.protection == nil && configuration.prepareClientConnection == nil
+    }
 
     /// Disconnects the clients whose tokens are no longer valid.
     public func checkClientsAgain() {
@@ -94,10 +106,11 @@ extension PeerTransport {
     }
 
     /// Adds a client. If there are too many, the address with the most loses its newest. Nil if that is this client.
-    func clientArrived(_ connection: PeerConnection, _ hello: ClientHello) -> ClientLink? {
+    func clientArrived(_ connection: PeerConnection, _ hello: ClientHello, at port: Audience) -> ClientLink? {
         nextClient += 1
         let client = ClientLink(
-            id: nextClient, hello: hello, connection: connection, budget: configuration.clientBudget, at: loop.now)
+            id: nextClient, hello: hello, port: port, connection: connection, budget: configuration.clientBudget,
+            at: loop.now)
         switch clientSeats.enter(client.id, from: client.address) {
         case .granted: break
         case .grantedInstead(let loser): clients[loser]?.dismiss(refusalOfTooManyClients)

@@ -9,6 +9,8 @@ struct EncodedRules {
         var bytes: ByteBuffer
         /// The rules without the features that older clients do not support.
         var older: ByteBuffer
+        /// The same for clients of release d699631.
+        var first: ByteBuffer
     }
 
     private var parts: [UInt16: Part] = [:]
@@ -22,6 +24,9 @@ struct EncodedRules {
         return isOlder ? part.older : part.bytes
     }
 
+    /// The bytes that follow ``FirstReleaseCodec/encodeBeginning(of:)``.
+    mutating func bytesForFirstRelease(of message: ClientRules) -> ByteBuffer { part(of: message).first }
+
     private mutating func part(of message: ClientRules) -> Part {
         if let part = parts[message.part], part.rules == message.rules { return part }
         // The rules have changed, and may need fewer parts now.
@@ -30,7 +35,9 @@ struct EncodedRules {
         // An older client would treat a trial rule as a malformed message and close the connection.
         let known = message.rules.filter { $0.rule.tries == nil }
         let older = known.count == message.rules.count ? bytes : ByteBuffer(bytes: ClientCodec.encode(known))
-        let part = Part(rules: message.rules, bytes: bytes, older: older)
+        let plain = FirstReleaseCodec.known(of: known)
+        let first = plain == known ? older : ByteBuffer(bytes: ClientCodec.encode(plain))
+        let part = Part(rules: message.rules, bytes: bytes, older: older, first: first)
         parts[message.part] = part
         return part
     }

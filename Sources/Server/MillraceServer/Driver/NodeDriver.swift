@@ -356,12 +356,22 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     private func send(_ message: ClientMessage, to client: UInt64) {
+        if transport.isOfFirstRelease(client: client) { return send(message, toClientOfFirstRelease: client) }
         guard case .rules(let rules) = message else {
             return transport.send(ClientCodec.encode(message), toClient: client)
         }
         let bytes = encodedRules.bytes(of: rules, forOlderClient: transport.isOlder(client: client))
         transport.send(
             ClientCodec.encodeBeginning(of: rules), sharing: bytes, of: encodedRules.count, toClient: client)
+    }
+
+    private func send(_ message: ClientMessage, toClientOfFirstRelease client: UInt64) {
+        guard case .rules(let rules) = message else {
+            return transport.send(FirstReleaseCodec.encode(message), toClient: client)
+        }
+        let bytes = encodedRules.bytesForFirstRelease(of: rules)
+        transport.send(
+            FirstReleaseCodec.encodeBeginning(of: rules), sharing: bytes, of: encodedRules.count, toClient: client)
     }
 
     private func submit(_ write: Write) {
@@ -594,7 +604,9 @@ extension NodeDriver: PeerTransportDelegate {
     func clientDisconnected(_ client: UInt64) { runtime.clientDisconnected(ClientID(client)) }
 
     func received(_ message: ArraySlice<UInt8>, fromClient client: UInt64) throws {
-        let message = try ClientCodec.decode(message)
+        let message =
+            try transport.isOfFirstRelease(client: client)
+            ? FirstReleaseCodec.decode(message) : ClientCodec.decode(message)
         if case .figures(let figures) = message {
             for count in figures.counts { path.count(count.decisions, ofRule: count.rule) }
             for delay in figures.delays { observer.decided(1, after: Int64(delay) * 1_000) }
