@@ -117,8 +117,8 @@ private struct ClientOrdeal {
         try cluster.waitUntilWhole()
         pause(seconds: 2)
         let before = try admissions(of: clients).count
-        let isServed = try eventually(within: 30, every: 1) { try admissions(of: clients).count > before + 200 }
-        #expect(isServed, "clients are served again")
+        let isServedAgain = try eventually(within: 30, every: 1) { try admissions(of: clients).count > before + 200 }
+        #expect(isServedAgain, "clients are served again")
         // A graceful shutdown reports the last usage and causes no error.
         clients[0].process.send(SIGTERM)
         #expect(clients[0].process.wait(upTo: 30) == .exited(0))

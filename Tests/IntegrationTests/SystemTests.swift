@@ -4,8 +4,8 @@ import Testing
 /// Tests with real processes. They run one after the other, because each needs the whole machine.
 ///
 /// They use the `millrace` program that `swift test` has built, or the one in the environment variable
-/// `MILLRACE_BINARY`. `MILLRACE_KEEP` keeps folders and logs. Only the long tier holds nodes to the times of the manual.
-/// No limit may ever be exceeded.
+/// `MILLRACE_BINARY`. `MILLRACE_KEEP` keeps folders and logs. Only the long tier holds nodes to the times of the
+/// manual. No limit may ever be exceeded.
 @Suite(.system, .serialized, .inRealTime)
 enum SystemTests {}
 

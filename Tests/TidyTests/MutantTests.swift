@@ -2,8 +2,8 @@ import Mutants
 import TestSupport
 import Testing
 
-/// The planted bugs of `Simulations/Tools/Mutants` replace texts of the sources. These tests notice if somebody has edited
-/// such a text.
+/// The planted bugs of `Simulations/Tools/Mutants` replace texts of the sources. These tests notice if somebody has
+/// edited such a text.
 @Suite struct MutantTests {
     @Test func everyPlantedBugStillFitsTheSources() throws {
         let planting = Planting { try? Repository.text(of: $0) }

@@ -3,7 +3,8 @@ import NodeRuntime
 import Owners
 
 /// Once a charge is confirmed to its caller, owners admit only what the bucket holds after that charge, whichever nodes
-/// fail. A bucket also never gets back more tokens than callers have returned (docs/internals/proof.md, "Tokens that come back").
+/// fail. A bucket also never gets back more tokens than callers have returned (docs/internals/proof.md, "Tokens that
+/// come back").
 ///
 /// It takes the costs from the callers, and not from the owners. Allowances that were lent before a charge stay valid,
 /// and a zombie cannot know what its successor was told.

@@ -4,8 +4,8 @@
 /// > back its UID it declares itself leader and sends a message to stop
 ///
 /// The sentence does not say what happens to a greater UID, or whose UID "it" is. Each ``Reading`` is one
-/// interpretation. All of them forward an equal UID, although that is unnecessary. `docs/internals/studies/elections.md` says
-/// what each costs.
+/// interpretation. All of them forward an equal UID, although that is unnecessary.
+/// `docs/internals/studies/elections.md` says what each costs.
 public struct LCRAsTold: RingElector {
     public enum Reading: Sendable, CaseIterable {
         /// Word for word: if a *smaller* UID arrives, the member drops it and sends its own again. The sentence does

@@ -3,7 +3,8 @@
 ///
 /// **This is teaching code.** It shows how far a ring can be repaired, and what cannot be repaired: a dead member and a
 /// member that is cut off look the same. Each side of a partition skips the other, closes its own ring and elects its
-/// own leader, because nothing here needs a majority. `docs/internals/studies/elections.md` measures how often that happens.
+/// own leader, because nothing here needs a majority. `docs/internals/studies/elections.md` measures how often that
+/// happens.
 ///
 /// - Every hop is acknowledged. A message without a receipt is repeated, and after ``Settings/tries`` times the
 ///   neighbour is suspected and skipped (as in Chord's successor lists: everyone knows the whole ring).

@@ -5,7 +5,8 @@ extension Mutant {
     private static let grants = "Sources/Cluster/Owners/Tenure+Granting.swift"
     private static let returns = "Sources/Cluster/Owners/Tenure+Returns.swift"
 
-    /// Bugs in charges, and in tokens that are given back. The rules are in docs/internals/proof.md, "Tokens that come back".
+    /// Bugs in charges, and in tokens that are given back. The rules are in docs/internals/proof.md, "Tokens that come
+    /// back".
     static let charges: [Mutant] = [
         Mutant(
             "charges.stop-at-empty",

@@ -1,8 +1,8 @@
 package import Simulator
 
 extension Run.Result {
-    /// The run as JSON lines: a header, each event, and the end (docs/internals/simulation.md has the format). `write` gets them
-    /// in pieces.
+    /// The run as JSON lines: a header, each event, and the end (docs/internals/simulation.md has the format). `write`
+    /// gets them in pieces.
     package func writeJSONLines(_ write: (String) throws -> Void) rethrows {
         var text = header
         for event in trace.events {

@@ -2,7 +2,8 @@ public import Holders
 public import LimiterCore
 
 /// The conversations of a node with its embedded clients. The node decides their requests from its own allowances, or
-/// asks the owner for them, and lends them parts of its allowances (design, section 5; docs/internals/proof.md, "Two steps").
+/// asks the owner for them, and lends them parts of its allowances (design, section 5; docs/internals/proof.md, "Two
+/// steps").
 ///
 /// To a client, the node is the owner of every range. Whatever the node hands out, it has first taken out of its own
 /// table, by its own bracket. So each instant of virtual time stays with one holder. This is a value without clock or

@@ -1,8 +1,8 @@
 import Holders
 import LimiterCore
 
-/// The open reservations of a tenure that consist of several spans. Their holders have only a receipt (docs/internals/proof.md,
-/// "Tokens that come back").
+/// The open reservations of a tenure that consist of several spans. Their holders have only a receipt
+/// (docs/internals/proof.md, "Tokens that come back").
 struct Receipts {
     /// No two open reservations of a bucket end at the same time.
     private struct Name: Hashable {

@@ -6,8 +6,8 @@ import Testing
 @testable import Strategies
 
 @Suite struct StrategyStudyTests {
-    /// The stored files are what `simulate strategies --small --out docs/internals/studies` writes, and that is the same
-    /// everywhere.
+    /// The stored files are what `simulate strategies --small --out docs/internals/studies` writes, and that is the
+    /// same everywhere.
     @Test(.long) func theSmallStudyIsTheStoredOne() throws {
         let tables = StrategyStudy(seed: 1, size: .small).run()
         #expect(tables.map(\.name) == StrategyStudy.names)
