@@ -10,6 +10,8 @@ package struct BoundTable: ~Copyable {
     private var table: KeyedTable<Int64>
     /// By tolerance class.
     package private(set) var floors: [AxisTime]
+    /// No bound in the table is higher. An idle owner asks at every tick, so this must not need a search.
+    package private(set) var highest = AxisTime.never
 
     init(capacity: Int) {
         table = KeyedTable(capacity: capacity)
@@ -29,6 +31,7 @@ package struct BoundTable: ~Copyable {
 
     /// Raises a bucket's bound. Bounds up to `axis` are no longer needed: nobody can hand out anything before it.
     mutating func raise(_ id: BucketID, to time: AxisTime, axis: AxisTime) {
+        highest = max(highest, time)
         if let at = table.find(id) {
             table[at] = max(table[at], time.ns)
             return
@@ -77,6 +80,7 @@ package struct BoundTable: ~Copyable {
     /// Replaces everything. An empty list of floors means that no bucket was forgotten.
     mutating func replace(bounds: [Bound], floors: [AxisTime], axis: AxisTime) {
         table.removeAll()
+        highest = .never
         self.floors = floors.isEmpty ? Array(repeating: .never, count: BucketID.classes) : floors
         for bound in bounds { raise(bound.id, to: bound.time, axis: axis) }
     }

@@ -154,7 +154,8 @@ extension Holder {
         // lost.
         let live = spans.count { $0.end > max($0.start, $0.base + scaled) }
         guard held < Int64(ahead) / 2, live < AllowanceTable.maximumSpans - 1 else { return 0 }
-        return Int64(ahead) - held
+        let hasRoom = store.withTable(for: item.id) { $0.hasRoom(forAllowanceOf: item.id, scaled: scaled) }
+        return hasRoom ? Int64(ahead) - held : 0
     }
 
     /// How many of the first requests fit into one report. A client sends their keys, which may be long.

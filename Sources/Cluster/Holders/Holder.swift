@@ -81,7 +81,9 @@ public struct Holder: ~Copyable {
     var generator: SplitMix64
     package internal(set) var drift = DriftBound.standard
     /// The rules in force; nil until they are known.
-    public var directory: RuleDirectory?
+    public var directory: RuleDirectory? {
+        didSet { if let directory { keys.follow(directory) } }
+    }
     var conversations: [Conversation] = []
     /// Requests that have been sent and wait for a verdict, by ticket.
     var tickets: [UInt64: Waiting] = [:]

@@ -155,6 +155,14 @@ struct HotKeys {
             refill: (0, now), weighedAt: longAgo, refusedAt: longAgo)
     }
 
+    /// Takes the settings of changed rules. Reports about a key whose requests the table decides have no other source.
+    mutating func follow(_ directory: RuleDirectory) {
+        for cell in ids.indices where ids[cell] != nil {
+            let entry = entries[cell]!
+            if let bucket = directory.current(entry.bucket, key: entry.key) { entries[cell]!.bucket = bucket }
+        }
+    }
+
     /// Whether a request for the key has ever counted as demand. Spending from the table keeps demand up, but must not
     /// start it: charges and reservations also spend there, from what a reservation has just put back.
     func hasDemand(for id: BucketID) -> Bool {

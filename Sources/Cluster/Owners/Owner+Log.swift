@@ -33,9 +33,7 @@ extension Owner {
         for range in RangeMask(served) {
             let axis = tenures[range].axis(at: now)
             renew(range, left: parameters.horizon / 4 * 3, state: state, axis: axis)
-            if axis - state.stamp(of: range) > 60_000_000_000,
-                needsStamps || state.boundCount(of: range) > 0 && !state.bounds(of: range, after: axis).isEmpty
-            {
+            if axis - state.stamp(of: range) > 60_000_000_000, needsStamps || state[range].bounds.highest > axis {
                 needCover(range)
             }
             tenures[range].expireReturns(axis: axis)

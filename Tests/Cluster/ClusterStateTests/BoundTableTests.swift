@@ -24,6 +24,19 @@ struct BoundTableTests {
         #expect(table.count == 1)
     }
 
+    @Test("The table knows its highest bound without a search")
+    func highest() {
+        var table = BoundTable(capacity: 16)
+        #expect(table.highest == .never)
+        table.raise(id(1), to: time(500), axis: time(100))
+        table.raise(id(2), to: time(300), axis: time(100))
+        #expect(table.highest == time(500))
+        table.raise(id(2), to: time(700), axis: time(100))
+        #expect(table.highest == time(700))
+        table.replace(bounds: [Bound(id: id(1), time: time(200))], floors: [], axis: time(100))
+        #expect(table.highest == time(200))
+    }
+
     @Test("A bound that the axis has reached is not stored")
     func passed() {
         var table = BoundTable(capacity: 16)

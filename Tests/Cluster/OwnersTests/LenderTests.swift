@@ -189,6 +189,39 @@ struct LenderTests {
         #expect(forwarded.first?.report.items.first?.terms == item.terms)
     }
 
+    @Test func anEarlierVersionCarriesOverWhatWasUsedBeforeIt() throws {
+        let node = try Node()
+        let rule = node.directory.rules[0].rule
+        func directory(_ versions: UInt64...) -> RuleDirectory {
+            let previous = versions.dropFirst().map { VersionedRule(rule: rule, version: $0).current }
+            return RuleDirectory(
+                rules: [VersionedRule(rule: rule, version: versions[0], previous: previous)], hash: node.directory.hash,
+                drift: node.directory.drift)
+        }
+        func id(_ version: UInt64) -> BucketID? {
+            directory(version).bucket(rule: Array("r".utf8).span.bytes, key: Array("k".utf8).span.bytes)?.id
+        }
+        node.holder.directory = directory(Node.version, 5, 3)
+        var item = node.item([group(1, 3)], version: 5)
+        item.id = try #require(id(5))
+        _ = node.report(1, [item])
+        let forwarded = node.holder.reportsDue(store: node.store, now: ClockTime(ns: 100_000_000))
+        let first = try #require(id(3))
+        #expect(forwarded.first?.report.items.first?.predecessors.map(\.id) == [first])
+    }
+
+    /// Otherwise the owner would keep lending a flood what is now reserved for critical requests.
+    @Test func usageIsReportedWithAReserveThatWasAddedSince() throws {
+        let node = try Node()
+        let rule = try node.directory.rules[0].rule.reserving(percentForCritical: 50)
+        node.holder.directory = RuleDirectory(
+            rules: [VersionedRule(rule: rule, version: Node.version)], hash: node.directory.hash,
+            drift: node.directory.drift)
+        _ = node.report(1, [node.item(used: 3)])
+        let forwarded = node.holder.reportsDue(store: node.store, now: ClockTime(ns: 100_000_000))
+        #expect(forwarded.first?.report.items.first?.terms.criticalReserve == 500 * Node.token)
+    }
+
     /// The node would hold an allowance by the wrong limit, and admit others from it.
     @Test func aWrongLimitIsNotBelieved() throws {
         let node = try Node()

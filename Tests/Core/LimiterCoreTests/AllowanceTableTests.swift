@@ -199,6 +199,17 @@ struct AllowanceTableTests {
         table.checkInvariants()
     }
 
+    @Test("an allowance replaces a record that only refuses, and another refusal does not")
+    func fullOfRefusals() {
+        let table = Holder(capacity: 6)
+        for i in 0..<6 as Range<UInt64> { #expect(table.give(nil, to: BucketID(high: i + 1, low: i << 6), tat: 5_000)) }
+        let seventh = BucketID(high: 7, low: 0)
+        #expect(!table.give(nil, to: seventh, tat: 5_000))
+        #expect(table.give(span(0, 50), to: seventh))
+        #expect(table.ask(1, seventh, at: 0) == "allowed")
+        table.checkInvariants()
+    }
+
     @Test("records are kept while there is something to report, to spend or to refuse")
     func clearKeeps() {
         let table = Holder(capacity: 8)

@@ -33,6 +33,9 @@ extension RuleDirectory {
         ) { _ in reported.terms.tolerance }
         var earlier = reported
         earlier.ruleHash = RuleDirectory.nameHash(rule.span.bytes)
+        // With these, the bucket finds the versions before it, and carries their usage over.
+        earlier.ruleIndex = Int32(rules.place(ofRule: String(decoding: rule, as: UTF8.self)) ?? -1)
+        earlier.ruleVersion = version
         return (range, id) == (reported.range, reported.id) ? earlier : nil
     }
 

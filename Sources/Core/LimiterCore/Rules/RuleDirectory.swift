@@ -239,6 +239,14 @@ public final class RuleDirectory: Sendable {
         return (template, range, id)
     }
 
+    /// The same bucket with its rule's settings in this directory, since some of them change without a new version.
+    /// Nil if the directory does not have that version.
+    package func current(_ bucket: RequestedBucket, key: [UInt8]) -> RequestedBucket? {
+        guard let index = index(of: bucket) else { return nil }
+        let current = self.bucket(at: locate(ruleIndex: index, key: key.span.bytes))
+        return current.id == bucket.id ? current : nil
+    }
+
     /// The request's bucket under the trial rule; nil if its rule has no trial.
     func trial(of request: borrowing WatchedRequest) -> RequestedBucket? {
         guard let index = index(of: request.bucket), compiled[index].trial >= 0 else { return nil }

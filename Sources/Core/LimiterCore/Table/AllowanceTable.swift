@@ -244,6 +244,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
     public mutating func install(
         _ id: BucketID, span: (start: AxisTime, end: AxisTime)?, tat: AxisTime, base: Int64, tag: UInt16, scaled: Int64
     ) -> Bool {
+        if span != nil, !hasRoom(forAllowanceOf: id, scaled: scaled) { return false }
         guard let at = table.find(id) ?? makeRoom(for: id, base: base, tag: tag, scaled: scaled) else { return false }
         table[at].tat = max(table[at].tat, tat.ns)
         if tat != .never { table[at].heard = 0 }
@@ -298,6 +299,15 @@ public struct AllowanceTable: ~Copyable, Sendable {
         return true
     }
 
+    /// Whether the bucket has a record, or can get one. A full table gives up records that only refuse: the owner can
+    /// still refuse those requests, but the tokens of a dropped allowance are lost to everybody.
+    package mutating func hasRoom(forAllowanceOf id: BucketID, scaled: Int64) -> Bool {
+        guard table.isFull, !contains(id) else { return true }
+        clear(64, scaled: scaled)
+        if table.isFull { clear(64, keepsRefusals: false, scaled: scaled) }
+        return !table.isFull
+    }
+
     /// Inserts an empty record. If the table is full, records that are no longer needed are removed first.
     private mutating func makeRoom(for id: BucketID, base: Int64, tag: UInt16, scaled: Int64) -> Int? {
         if table.isFull { clear(64, scaled: scaled) }
@@ -310,7 +320,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
 
     /// Looks at `steps` cells and removes the records that are no longer needed: with nothing to spend, to refuse or to
     /// report. Call it now and then, so that idle buckets vanish.
-    public mutating func clear(_ steps: Int, scaled: Int64) {
+    public mutating func clear(_ steps: Int, keepsRefusals: Bool = true, scaled: Int64) {
         // Taken out of `self` during the sweep, because its closure cannot access `self`.
         var extras: [ExtraSpan] = []
         swap(&extras, &self.extras)
@@ -318,7 +328,9 @@ public struct AllowanceTable: ~Copyable, Sendable {
         _ = table.sweep(steps) { _, holding in
             let axis = holding.base &+ scaled
             let refuses = holding.tat > axis && !AllowanceTable.isOutdated(holding.heard, scaled: scaled)
-            guard holding.end <= max(holding.start, axis), !refuses, !holding.isDirty else { return false }
+            guard holding.end <= max(holding.start, axis), !(refuses && keepsRefusals), !holding.isDirty else {
+                return false
+            }
             var last: UInt16 = 0
             var index = holding.extra
             while index != 0 {

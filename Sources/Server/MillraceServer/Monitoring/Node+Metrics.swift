@@ -80,6 +80,7 @@ extension MetricsText {
         counter("millrace_reports_total", "Usage reports sent, without repeats.", holder.reports)
         counter("millrace_reports_repeats_total", "Usage reports that were repeated.", holder.repeats)
         counter("millrace_allowances_total", "Allowances received.", holder.allowances)
+        counter("millrace_allowances_lost_total", "Allowances dropped for lack of room.", holder.lostAllowances)
     }
 
     fileprivate mutating func add(_ lender: Lender.Counters, _ transport: PeerTransportStatistics) {
