@@ -3,7 +3,7 @@ import Testing
 
 @testable import MillraceClient
 
-extension MillraceClientTests {
+extension SystemTests {
     @Test("A node counts each request of a client once, whatever it costs and whoever decides it")
     func clientsDecideInPlace() async throws {
         let rules = [try rule("api", 10_000, burst: 10_000), try rule("scarce", 7, per: 3_600 * second, burst: 7)]

@@ -12,7 +12,7 @@ import Wire
 
 @testable import MillraceClient
 
-extension MillraceClientTests {
+extension SystemTests {
     @Test("While somebody records, a node also has what its embedded clients decide")
     func clientsAreRecorded() async throws {
         let rules = [try rule("api", 1, per: 24 * 3_600 * second, burst: 1_000)]

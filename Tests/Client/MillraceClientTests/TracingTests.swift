@@ -5,7 +5,7 @@ import Tracing
 
 @testable import MillraceClient
 
-extension MillraceClientTests {
+extension SystemTests {
     @Test("Each question to the cluster has a span below the caller's, without the key")
     func questionsHaveSpans() async throws {
         let tracer = InMemoryTracer()

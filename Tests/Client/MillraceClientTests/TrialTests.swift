@@ -5,7 +5,7 @@ import Testing
 
 @testable import MillraceClient
 
-extension MillraceClientTests {
+extension SystemTests {
     /// The numbers may be off by some tokens: allowances can expire before they are used up, and nobody asks again for
     /// a trial if the machine is too slow.
     @Test("What an embedded client decides counts for a rule that is tried")

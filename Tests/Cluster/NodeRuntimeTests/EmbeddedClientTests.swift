@@ -183,7 +183,7 @@ import Testing
 
     /// The limiter must not end the application that embeds it, however long its cluster is away and however slow the
     /// limits are.
-    @Test(arguments: [false, true])
+    @Test(.long, arguments: [false, true])
     func anApplicationOutlivesALongOutage(isClusterSilent: Bool) throws {
         let rules = [
             try Rule(name: "yearly", limit: limit(5, per: 365 * 86_400 * second, burst: 5)),

@@ -1,6 +1,7 @@
 import ClusterState
 import LimiterCore
 import Simulator
+import TestSupport
 import Testing
 
 /// Weights and priorities through a whole cluster, in virtual time.
@@ -101,7 +102,7 @@ import Testing
         return weights.indices.map { Double(ledger.granted(node: 3 + $0, from: start, to: end)) / 8 }
     }
 
-    @Test("Clients of weight 1 and 3 on different nodes get 1 : 3", arguments: [1] as [UInt64])
+    @Test("Clients of weight 1 and 3 on different nodes get 1 : 3", .long, arguments: [1] as [UInt64])
     func apart(seed: UInt64) throws {
         let parts = try parts([1, 3], seed: seed, apart: true)
         #expect(abs(parts[0] - 200) < 20 && abs(parts[1] - 600) < 60, "\(parts)")
@@ -113,7 +114,7 @@ import Testing
         #expect(abs(parts[0] - 200) < 20 && abs(parts[1] - 600) < 60, "\(parts)")
     }
 
-    @Test("A client's share does not depend on its node", arguments: [4] as [UInt64])
+    @Test("A client's share does not depend on its node", .long, arguments: [4] as [UInt64])
     func anywhere(seed: UInt64) throws {
         let parts = try parts([1, 1, 2, 4], seed: seed, apart: nil)
         for (part, expected) in zip(parts, [100.0, 100, 200, 400]) {

@@ -46,7 +46,7 @@ import Testing
     }
 
     @Test(
-        "Under demand, at least 0.95 of the slots are in use, also if all callers are at one node",
+        "Under demand, at least 0.95 of the slots are in use, also if all callers are at one node", .long,
         arguments: [true, false])
     func utilisation(isAtOneNode: Bool) throws {
         let cluster = try cluster(seed: 2, slots: 4)
@@ -69,7 +69,7 @@ import Testing
         #expect(problems(cluster).isEmpty, "\(problems(cluster))")
     }
 
-    @Test("Three clients with weights 1, 1 and 2 that want everything get 25, 25 and 50 %")
+    @Test("Three clients with weights 1, 1 and 2 that want everything get 25, 25 and 50 %", .long)
     func shares() throws {
         let cluster = try cluster(seed: 3, slots: 8, weights: [.init(client: "c", weight: 2)])
         let end = cluster.time + 8 * second

@@ -21,6 +21,7 @@ struct ChaosTests {
 
     @Test(
         "The same while members change, and disks are emptied or replaced by older copies; also after an upgrade",
+        .long,
         arguments: Tier.sample([3, 5]), Tier.sample([false, true]))
     func members(size: Int, isUpgraded: Bool) {
         var seen: [Chaos.Event: Int] = [:]

@@ -34,7 +34,7 @@ import Testing
     }
 
     /// Removing a fault does not change the other faults or anything before it.
-    @Test func withoutAFaultTheRunIsTheSameUpToIt() throws {
+    @Test(.long) func withoutAFaultTheRunIsTheSameUpToIt() throws {
         var schedule = Profile.all.schedule(seed: 31, seconds: 3)
         let last = try #require(schedule.faults.indices.last)
         let with = try Run.run(schedule, keepsTrace: true).trace.events
@@ -81,7 +81,7 @@ import Testing
 
     /// Clients lie, all nodes are down for half a minute, and some buckets take decades to refill. Still, the promise
     /// holds and all keys are served again.
-    @Test func aLongOutageAndLyingClientsBreakNothing() throws {
+    @Test(.long) func aLongOutageAndLyingClientsBreakNothing() throws {
         var schedule = Profile.extremes.schedule(seed: 1, nodes: 3, seconds: 1)
         schedule.conditions.clients = 0
         schedule.faultTime = 35_000_000_000

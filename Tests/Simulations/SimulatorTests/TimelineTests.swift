@@ -220,7 +220,7 @@ import TestSupport
         #expect(!narrative(story, maximumCount: 10).contains("\u{1B}"))
     }
 
-    @Test func aLongRunStaysBelowTwoMegabytes() {
+    @Test(.long) func aLongRunStaysBelowTwoMegabytes() {
         var random = SplitMix64(seed: 1)
         var lines: [TraceLine] = []
         var keys: [Story.Key] = []

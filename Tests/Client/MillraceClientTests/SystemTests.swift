@@ -10,8 +10,8 @@ import Testing
 @testable import MillraceClient
 
 /// The client with real nodes, over sockets. The tests run one after the other, since each starts a cluster.
-@Suite(.serialized, .inRealTime, .timeLimit(.minutes(5)))
-struct MillraceClientTests {
+@Suite(.system, .serialized, .inRealTime, .timeLimit(.minutes(5)))
+struct SystemTests {
     @Test func aBucketAdmitsExactlyItsTokens() async throws {
         let rules = [try rule("five", 1, per: 3_600 * second, burst: 5)]
         try await TestCluster.with(rules) { cluster in
