@@ -1,4 +1,4 @@
-/// LCR *exactly as the requirement notes describe it*, for comparison with ``LCR``:
+/// LCR *exactly as it is sometimes told*, for comparison with ``LCR``:
 ///
 /// > if it is smaller it ignores and forwards its UID; if it is equal it forwards the UID; once a node sees
 /// > back its UID it declares itself leader and sends a message to stop

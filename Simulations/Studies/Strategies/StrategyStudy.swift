@@ -194,7 +194,7 @@ package struct StrategyStudy: Sendable {
 
     // MARK: Twelve requests
 
-    /// The example of the requirement notes: three hosts, a limit of twelve per second with a burst of twelve, and
+    /// A small example: three hosts, a limit of twelve per second with a burst of twelve, and
     /// different ways to spread the requests. It shows how many are admitted. One bucket would admit `ideal`.
     package func dozen() -> StudyTable {
         var table = StudyTable(

@@ -9,7 +9,7 @@ public protocol PeerTransportDelegate: AnyObject {
     /// Handles a message from `peer`, which came directly or through a third node.
     ///
     /// `message` is a slice of the buffer that the whole read went into (one allocation and one copy per read, none per
-    /// message; rings 0 and 1 can read it without knowing NIO). Copy what you keep, since a slice keeps
+    /// message; deciding code can read it without knowing NIO). Copy what you keep, since a slice keeps
     /// the whole buffer alive.
     ///
     /// Throws if no correct node can have sent the message. The transport then closes the connection.

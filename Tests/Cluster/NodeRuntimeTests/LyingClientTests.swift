@@ -2,6 +2,7 @@ import Holders
 import LimiterCore
 import NodeRuntime
 import Simulator
+import TestSupport
 import Testing
 
 /// An embedded client is somebody else's program. It knows how keys are hashed, so it can name any bucket.
@@ -10,7 +11,7 @@ import Testing
     enum Lie: CaseIterable, Sendable { case largerBurst, higherRate, otherName }
 
     /// Otherwise the node would hold an allowance of years, and admit its own callers from it.
-    @Test(arguments: Lie.allCases, [1, 1_000] as [UInt32])
+    @Test(arguments: Tier.sample(Lie.allCases, first: 2), [1, 1_000] as [UInt32])
     func aWrongLimitLetsNobodyExceedTheRightOne(lie: Lie, requests: UInt32) throws {
         let cluster = cluster(seed: 91, [try Rule(name: "r", limit: limit(10, burst: 10))])
         let bucket = try #require(cluster.bucket(0, rule: "r", key: "k"))

@@ -108,7 +108,7 @@ import Testing
         #expect(abs(parts[0] - 200) < 20 && abs(parts[1] - 600) < 60, "\(parts)")
     }
 
-    @Test("Clients of weight 1 and 3 on one node get 1 : 3", arguments: [1] as [UInt64])
+    @Test("Clients of weight 1 and 3 on one node get 1 : 3", .long, arguments: [1] as [UInt64])
     func together(seed: UInt64) throws {
         let parts = try parts([1, 3], seed: seed, apart: false)
         #expect(abs(parts[0] - 200) < 20 && abs(parts[1] - 600) < 60, "\(parts)")

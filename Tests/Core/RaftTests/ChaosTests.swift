@@ -48,7 +48,7 @@ struct ChaosTests {
         return seen
     }
 
-    @Test("The same seed gives the same history", arguments: [false, true])
+    @Test("The same seed gives the same history", .long, arguments: [false, true])
     func determinism(changesMembers: Bool) throws {
         let options = Chaos.Options(
             size: 5, steps: 1500, preVote: true, checkQuorum: true, changesMembers: changesMembers)

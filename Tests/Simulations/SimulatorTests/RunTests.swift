@@ -26,7 +26,7 @@ import Testing
 
     static let recorded = "cfc57169829d61d0"
 
-    @Test func aSavedScheduleIsTheSameRun() throws {
+    @Test(.long) func aSavedScheduleIsTheSameRun() throws {
         let schedule = Profile.split.schedule(seed: 21, seconds: 2)
         let saved = try Schedule(json: JSONEncoder().encode(schedule))
         #expect(saved == schedule)

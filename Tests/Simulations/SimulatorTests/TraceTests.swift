@@ -24,7 +24,7 @@ import Testing
     }
 
     /// Callers that need several permits or reserve tokens are in the trace, too.
-    @Test func permitsAndReservationsAreInTheTrace() throws {
+    @Test(.long) func permitsAndReservationsAreInTheTrace() throws {
         var schedule = Profile.calm.schedule(seed: 5, nodes: 3, seconds: 2, workload: .hotKey)
         schedule.conditions.gatheringsPerSecond = 0
         let without = try admissions(schedule)
@@ -60,7 +60,7 @@ import Testing
     }
 
     /// The check itself works: it notices if twice as much is admitted.
-    @Test func admissionsThatCountTwiceAreSeen() throws {
+    @Test(.long) func admissionsThatCountTwiceAreSeen() throws {
         let text = try trace(.calm, seed: 1, workload: .hotKey)
         #expect(try TraceCheck(text).worstExcess < TraceTests.rounding)
         let twice = text.split(separator: "\n").flatMap { $0.contains(#""e":"admit""#) ? [$0, $0] : [$0] }
