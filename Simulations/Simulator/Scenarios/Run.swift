@@ -108,7 +108,7 @@ package struct Run: Sendable {
         for i in cluster.living {
             let runtime = cluster.nodes[i].process!
             let (owner, holder) = (runtime.runtime.ownerCounters, runtime.runtime.holderCounters)
-            cluster.marks.reach(.forgotten, times: Int(owner.forgotten))
+            cluster.marks.reach(.keyRefused, times: Int(owner.refusedKeys))
             cluster.marks.reach(.repeatedReport, times: Int(owner.repeatedReports))
             cluster.marks.reach(.allowanceLost, times: Int(holder.lostAllowances))
         }

@@ -54,7 +54,7 @@ package struct Sweep: Sendable {
         case .takeovers:
             [
                 .election, .takeover, .compaction, .snapshotAdopted, .zombie, .handOver, .ruleChange, .ruleReplaced,
-                .forgotten, .repeatedReport,
+                .keyRefused, .repeatedReport,
             ]
         case .clients: [.election, .takeover, .clientCrash]
         case .extremes: [.election, .takeover, .everybodyDown, .forgedReport]
@@ -62,7 +62,7 @@ package struct Sweep: Sendable {
             [
                 .election, .takeover, .compaction, .snapshotAdopted, .crashOfLeader, .crashDuringWrite, .tornWrite,
                 .crashWithCoversInFlight, .crashWithWaitersAtOwner, .zombie, .handOver, .ruleChange, .denied, .delayed,
-                .forgotten, .allowanceLost, .repeatedReport,
+                .keyRefused, .allowanceLost, .repeatedReport,
             ]
         case .beyond: []
         }

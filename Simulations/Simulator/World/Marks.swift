@@ -10,8 +10,8 @@ package struct Marks: Sendable {
         case soleOwner
         /// A rule was deleted, and added again.
         case ruleReplaced
-        /// A bucket was forgotten because the table was full.
-        case forgotten
+        /// A new key was refused, because its limit had used up its part of the budget.
+        case keyRefused
         /// An allowance was lost because the table was full.
         case allowanceLost
         case repeatedReport

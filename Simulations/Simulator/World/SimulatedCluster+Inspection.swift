@@ -86,7 +86,9 @@ extension SimulatedCluster {
                 "node \(i): range \(bucket.range) owner \(owner.owner.map { Int($0.rawValue) - 1 } ?? -1) epoch \(owner.epoch) "
             line += "role \(view.raft.role) term \(view.raft.term) applied \(view.raft.appliedIndex) held \(held) ns "
             line += "waiting \(view.waitingAtHolder) at owner \(view.waitingAtOwner)"
-            if let known = nodes[i].process!.runtime.inspect(bucket, now: now) { line += " tat is \(known) ns ahead" }
+            if let known = nodes[i].process!.runtime.inspect(bucket, key: Array(key.utf8), now: now) {
+                line += " tat is \(known) ns ahead"
+            }
             lines.append(line)
         }
         return lines.joined(separator: "\n")

@@ -342,6 +342,7 @@ package final class SimulatedCluster {
                 .saved(snapshot, node: i, incarnation: process.incarnation),
                 at: time + draws.within(0...20_000_000, .snapshot, i))
         }
+        for id in process.outputs.returnedTo { for invariant in ofAdmissions { invariant.tokensComeBack(to: id) } }
         for loan in process.outputs.lentAllowances {
             for invariant in ofAdmissions { invariant.ownerLent(loan, by: i, self) }
         }

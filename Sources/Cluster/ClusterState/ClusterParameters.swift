@@ -12,12 +12,15 @@ public struct ClusterParameters: Hashable, Sendable {
     public var grace: Int64 = 10_000_000_000
     /// How far any bucket may run ahead of the axis without a log record, in virtual time.
     public var minimumSlack: Int64 = 250_000_000
-    /// Beyond ``minimumSlack``, a bucket's slack is its tolerance divided by this.
+    /// Beyond ``minimumSlack``, a bucket's slack is its tolerance divided by this, up to ``quietTime``.
     public var slackDivisor: Int64 = 10
-    /// The maximum number of bounds per range in the log's state. Beyond that it forgets some by raising a floor.
+    /// The maximum number of bounds of a legacy tenure. Beyond that, the log's state forgets some by raising a floor.
     public var boundsPerRange: Int = 65_536
-    /// The maximum number of buckets per range that an owner keeps. Beyond that it forgets some by raising a floor.
+    /// The number of live keys per range until the log has a budget.
     public var bucketsPerRange: Int = 65_536
+
+    /// The most that the log covers ahead of a quiet key, in virtual time. A crash costs it that, and the horizon.
+    public static let quietTime: Int64 = 5_000_000_000
 
     public init() {}
 
@@ -30,8 +33,20 @@ public struct ClusterParameters: Hashable, Sendable {
         return Int64(1_000_000_000).dividingFullWidth(product).quotient + 1
     }
 
-    /// How far a bucket with tolerance `tau` may run ahead of `min(axis, horizon)` without a log record.
-    public func slack(tolerance tau: Int64, exact: Bool) -> Int64 {
+    var initialKeys: Int { bucketsPerRange * RangeID.count }
+
+    /// How far the log may cover a quiet key ahead of need. It is 0 if that would not be enough for one token.
+    public static func quietTime(emissionInterval: Int64) -> Int64 { emissionInterval <= quietTime ? quietTime : 0 }
+
+    /// How far a bucket may run ahead of `min(axis, horizon)` without a log record.
+    public func slack(of terms: BucketTerms) -> Int64 {
+        min(
+            wideSlack(tolerance: terms.tolerance, exact: terms.isExact),
+            ClusterParameters.quietTime(emissionInterval: terms.emissionInterval))
+    }
+
+    /// The slack that owners of earlier releases use, for a bucket with tolerance `tau`.
+    public func wideSlack(tolerance tau: Int64, exact: Bool) -> Int64 {
         if exact { return 0 }
         return tau <= minimumSlack ? tau : max(minimumSlack, tau / slackDivisor)
     }

@@ -13,13 +13,15 @@ extension Command {
         case .genesis, .rulesOfFormat3, .assign, .covers, .release: .fixedMembers
         case .members, .upgrade: .members
         case .slots: .slots
+        case .budget, .outage: .keys
         }
     }
 
     /// The bytes of the entry, in the format that is in use or in the first one that has this kind of entry.
     public func encoded(as format: Format = .newest) -> [UInt8] {
         var writer = ByteWriter()
-        writer.write(max(format, firstFormat).rawValue)
+        let format = max(format, firstFormat)
+        writer.write(format.rawValue)
         switch self {
         case .genesis(let genesis):
             writer.write(UInt8(1))
@@ -47,7 +49,8 @@ extension Command {
                 writer.write(cover.epoch)
                 writer.write(cover.stamp.ns)
                 writer.write(cover.horizon.ns)
-                writer.write(each: cover.bounds) { $0.write($1) }
+                writer.write(cover.bounds, as: format)
+                if format >= .keys { writer.write(cover.firstBound) }
             }
         case .release(let chunk):
             writer.write(UInt8(5))
@@ -56,7 +59,7 @@ extension Command {
             writer.write(chunk.chunk)
             writer.write(chunk.count)
             writer.write(chunk.stamp.ns)
-            writer.write(each: chunk.tats) { $0.write($1) }
+            writer.write(chunk.tats, as: format)
             writer.write(floors: chunk.floors)
         case .members(let changes, let request):
             writer.write(UInt8(6))
@@ -69,6 +72,15 @@ extension Command {
             writer.write(UInt8(8))
             writer.write(request)
             writer.write(each: operations) { $0.write($1) }
+        case .budget(let keys):
+            writer.write(UInt8(9))
+            writer.write(UInt32(keys))
+        case .outage(let stamps, let node, let isCertain, let request):
+            writer.write(UInt8(10))
+            writer.write(stamps)
+            writer.write(node.rawValue)
+            writer.write(isCertain)
+            writer.write(request)
         }
         return writer.bytes
     }
@@ -104,13 +116,13 @@ extension Command {
                 })
         case 4:
             let request = try reader.readRequestID()
-            self = .covers(try reader.readCovers(), request)
+            self = .covers(try reader.readCovers(format), request)
         case 5:
             self = .release(
                 ReleaseChunk(
                     range: try reader.readRange(), epoch: try reader.read(),
                     chunk: (try reader.read(), of: try reader.read()), stamp: try reader.readPoint(),
-                    tats: try reader.readBounds(limit: Command.maximumBounds), floors: try reader.readFloors()))
+                    tats: try reader.readBounds(format, limit: Command.maximumBounds), floors: try reader.readFloors()))
         case 6:
             let request = try reader.readRequestID()
             let changes = try reader.readEach(limit: Command.maximumMemberChanges, bytesEach: 5) {
@@ -126,6 +138,12 @@ extension Command {
                     (reader: inout ByteReader) throws(DecodingFailure) -> SlotOperation in
                     try reader.readSlotOperation()
                 }, request)
+        case 9:
+            self = .budget(keys: Int(try reader.read(UInt32.self)))
+        case 10:
+            self = .outage(
+                try reader.readStamps(), by: try reader.readNode(), isCertain: try reader.readBool(),
+                try reader.readRequestID())
         default:
             throw DecodingFailure("log entries of kind \(kind) are not known to this version of Millrace: upgrade it")
         }
@@ -160,11 +178,6 @@ extension ByteWriter {
     mutating func write(_ origin: ChangeOrigin) {
         write(origin.author)
         write(origin.wallTimeMs)
-    }
-
-    mutating func write(_ bound: Bound) {
-        write(bound.id)
-        write(bound.time.ns)
     }
 
     /// A mask of the floors that are in use, then those floors. Of the 64 classes, few are ever forgotten.
@@ -262,12 +275,13 @@ extension ByteReader {
         }
     }
 
-    mutating func readCovers() throws(DecodingFailure) -> [Cover] {
+    mutating func readCovers(_ format: Format) throws(DecodingFailure) -> [Cover] {
         let covers = try readEach(limit: RangeID.count, bytesEach: 29) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Cover in
             Cover(
                 range: try reader.readRange(), epoch: try reader.read(), stamp: try reader.readPoint(),
-                horizon: try reader.readPoint(), bounds: try reader.readBounds(limit: Command.maximumBounds))
+                horizon: try reader.readPoint(), bounds: try reader.readBounds(format, limit: Command.maximumBounds),
+                firstBound: format >= .keys ? try reader.read() : 0)
         }
         let bounds = covers.reduce(0) { $0 + $1.bounds.count }
         guard bounds <= Command.maximumBounds else {
@@ -289,12 +303,6 @@ extension ByteReader {
         let point = AxisTime(ns: try read())
         guard point.isPoint else { throw DecodingFailure("no axis can reach \(point)") }
         return point
-    }
-
-    mutating func readBounds(limit: Int = .max) throws(DecodingFailure) -> [Bound] {
-        try readEach(limit: limit, bytesEach: 24) { (reader: inout ByteReader) throws(DecodingFailure) -> Bound in
-            Bound(id: try reader.readBucketID(), time: try reader.readPoint())
-        }
     }
 
     /// All or none of the floors: empty if all are `.never`.

@@ -74,10 +74,26 @@ public struct Assignment: Hashable, Sendable {
 public struct Bound: Hashable, Sendable, BitwiseCopyable {
     public var id: BucketID
     public var time: AxisTime
+    /// The limit in whose virtual time the bound is written.
+    public var tag: LimitTag
 
-    public init(id: BucketID, time: AxisTime) {
+    public init(id: BucketID, time: AxisTime, tag: LimitTag = .none) {
         self.id = id
         self.time = time
+        self.tag = tag
+    }
+}
+
+/// A reading that a range's axis has reached in an epoch.
+public struct Stamp: Hashable, Sendable {
+    public var range: RangeID
+    public var epoch: UInt64
+    public var axis: AxisTime
+
+    public init(range: RangeID, epoch: UInt64, axis: AxisTime) {
+        self.range = range
+        self.epoch = epoch
+        self.axis = axis
     }
 }
 
@@ -91,8 +107,14 @@ public struct Cover: Hashable, Sendable {
     public var horizon: AxisTime
     /// Buckets that may run further ahead, each up to its bound.
     public var bounds: [Bound]
+    /// How many bounds the tenure has proposed before these. Bounds can fall, so they count only in this order, and
+    /// once. Otherwise a late copy of a lowering could undo a raise, and tokens would pass twice.
+    public var firstBound: UInt64
 
-    public init(range: RangeID, epoch: UInt64, stamp: AxisTime, horizon: AxisTime, bounds: [Bound]) {
+    public init(
+        range: RangeID, epoch: UInt64, stamp: AxisTime, horizon: AxisTime, bounds: [Bound], firstBound: UInt64 = 0
+    ) {
+        self.firstBound = firstBound
         self.range = range
         self.epoch = epoch
         self.stamp = stamp
@@ -109,7 +131,7 @@ public struct ReleaseChunk: Hashable, Sendable {
     public var chunk: UInt32
     public var count: UInt32
     public var stamp: AxisTime
-    /// The `tat` of each bucket that is ahead of the stamp.
+    /// The `tat` of each key whose bound is not exact. A legacy tenure lists all buckets that are ahead of the stamp.
     public var tats: [Bound]
     /// Where forgotten buckets start, by tolerance class. Only in the last part; empty if none were forgotten.
     public var floors: [AxisTime]
@@ -143,6 +165,11 @@ public enum Command: Hashable, Sendable {
     case slots([SlotOperation], RequestID)
     /// Switches on a format. All members know it.
     case upgrade(to: Format)
+    /// Sets how many live keys fit into the memory of the smallest node.
+    case budget(keys: Int)
+    /// How far the axes have come during an outage, as a node has measured it. That is certain if its machine kept
+    /// running.
+    case outage([Stamp], by: NodeID, isCertain: Bool, RequestID)
 
     /// The maximum number of bounds in a batch of covers, and of `tat`s in one part of a release.
     public static let maximumBounds = 8_192

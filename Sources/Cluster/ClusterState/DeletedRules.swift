@@ -18,8 +18,10 @@ struct DeletedRules: Hashable, Sendable {
     init(_ entries: [Entry] = []) { self.entries = entries }
 
     /// Remembers a rule. `axis` is the latest time up to which any owner may have handed out slack.
-    mutating func add(_ rule: VersionedRule, axis: AxisTime) {
-        entries.append(Entry(rule: rule, refilled: rule.refilled(after: axis)))
+    mutating func add(_ rule: VersionedRule, axis: AxisTime, lastLegacy: UInt64) {
+        // Without records of its own, it is only kept so that its allowances stay valid if it comes back.
+        let refilled = rule.version <= lastLegacy ? rule.refilled(after: axis) : rule.previous.map(\.refilled).max()
+        entries.append(Entry(rule: rule, refilled: refilled ?? .never))
     }
 
     /// Records when the earlier versions of the rules will have refilled.

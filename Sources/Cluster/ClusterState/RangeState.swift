@@ -10,6 +10,14 @@ package struct RangeState: ~Copyable {
     var owner: Tenant?
     /// The highest horizon of earlier epochs. They may have handed out spans up to `floor + slack`.
     package internal(set) var floor: AxisTime = .never
+    /// The same for the epochs from before ``Format/keys``, which had the wide slack.
+    package internal(set) var wideFloor: AxisTime = .never
+    /// Whether the epoch began before ``Format/keys``. It keeps the rules of its format until it ends.
+    package internal(set) var isLegacy = true
+    /// How many bounds of this epoch have been applied: see ``Cover/firstBound``.
+    package internal(set) var appliedBounds: UInt64 = 0
+    /// What nodes have measured of this epoch's axis with their wall clocks, in the order of the nodes.
+    var estimates: [Estimate] = []
     /// The newest known reading of the range's axis.
     var stamp = AxisTime(ns: 0)
     /// The axis time until which the owner may hand out slack.
@@ -18,6 +26,11 @@ package struct RangeState: ~Copyable {
     /// The parts of a release that have been applied so far.
     var release: PartialRelease?
     private let inPlace = InPlace()
+
+    struct Estimate: Hashable, Sendable {
+        var node: NodeID
+        var axis: AxisTime
+    }
 
     /// A release of which some parts have arrived. They may come in any order, since each is proposed on its own.
     struct PartialRelease: Hashable, Sendable {
@@ -29,24 +42,21 @@ package struct RangeState: ~Copyable {
         var floors: [AxisTime] = []
     }
 
-    /// Bounds that the axis has passed are dropped whenever it enters a new period of 2^36 ns, about 69 s. That happens
-    /// at the same entry on every node: the contents of the table decide when it is full, and so which floors are
-    /// raised.
-    private static let sweepShift: Int64 = 36
-
     init(capacity: Int) { bounds = BoundTable(capacity: capacity) }
 
     func image() -> StateImage.Range {
         StateImage.Range(
             epoch: epoch, owner: owner, floor: floor, stamp: stamp, horizon: horizon, bounds: bounds.all(),
-            boundFloors: bounds.floors, release: release)
+            boundFloors: bounds.floors, release: release, wideFloor: wideFloor, isLegacy: isLegacy,
+            appliedBounds: appliedBounds, estimates: estimates)
     }
 
     /// Begins a new tenure, unless another assignment came first. Returns whether it did.
-    mutating func assign(_ assignment: Assignment, index: LogIndex) -> Bool {
+    mutating func assign(_ assignment: Assignment, index: LogIndex, format: Format) -> Bool {
         guard assignment.replaces == epoch else { return false }
         floor = max(floor, horizon)
-        epoch = index
+        if isLegacy { wideFloor = floor }
+        (epoch, isLegacy, appliedBounds, estimates) = (index, format < .keys, 0, [])
         owner = Tenant(node: assignment.node, incarnation: assignment.incarnation)
         release = nil
         return true
@@ -60,12 +70,40 @@ package struct RangeState: ~Copyable {
         // A cover of another epoch comes from a former owner. It would not break the promise, since that owner has
         // applied its end by now. But it must not use up the new owner's tokens.
         guard cover.epoch == epoch, owner != nil else { return false }
-        let sweeps = cover.stamp.ns >> RangeState.sweepShift > stamp.ns >> RangeState.sweepShift
+        let sweeps = period(of: cover.stamp, in: cover.range) > period(of: stamp, in: cover.range)
         stamp = max(stamp, cover.stamp)
         horizon = max(horizon, cover.horizon)
         if sweeps { bounds.dropPassed(stamp - margin) }
         for bound in cover.bounds { bounds.prefetch(bound.id) }
-        for bound in cover.bounds { bounds.raise(bound.id, to: bound.time, axis: stamp - margin) }
+        if isLegacy {
+            for bound in cover.bounds { bounds.raise(bound.id, to: bound.time, axis: stamp - margin) }
+        } else if cover.firstBound == appliedBounds {
+            for bound in cover.bounds { bounds.set(bound, axis: stamp - margin) }
+            appliedBounds += UInt64(cover.bounds.count)
+        }
+        return true
+    }
+
+    /// Bounds that the axis has passed are dropped whenever it enters a new period. That happens at the same entry on
+    /// every node. A period has 17 s, and the ranges take turns, because a large table takes milliseconds.
+    private func period(of axis: AxisTime, in range: RangeID) -> Int64 {
+        isLegacy ? axis.ns >> 36 : (axis.ns + Int64(range.index) << 28) >> 34
+    }
+
+    /// Takes what a node has measured across an outage. Returns whether the stamp has moved.
+    ///
+    /// A wall clock may be wrong, so unless the reading is certain, the stamp moves only as far as a majority has
+    /// measured.
+    mutating func measure(_ measured: Stamp, by node: NodeID, isCertain: Bool, among members: ClusterMembers) -> Bool {
+        // A later tenure may have begun below this reading. Its axis must not jump afterwards.
+        guard measured.epoch == epoch, members[node] != nil else { return false }
+        estimates.removeAll { $0.node == node || members[$0.node] == nil }
+        estimates.append(Estimate(node: node, axis: measured.axis))
+        estimates.sort { $0.node < $1.node }
+        let agreed = estimates.map(\.axis).sorted(by: >).dropFirst(members.all.count / 2).first ?? .never
+        let reached = isCertain ? max(agreed, measured.axis) : agreed
+        guard reached > stamp else { return false }
+        stamp = reached
         return true
     }
 
@@ -84,7 +122,11 @@ package struct RangeState: ~Copyable {
             release = partial
             return false
         }
-        bounds.replace(bounds: partial.tats, floors: partial.floors, axis: stamp - margin)
+        if isLegacy {
+            bounds.replace(bounds: partial.tats, floors: partial.floors, axis: stamp - margin)
+        } else {
+            for bound in partial.tats { bounds.set(bound, axis: stamp - margin) }
+        }
         horizon = .never
         owner = nil
         release = nil

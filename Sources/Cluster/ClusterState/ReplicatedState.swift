@@ -16,6 +16,8 @@ public enum Effect: Equatable, Sendable {
     case assigned(RangeID)
     /// A cover of the range's current epoch counted.
     case covered(RangeID)
+    /// The range's stamp has moved on by the length of an outage.
+    case stamped(RangeID)
     /// The range was given back and has no owner.
     case released(RangeID)
     /// A batch of operations on slots was applied, or a change of the rules that concerns them.
@@ -40,6 +42,10 @@ public struct ReplicatedState: ~Copyable {
     private var domainHistory = Domains()
     private var ranges: RangeMap<RangeState>
     public private(set) var slots = SlotTable()
+    /// The budget for live keys. Owners take no new keys beyond it (design, section 3).
+    public private(set) var maximumKeys = ClusterParameters().initialKeys
+    /// The last entry before ``Format/keys``. Versions of rules up to here may have records of their own.
+    private var lastLegacyEntry = LogIndex.max
     private let inPlace = InPlace()
 
     public init() {
@@ -75,7 +81,9 @@ public struct ReplicatedState: ~Copyable {
     /// The floors of forgotten buckets, by tolerance class.
     public func boundFloors(of range: RangeID) -> [AxisTime] { ranges[range].bounds.floors }
     /// All bounds after `axis`, sorted by identity.
-    public func bounds(of range: RangeID, after axis: AxisTime) -> [Bound] { ranges[range].bounds.sorted(after: axis) }
+    public func bounds(of range: RangeID, after axis: AxisTime) -> [Bound] {
+        ranges[range].bounds.all(after: axis).sorted { $0.id < $1.id }
+    }
     public func boundCount(of range: RangeID) -> Int { ranges[range].bounds.count }
 
     /// How long a bound counts after the axis has reached it. The first format forgot bounds at once.
@@ -93,7 +101,9 @@ public struct ReplicatedState: ~Copyable {
     /// Whether a rule cannot change before the log knows that time has passed. Then owners stamp it even if nobody asks
     /// them for anything.
     package var needsStamps: Bool {
-        guard rules.contains(where: { $0.previous.count >= VersionedRule.maximumPrevious }) else { return false }
+        guard format < .keys, rules.contains(where: { $0.previous.count >= VersionedRule.maximumPrevious }) else {
+            return false
+        }
         let axis = latestAxis
         return rules.contains { $0.isFull(axis: axis) }
     }
@@ -108,6 +118,7 @@ public struct ReplicatedState: ~Copyable {
         case .genesis(let genesis):
             guard self.genesis == nil else { return [] }  // two first leaders proposed; the first one counts
             self.genesis = genesis
+            maximumKeys = genesis.parameters.initialKeys
             let capacity = genesis.parameters.boundsPerRange
             ranges = RangeMap { _ in RangeState(capacity: capacity) }
             return [.formed]
@@ -121,7 +132,9 @@ public struct ReplicatedState: ~Copyable {
         case .rulesOfFormat3(let changes, let request):
             return apply(format3: changes, request, at: index)
         case .assign(let assignments):
-            return assignments.filter { ranges[$0.range].assign($0, index: index) }.map { .assigned($0.range) }
+            let format = format
+            return assignments.filter { ranges[$0.range].assign($0, index: index, format: format) }
+                .map { .assigned($0.range) }
         case .covers(let covers, let request):
             let margin = margin
             var effects: [Effect] = []
@@ -153,6 +166,14 @@ public struct ReplicatedState: ~Copyable {
             guard format > self.format else { return [] }  // two leaders have proposed it
             use(format)
             return [.upgraded(format)]
+        case .budget(let keys):
+            if format >= .keys { maximumKeys = keys }
+            return []
+        case .outage(let stamps, let node, let isCertain, let request):
+            guard format >= .keys else { return [] }
+            let members = members
+            let moved = stamps.filter { ranges[$0.range].measure($0, by: node, isCertain: isCertain, among: members) }
+            return moved.map { .stamped($0.range) } + [.done(request, refusal: nil)]
         }
     }
 
@@ -166,6 +187,7 @@ public struct ReplicatedState: ~Copyable {
     }
 
     private mutating func use(_ format: Format) {
+        if self.format < .keys, format >= .keys { lastLegacyEntry = applied }
         self.format = format
         let axis = latestAxis
         for i in rules.indices { rules[i].noteRefilling(after: axis) }
@@ -190,15 +212,15 @@ public struct ReplicatedState: ~Copyable {
                 let at = next.firstIndex { $0.rule.name == rule.name }
                 let known = at.map { next[$0] } ?? deleted.take(rule.name)
                 let new =
-                    known?.changed(to: rule, version: index, axis: axis, format: format)
+                    known?.changed(to: rule, version: index, axis: axis, format: format, lastLegacy: lastLegacyEntry)
                     ?? VersionedRule(rule: rule, version: index)
-                if let refusal = new.refusal(axis: axis) { return [.done(request, refusal: refusal)] }
+                if format < .keys, let refusal = new.refusal(axis: axis) { return [.done(request, refusal: refusal)] }
                 if let at { next[at] = new } else { next.append(new) }
             case .delete(let name):
                 guard let at = next.firstIndex(where: { $0.rule.name == name }) else {
                     return [.done(request, refusal: "there is no rule '\(name)'")]
                 }
-                deleted.add(next.remove(at: at), axis: axis)
+                deleted.add(next.remove(at: at), axis: axis, lastLegacy: lastLegacyEntry)
             case .rollBack(let version, let prefix):
                 // This produces ordinary rule changes, so it refills no bucket either.
                 guard version < index, version >= domains.forgotten,
@@ -273,7 +295,7 @@ public struct ReplicatedState: ~Copyable {
         StateImage(
             applied: applied, genesis: genesis, format: format, members: members, rules: rules,
             deletedRules: deletedRules, history: history, domains: domainHistory, slots: slots,
-            ranges: RangeID.all.map { ranges[$0].image() })
+            ranges: RangeID.all.map { ranges[$0].image() }, lastLegacyEntry: lastLegacyEntry, maximumKeys: maximumKeys)
     }
 
     /// The whole state as bytes. Equal states give equal bytes.
@@ -317,25 +339,9 @@ public struct ReplicatedState: ~Copyable {
             }, forgotten: forgotten)
         let capacity = (genesis?.parameters ?? ClusterParameters()).boundsPerRange
         ranges = RangeMap { _ in RangeState(capacity: capacity) }
-        for range in RangeID.all {
-            ranges[range].epoch = try reader.read()
-            let (node, incarnation) = (try reader.read(UInt32.self), try reader.read(UInt64.self))
-            ranges[range].owner = node == 0 ? nil : Tenant(node: NodeID(node), incarnation: incarnation)
-            ranges[range].floor = try reader.readPoint()
-            ranges[range].stamp = try reader.readPoint()
-            ranges[range].horizon = try reader.readPoint()
-            let floors = try reader.readFloors()
-            ranges[range].bounds.replace(bounds: try reader.readBounds(), floors: floors, axis: .never)
-            let count = try reader.read(UInt32.self)
-            let received = try reader.readEach(limit: Int(count), bytesEach: 4) {
-                (reader: inout ByteReader) throws(DecodingFailure) -> UInt32 in try reader.read()
-            }
-            let (tats, releasedFloors) = (try reader.readBounds(), try reader.readFloors())
-            if count > 0 {
-                ranges[range].release = RangeState.PartialRelease(
-                    count: count, received: received, tats: tats, floors: releasedFloors)
-            }
-        }
+        for range in RangeID.all { try ranges[range].read(from: &reader, format: format) }
+        maximumKeys = parameters.initialKeys
+        if format >= .keys { (lastLegacyEntry, maximumKeys) = (try reader.read(), Int(try reader.read(UInt32.self))) }
         if format >= .slots { slots = try reader.readSlotTable() }
         if reader.remaining > 0 { domainHistory = try Domains(from: &reader) }
         try reader.finish()

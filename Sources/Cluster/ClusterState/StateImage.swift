@@ -17,6 +17,10 @@ public struct StateImage: Sendable {
         var bounds: [Bound]
         var boundFloors: [AxisTime]
         var release: RangeState.PartialRelease?
+        var wideFloor: AxisTime
+        var isLegacy: Bool
+        var appliedBounds: UInt64
+        var estimates: [RangeState.Estimate]
     }
 
     /// The last entry that it includes.
@@ -30,6 +34,8 @@ public struct StateImage: Sendable {
     var domains: Domains
     var slots: SlotTable
     var ranges: [Range]
+    var lastLegacyEntry: LogIndex
+    var maximumKeys: Int
 
     /// The whole state as bytes. Equal states give equal bytes.
     ///
@@ -55,14 +61,18 @@ public struct StateImage: Sendable {
             writer.write(entry.before != nil)
             if let rule = entry.before { writer.write(rule) }
         }
-        for range in ranges { StateImage.write(range, to: &writer) }
+        for range in ranges { write(range, to: &writer) }
+        if format >= .keys {
+            writer.write(lastLegacyEntry)
+            writer.write(UInt32(maximumKeys))
+        }
         if format >= .slots { writer.write(slots) }
         // Omitted where there never was a domain, so that earlier versions can read the snapshot.
         if domains != Domains() { writer.write(domains) }
         return writer.bytes
     }
 
-    private static func write(_ range: Range, to writer: inout ByteWriter) {
+    private func write(_ range: Range, to writer: inout ByteWriter) {
         writer.write(range.epoch)
         writer.write(range.owner?.node.rawValue ?? 0)
         writer.write(range.owner?.incarnation ?? 0)
@@ -70,10 +80,18 @@ public struct StateImage: Sendable {
         writer.write(range.stamp.ns)
         writer.write(range.horizon.ns)
         writer.write(floors: range.boundFloors)
-        writer.write(each: range.bounds.sorted { $0.id < $1.id }) { $0.write($1) }
+        writer.write(range.bounds.sorted { $0.id < $1.id }, as: format)
         writer.write(range.release?.count ?? 0)
         writer.write(each: range.release?.received ?? []) { $0.write($1) }
-        writer.write(each: range.release?.tats ?? []) { $0.write($1) }
+        writer.write(range.release?.tats ?? [], as: format)
         writer.write(floors: range.release?.floors ?? [])
+        guard format >= .keys else { return }
+        writer.write(range.wideFloor.ns)
+        writer.write(range.isLegacy)
+        writer.write(range.appliedBounds)
+        writer.write(each: range.estimates) { writer, estimate in
+            writer.write(estimate.node.rawValue)
+            writer.write(estimate.axis.ns)
+        }
     }
 }

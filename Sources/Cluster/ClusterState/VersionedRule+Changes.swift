@@ -1,7 +1,8 @@
 import Basics
 import LimiterCore
 
-// What a rule remembers of its earlier versions, so that no sequence of changes refills a bucket (design, section 7).
+// What a rule remembers of its earlier versions. Before format 11, each version had records of its own, and no sequence
+// of changes may refill those (decision 13).
 // `axis` is always the latest time up to which any owner may have handed out slack.
 
 extension VersionedRule {
@@ -10,8 +11,11 @@ extension VersionedRule {
     private static let spareTime = 2 * Rule.maximumDelay
 
     /// The rule after a change. It keeps its version if the arithmetic is the same. Otherwise it gets a new one, and
-    /// remembers those earlier ones whose buckets may not have refilled yet.
-    func changed(to rule: Rule, version: UInt64, axis: AxisTime, format: Format) -> VersionedRule {
+    /// remembers those earlier ones whose buckets may not have refilled yet. Versions after `lastLegacy` have no such
+    /// buckets.
+    func changed(to rule: Rule, version: UInt64, axis: AxisTime, format: Format, lastLegacy: UInt64 = .max)
+        -> VersionedRule
+    {
         let isSameArithmetic =
             rule.limit == self.rule.limit && rule.overrides == self.rule.overrides && rule.exact == self.rule.exact
         guard !isSameArithmetic else { return VersionedRule(rule: rule, version: self.version, previous: previous) }
@@ -19,8 +23,9 @@ extension VersionedRule {
         guard self.version != version else { return VersionedRule(rule: rule, version: version, previous: previous) }
         var next = VersionedRule(rule: rule, version: version, previous: [current] + previous)
         if format >= .members {
-            next.previous[0].refilled = current.refilled(after: axis)
-            next.previous.removeAll { $0.refilled <= axis }
+            next.previous[0].refilled = self.version <= lastLegacy ? current.refilled(after: axis) : .never
+            let kept = format >= .keys ? VersionedRule.maximumRecent : 0
+            next.previous = next.previous.prefix(kept) + next.previous.dropFirst(kept).filter { $0.refilled > axis }
         } else {
             next.previous = Array(next.recent)
         }
@@ -78,7 +83,9 @@ extension ByteReader {
     mutating func readVersionedRule(_ format: Format) throws(DecodingFailure) -> VersionedRule {
         guard format >= .members else { return try readVersionedRule() }
         let (version, rule) = (try read(UInt64.self), try readRule())
-        let previous = try readEach(limit: VersionedRule.maximumPrevious, bytesEach: 44) {
+        // The version that was in force at the upgrade, and the most recent ones.
+        let more = format >= .keys ? 1 + VersionedRule.maximumRecent : 0
+        let previous = try readEach(limit: VersionedRule.maximumPrevious + more, bytesEach: 44) {
             (reader: inout ByteReader) throws(DecodingFailure) -> VersionedRule.Earlier in
             var earlier = try reader.readEarlier()
             earlier.refilled = try reader.readPoint()

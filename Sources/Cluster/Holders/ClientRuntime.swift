@@ -29,7 +29,12 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     private var isTickDue = false
     private var outputs = ClientOutputs()
     private var isLeaving = false
+    /// The node is about to stop. Only it can take back what it has lent, so the client stays until then at the latest.
+    private var goesAt: ClockTime?
     private var slots = PendingSlotRequests()
+
+    /// How long a client stays with a stopping node to return its allowances, in nanoseconds.
+    private static var returningTime: Int64 { 200_000_000 }
 
     /// A new client. `seed` determines its conversation numbers; it is random in production.
     public init(_ configuration: ClientConfiguration, seed: UInt64, store: Store) {
@@ -66,6 +71,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     public mutating func disconnected() {
         isConnected = false
         node = nil
+        goesAt = nil
     }
 
     /// Takes a message from the node. Throws if no correct node of this cluster could have sent it; then the connection
@@ -77,7 +83,9 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         case .answer(let answer): holder.receive(answer, store: store, now: now)
         case .verdicts(let conversation, let batch):
             holder.receive(verdicts: batch, conversation: conversation, store: store, now: now)
-        case .goodbye: outputs.isToldToGo = true
+        case .goodbye:
+            holder.stopBorrowing(store: store, now: now)
+            goesAt = now + ClientRuntime.returningTime
         case .slotAnswer(let number, let answer):
             if let request = slots.answered(number, answer, now: now) {
                 outputs.slotAnswers.append((number, request, answer))
@@ -140,6 +148,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     /// been acknowledged.
     public mutating func leave(now: ClockTime) {
         isLeaving = true
+        holder.stopBorrowing(store: store, now: now)
         isTickDue = true
     }
 
@@ -153,11 +162,13 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             slots.probe(now: now)
             // Usage costs a message, so it is not reported with every tick.
             holder.tick(
-                store: store, collectsUsage: isLeaving || ticks % configuration.usageTicks == 0, now: now)
+                store: store, collectsUsage: isLeaving || goesAt != nil || ticks % configuration.usageTicks == 0,
+                now: now)
         }
         for (_, report) in holder.reportsDue(store: store, now: now) where node != nil {
             outputs.messages.append(.report(report))
         }
+        if let goesAt, now >= goesAt || holder.hasReturnedAll { (self.goesAt, outputs.isToldToGo) = (nil, true) }
         outputs.decided = holder.takeDecided()
         holder.tellWatchers(on: store)
         if node != nil {

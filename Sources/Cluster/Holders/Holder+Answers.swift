@@ -33,7 +33,7 @@ extension Holder {
         // A record is needed only if there is something to spend, or if the next request will certainly be refused.
         let isNeeded = item.allowance != nil || item.tat.ns + interval > axis + tolerance
         guard isNeeded || item.mayFall else { return }
-        var known = item.allowance == nil ? nil : keys[spansOf: item.id]
+        var loan = item.allowance.flatMap { self.loan(of: item.id, for: $0, axis: AxisTime(ns: axis), now: now) }
         var spent: [HeldSpan] = []
         let isInstalled = store.withTable(for: item.id) { table in
             // An old record may have the bracket of another epoch. The new `tat` must not be compared with that one.
@@ -44,13 +44,18 @@ extension Holder {
                     tag: bracket.tag, scaled: scaled)
             if item.mayFall { table.expectReturns(of: item.id, tat: item.tat, scaled: scaled) }
             // Under the same lock, so that the new span is known before anybody spends from it.
-            if known != nil { spent = table.spentSpans(of: item.id, since: &known!) }
+            if loan != nil { spent = table.spentSpans(of: item.id, since: &loan!.spans) }
             return isInstalled
         }
-        guard item.allowance != nil else { return }
-        keys[spansOf: item.id] = known
-        for span in spent { settle(span, used: span.time, of: item.id, now: now) }
+        guard let allowance = item.allowance else { return }
         if isInstalled { counters.allowances += 1 } else { counters.lostAllowances += 1 }
+        guard let loan else { return }
+        loans[item.id] = loan
+        for span in spent { settle(span, used: span.time, of: loan, now: now) }
+        guard !isInstalled else { return }
+        let whole = HeldSpan(
+            start: allowance.start, end: allowance.end, base: bracket.base, tag: bracket.tag, generation: generation)
+        settle(whole, used: 0, of: loan, now: now)
     }
 
     /// Narrows a range's bracket. When the report was first sent, the axis was at most the answer's reading.
@@ -152,6 +157,7 @@ extension Holder {
         guard number < UInt64(verdict.admitted) else {
             var decision = bucket.decision(allowed: false, cost: request.cost, tat: verdict.tat, at: verdict.axis)
             decision.retryAfter = max(0, (Amount(verdict.refusalTat - verdict.axis) + time - bucket.room).value)
+            if verdict.hasNoRoom { (decision.hasNoRoom, decision.remaining) = (true, 0) }
             keys.count(bucket.id, admitted: 0, refused: 1, refill: (decision.resetAfter, now))
             return decision
         }

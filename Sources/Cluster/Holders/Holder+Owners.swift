@@ -73,6 +73,7 @@ extension Holder {
     public mutating func connected(to tenant: Tenant, entropy: UInt64, now: ClockTime) {
         precondition(role.isClient, "only clients let a node answer for all ranges")
         generator = SplitMix64(seed: generator.next() ^ entropy)
+        borrows = true
         for i in brackets.indices { brackets[i].isFromEarlierNode = true }
         // Clear the owners first. That ends the earlier conversation, even one with the same process.
         for owner in [nil, tenant] {
@@ -85,7 +86,9 @@ extension Holder {
     public var unansweredSince: ClockTime? { conversations.compactMap(\.unansweredSince).min() }
 
     /// Whether all usage has been reported and acknowledged.
-    public var hasToldAll: Bool { conversations.allSatisfy { $0.usage.isEmpty && $0.outstanding == nil } }
+    public var hasToldAll: Bool {
+        hasReturnedAll && conversations.allSatisfy { $0.usage.isEmpty && $0.outstanding == nil }
+    }
 
     /// The bracket of a range's newest known epoch; nil if none is known.
     package func bracket(of range: RangeID) -> Bracket? {

@@ -57,7 +57,8 @@ extension Holder {
         reportSettled(i, in: &items, store: store, now: now)
         for place in items.indices {
             items[place].want = want(items[place], store: store, scaled: scaled, now: now)
-            items[place].reportsSpent = items[place].want > 0 && followSpending(of: items[place].id)
+            items[place].reportsSpent =
+                items[place].want > 0 && keys.bucket(items[place].id).map { reportsSpending(of: $0) } == true
             items[place].weight = weight(of: items[place].id, now: now)
         }
         conversations[i].number += 1
@@ -100,6 +101,7 @@ extension Holder {
         // For a client's bucket, the node looks them up.
         item.predecessors = role.isClient ? [] : predecessors(of: bucket, key: request.key, now: now)
         item.name = name(bucket, key: request.key)
+        item.key = identity(of: bucket, key: request.key)
         items.append(item)
         return items.count - 1
     }
@@ -125,6 +127,7 @@ extension Holder {
                 var item = ReportItem(range: entry.bucket.range, id: use.id, terms: entry.bucket.terms, used: use.used)
                 item.refused = UInt32(clamping: use.refused)
                 item.name = name(entry.bucket, key: entry.key)
+                item.key = identity(of: entry.bucket, key: entry.key)
                 items.append(item)
             }
         }
@@ -137,13 +140,19 @@ extension Holder {
         guard let demand = keys.demand(for: id, now: now) else { return nil }
         // In a small bucket, the axis would overtake a long-lived allowance.
         let window = min(Holder.demandWindow, Double(terms.room(for: .normal) / role.allowanceDivisor))
-        let ahead = min(demand * window, Double(terms.room(for: .normal)))
+        let wanted = min(demand * window, Double(terms.room(for: .normal)))
+        guard wanted >= Double(2 * terms.emissionInterval) else { return nil }
+        // Demand also counts refusals, and overrates a short burst. What is borrowed would be lost in a crash, so it is
+        // at most a quarter of a second's real spending.
+        let spent = terms.isExact ? 0 : keys.spending(of: id) / Double(terms.unit) * Double(terms.emissionInterval)
+        let ahead = min(wanted, max(Double(Holder.minimumCredit), spent / 4))
         return ahead >= Double(2 * terms.emissionInterval) ? ahead : nil
     }
 
     /// The allowance that a holder would like to have: what it expects to spend, less what it still has.
     private mutating func want(_ item: ReportItem, store: some AllowanceStore, scaled: Int64, now: ClockTime) -> Int64 {
-        guard let ahead = expectedSpending(of: item.id, item.terms, now: now) else { return 0 }
+        guard borrows, let ahead = expectedSpending(of: item.id, item.terms, now: now) else { return 0 }
+        guard item.terms.tolerance <= Loans.longLife || loans.hasRoom(for: item.id) else { return 0 }
         // Returned tokens are for everybody, and must not come straight back as an allowance.
         if item.settlement?.spans.contains(where: { $0.used < $0.end - $0.start }) == true { return 0 }
         if let bucket = keys.bucket(item.id), directory?.isNeverLent(bucket) == true { return 0 }
@@ -171,7 +180,7 @@ extension Holder {
 
     private func name(_ bucket: RequestedBucket, key: [UInt8]) -> ItemName? {
         guard role.isClient else { return nil }
-        let rule = bucket.ruleIndex < 0 ? nil : directory?.ruleName(of: bucket, key: key)
+        let rule = bucket.ruleIndex < 0 ? nil : directory?.ruleName(ofAnyVersion: bucket)
         return ItemName(rule: rule.map { Array($0.utf8) } ?? [], version: bucket.ruleVersion, key: key)
     }
 }

@@ -41,6 +41,14 @@ extension Holder {
 
     /// Puts a request into the queue for its owner.
     mutating func route(_ waiting: Waiting, now: ClockTime) {
+        if namesKeys, let bucket = directory?.successor(of: waiting.request.bucket, key: waiting.request.key) {
+            var waiting = waiting
+            waiting.request.move(to: bucket)
+            guard waiting.request.time != nil else {
+                return decide(waiting, Decision(outcome: .limited, limit: bucket.burst))
+            }
+            return route(waiting, now: now)
+        }
         guard let owner = owner(for: waiting) else {
             unrouted.append(waiting)
             return
@@ -149,6 +157,16 @@ extension Holder.Waiting {
             waiting.request.cost = 0
         }
         return waiting
+    }
+}
+
+extension PendingRequest {
+    /// Makes it a request under a later version of its rule, since owners decide only by the version in force. A span
+    /// of that version is of no use to the caller, so it gets none.
+    fileprivate mutating func move(to successor: RequestedBucket) {
+        let (isShadow, isWatched) = (bucket.isShadow, bucket.isWatched && !gathers)
+        (bucket, gathers, closed) = (successor, false, 0)
+        (bucket.isShadow, bucket.isWatched) = (isShadow, isWatched)
     }
 }
 

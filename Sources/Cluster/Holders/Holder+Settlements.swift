@@ -47,20 +47,16 @@ extension Holder {
         conversations[i].readings.first { $0.range == range && $0.epoch == brackets[range.index].epoch }
     }
 
-    /// Takes back the unused part of a client's reservation, and passes it on.
+    /// Passes a client's settlement on to the owner.
     package mutating func takeBack(
-        _ span: SettledSpan, of bucket: RequestedBucket, key: [UInt8], epoch: UInt64, store: some AllowanceStore,
-        now: ClockTime
+        _ span: SettledSpan, of bucket: RequestedBucket, key: [UInt8], epoch: UInt64, now: ClockTime
     ) {
         let bracket = brackets[bucket.range.index]
         guard bracket.epoch == epoch else { return }
         let held = HeldSpan(
             start: span.start, end: span.end, base: bracket.base, tag: bracket.tag, generation: generation)
         var settled = SettledReservation(bucket: bucket, key: key, span: held, used: span.used)
-        let scaled = drift.longest(now.ns)
-        settled.isStored = store.withTable(for: bucket.id) {
-            $0.putBack(settled.rest, of: bucket.id, scaled: scaled)
-        }
+        settled.isStored = false
         settle(settled, now: now)
     }
 

@@ -51,10 +51,10 @@ extension Holder {
             ended += table.takeSettled()
         }
         for use in usage {
+            if use.used > 0 { settleSpent(of: use.id, store: store, now: now) }
             // A key that was replaced in the cache has no demand to report.
             guard let entry = keys[use.id], let owner = owners[entry.bucket.range.index] else { continue }
             let interval = entry.bucket.terms.emissionInterval
-            if use.used > 0 { settleSpent(of: use.id, store: store, now: now) }
             if use.refused > 0 { keys.noteRefusal(of: use.id, now: now) }
             let spent = Amount(keys.hasDemand(for: use.id) ? use.used / entry.bucket.terms.unit : 0) * interval
             // Refusals count as demand for one whole bucket at most.
@@ -64,6 +64,7 @@ extension Holder {
             // If an owner stays silent for a long time, the rest is dropped: usage is for statistics only.
             if conversations[i].usage.count < Holder.maximumUsage { conversations[i].usage.append(use) }
         }
+        for id in loans.due(at: now) { settleSpent(of: id, returnsRest: true, store: store, now: now) }
         settle(ended, now: now)
     }
 }

@@ -106,6 +106,11 @@ public struct Holder: ~Copyable {
     public package(set) var canSettle = false
     /// Whether the other side wants to know which parts of allowances were spent.
     package var canReportSpent = false
+    /// Whether owners keep one record for each key, and so need to know its ``KeyIdentity``.
+    package var namesKeys = false
+    var loans: Loans
+    /// Whether it asks for allowances. It stops before it leaves.
+    var borrows = true
     /// How many times the tables have been emptied, as in ``HeldSpan/generation``.
     var generation: UInt32 = 0
     var keys: HotKeys
@@ -161,6 +166,8 @@ public struct Holder: ~Copyable {
     static let bracketRenewal: Int64 = 10_000_000_000
     /// How far ahead an allowance should cover demand, in nanoseconds.
     static let demandWindow: Double = 100_000_000
+    /// The virtual time that a holder may borrow of a bucket, however little it has spent lately.
+    package static let minimumCredit: Int64 = 500_000_000
 
     public init(_ role: Role, seed: UInt64, requestTimeout: Int64, isolationAfter: Int64) {
         if case .client(let weight) = role {
@@ -169,11 +176,18 @@ public struct Holder: ~Copyable {
         self.role = role
         generator = SplitMix64(seed: seed)
         keys = HotKeys(capacity: role.hotKeys)
+        loans = Loans(capacity: 2 * role.hotKeys)
         shares = role.shares
         self.requestTimeout = requestTimeout
         self.isolationAfter = isolationAfter
         owners = Array(repeating: nil, count: RangeID.count)
         ownerlessSince = Array(repeating: nil, count: RangeID.count)
+    }
+
+    /// The identity of a bucket's key; nil if owners do not use it yet.
+    package func identity(of bucket: borrowing RequestedBucket, key: [UInt8]) -> KeyIdentity? {
+        guard namesKeys, let directory else { return nil }
+        return directory.identity(of: bucket, key: key.span.bytes)
     }
 
     /// The number of requests that wait for an owner.
@@ -202,7 +216,7 @@ public struct Holder: ~Copyable {
     }
 
     /// Calls `body` for each key that it remembers, with the tokens that the last verdict implies.
-    package func forEachKey(now: ClockTime, _ body: (RequestedBucket, _ tokens: Int64) -> Void) {
-        keys.forEachEntry { body($0.bucket, $0.tokens(now: now)) }
+    package func forEachKey(now: ClockTime, _ body: (RequestedBucket, _ key: [UInt8], _ tokens: Int64) -> Void) {
+        keys.forEachEntry { body($0.bucket, $0.key, $0.tokens(now: now)) }
     }
 }

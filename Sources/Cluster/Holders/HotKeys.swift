@@ -29,8 +29,6 @@ struct HotKeys {
         var weighedAt: ClockTime
         /// When a request of this process's own callers was last refused.
         var refusedAt: ClockTime
-        /// The spans last seen in the table; nil unless spent spans are reported to the owner.
-        var spans: [HeldSpan]?
 
         /// The tokens that are left if nobody has taken any since the last verdict.
         func tokens(now: ClockTime) -> Int64 {
@@ -190,10 +188,9 @@ struct HotKeys {
         return UInt32(clamping: max(1, clients + (now - entries[cell]!.refusedAt < HotKeys.hungerLasts ? 1 : 0)))
     }
 
-    /// The key's spans as last seen in the table; nil unless spent spans are reported to the owner.
-    subscript(spansOf id: BucketID) -> [HeldSpan]? {
-        get { find(id).flatMap { entries[$0]!.spans } }
-        set { if let cell = find(id) { entries[cell]!.spans = newValue } }
+    /// The tokens that were admitted in this second or in the last one, whichever are more.
+    func spending(of id: BucketID) -> Double {
+        find(id).map { max(Double(entries[$0]!.admitted.value), entries[$0]!.admittedPerSecond) } ?? 0
     }
 
     /// Counts decisions.

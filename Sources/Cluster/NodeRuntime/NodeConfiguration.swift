@@ -22,6 +22,17 @@ public struct NodeConfiguration: Sendable {
     public var compactAfterBytes: Int = 64 << 20
     /// A node with nearly all of the cluster's misses gets all ranges, if it has at least this many a second.
     public var minimumMissesOfSoleOwner: UInt32 = 2_000
+    /// The memory for keys, in bytes; nil to leave the budget to the other nodes.
+    public var keyMemory: Int?
+
+    /// What a live key may take: its bound, its record, the empty cells of both tables, and its part of a snapshot in
+    /// the making.
+    public static let bytesPerKey = 512
+    /// The snapshot of more keys would be too large to be sent.
+    public static let maximumKeys = 30_000_000
+
+    /// The live keys that fit into ``keyMemory``; 0 if that is not set.
+    var maximumKeys: Int { min(NodeConfiguration.maximumKeys, (keyMemory ?? 0) / NodeConfiguration.bytesPerKey) }
 
     /// Times that scale together, in nanoseconds.
     public struct Timing: Sendable, Equatable {

@@ -24,6 +24,8 @@ extension NodeRuntime {
         if isTick {
             formIfPossible()
             forgetFormerMembers()
+            followOutages(now: now)
+            if isDraining { holder.stopBorrowing(store: store, now: now) }
             holder.tick(store: store, now: now)
             lender.tick()
             slotDesk.tick(table: state.slots, now: now)
@@ -61,6 +63,7 @@ extension NodeRuntime {
         swap(&outputs.clientAdmissions, &lender.admissions)
         swap(&outputs.admissions, &owner.admissions)
         swap(&outputs.lentAllowances, &owner.lentAllowances)
+        swap(&outputs.returnedTo, &owner.returnedTo)
         vitals = NodeVitals(
             role: raft.role, term: raft.term, commitIndex: raft.commitIndex, lastIndex: raft.lastIndex,
             served: owner.served)
@@ -87,7 +90,7 @@ extension NodeRuntime {
             if let snapshot = ready.snapshot {
                 do {
                     state = try ReplicatedState(snapshot: snapshot.data, upTo: snapshot.index)
-                    appliedBytes = 0
+                    (appliedBytes, snapshotBytes) = (0, snapshot.data.count)
                     adopted(now: now)
                     outputs.events.append(.adoptedSnapshot(snapshot.index))
                 } catch {
@@ -117,6 +120,9 @@ extension NodeRuntime {
             return
         }
         pendingProposals.applied(command)
+        if case .outage(_, _, _, let request) = command, request.incarnation == configuration.incarnation {
+            outage = nil
+        }
         let effects = state.apply(command, at: entry.index)
         owner.applied(effects, state: state, now: now)
         holder.applied(effects, state: state, now: now)
@@ -146,7 +152,7 @@ extension NodeRuntime {
                 let isOwn = request?.incarnation == configuration.incarnation
                 slotDesk.applied(
                     events, batch: isOwn ? request?.number : nil, at: entry.index, table: state.slots, now: now)
-            case .done, .assigned, .covered, .released:
+            case .done, .assigned, .covered, .stamped, .released:
                 continue
             }
         }
@@ -166,6 +172,7 @@ extension NodeRuntime {
         raft.mayChangeMembers = format >= .members
         holder.canSettle = format >= .members
         holder.canReportSpent = format >= .offers
+        holder.namesKeys = format >= .keys
     }
 
     private mutating func renewDirectory() {
@@ -177,6 +184,7 @@ extension NodeRuntime {
         slotDesk.giveBackSpares()
         holder.decisions.follow(DecisionCounts.Renumbering(from: holder.directory, to: new))
         holder.directory = new
+        owner.follow(new)
         outputs.directory = new
         // To all clients that are connected. The driver knows them.
         sendRules(to: nil)
@@ -335,8 +343,12 @@ extension NodeRuntime {
     /// How long this node's replica has had work but made no progress, in nanoseconds.
     var stalledTime: Int64 { Int64(ticks - progress.tick) * configuration.timing.tick }
 
+    /// In bytes.
+    private static var smallSnapshot: Int { 4 << 20 }
+
     private mutating func compactIfDue() {
-        guard !isEncoding,
+        // A large snapshot costs more than the entries that it would replace.
+        guard !isEncoding, appliedBytes >= (snapshotBytes - NodeRuntime.smallSnapshot) / 4,
             state.applied >= raft.snapshotIndex + configuration.compactAfterEntries
                 || appliedBytes >= configuration.compactAfterBytes
         else { return }
@@ -350,7 +362,7 @@ extension NodeRuntime {
         isEncoding = false
         // Expected: a newer snapshot may have come from the leader.
         guard let snapshot = raft.compact(through: index, state: bytes) else { return }
-        outputs.snapshot = snapshot
+        (outputs.snapshot, snapshotBytes) = (snapshot, bytes.count)
         outputs.events.append(.compacted(snapshot.index, bytes: snapshot.data.count))
     }
 }

@@ -63,7 +63,7 @@ extension NodeRuntime {
     ) -> [HotKey] {
         guard let directory else { return [] }
         return holder.hotKeys(count, now: now, where: matches).map { hot in
-            let (tokens, holders) = standing(of: hot.bucket, now: now)
+            let (tokens, holders) = standing(of: hot.bucket, key: hot.key, now: now)
             let key = HotKey(
                 key: KeyText.text(of: hot.key),
                 rule: directory.ruleName(of: hot.bucket) ?? RuleDirectory.earlierVersionName,
@@ -80,7 +80,7 @@ extension NodeRuntime {
         let (name, bytes) = (Array(rule.utf8), KeyText.key(of: key))
         guard let bucket = directory?.bucket(rule: name.span.bytes, key: bytes.span.bytes) else { return nil }
         let rates = holder.rates(of: bucket.id, now: now)
-        let (tokens, holders) = standing(of: bucket, now: now)
+        let (tokens, holders) = standing(of: bucket, key: bytes, now: now)
         let burst = bucket.with(.critical).burst
         let found = HotKey(
             key: key, rule: rule, tokens: tokens ?? burst, limit: burst, holders: holders,
@@ -101,10 +101,10 @@ extension NodeRuntime {
     public func smallestShares(now: ClockTime) -> [(rule: String, share: Double)] {
         guard let directory else { return [] }
         var shares: [String: Double] = [:]
-        holder.forEachKey(now: now) { bucket, known in
+        holder.forEachKey(now: now) { bucket, key, known in
             let burst = bucket.with(.critical).burst
             guard burst > 0, let rule = directory.ruleName(of: bucket) else { return }
-            let tokens = standing(of: bucket, now: now).tokens ?? known
+            let tokens = standing(of: bucket, key: key, now: now).tokens ?? known
             shares[rule] = min(shares[rule] ?? 1, Double(max(0, tokens)) / Double(burst))
         }
         return shares.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
@@ -112,9 +112,9 @@ extension NodeRuntime {
 
     /// The tokens left in a bucket and the number of its holders. Its owner knows both. Others know the `tat` that they
     /// last heard, or nothing.
-    private func standing(of bucket: RequestedBucket, now: ClockTime) -> (tokens: Int64?, holders: Int) {
+    private func standing(of bucket: RequestedBucket, key: [UInt8], now: ClockTime) -> (tokens: Int64?, holders: Int) {
         let terms = bucket.terms
-        if let known = owner.inspect(bucket.id, in: bucket.range, at: now) {
+        if let known = owner.inspect(bucket, key: holder.identity(of: bucket, key: key), at: now) {
             return (terms.tokens(in: terms.tolerance - max(0, known.tat - known.axis)), known.holders)
         }
         let scaled = holder.drift.longest(now.ns)

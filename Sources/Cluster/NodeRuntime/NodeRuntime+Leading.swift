@@ -31,9 +31,18 @@ extension NodeRuntime {
                 send(.handOver(range: handOver.range, epoch: handOver.epoch), to: handOver.to)
             }
         }
+        for tenant in plan.mayStop where state.format >= .keys {
+            if tenant == owner.tenant {
+                mayStop = true
+            } else {
+                send(.mayStop(incarnation: tenant.incarnation), to: tenant.node)
+            }
+        }
         // Keep the leadership until then: the ranges need a leader to get new owners, and those need it for their
         // covers.
-        if isDraining, assigner.hasEligibleNode, isEverythingElsewhere { raft.transferLeadership() }
+        if isDraining, mayStop || state.format < .keys, assigner.hasEligibleNode, isEverythingElsewhere {
+            raft.transferLeadership()
+        }
         return hasProposed
     }
 
@@ -58,17 +67,17 @@ extension NodeRuntime {
         var status = NodeStatus(
             incarnation: configuration.incarnation, applied: state.applied, served: owner.held, isDraining: isDraining,
             address: configuration.address)
-        status.misses = reportedMisses
+        // A leader of an older version could not read these.
+        if state.format >= .misses { status.misses = missRate.perSecond }
+        if state.format >= .keys { status.maximumKeys = UInt32(configuration.maximumKeys) }
+        status.isMeasuring = outage != nil
         return status
     }
 
-    /// A leader of an older version could not read a status with misses.
-    private var reportedMisses: UInt32 { state.format >= .misses ? missRate.perSecond : 0 }
-
     mutating func updateStatus() {
-        let changing = (state.applied, owner.held, isDraining, reportedMisses)
-        if let lastStatus, lastStatus == changing { return }
-        lastStatus = changing
-        raft.heartbeatContext = ownStatus.encoded()
+        let status = ownStatus
+        guard status != lastStatus else { return }
+        lastStatus = status
+        raft.heartbeatContext = status.encoded()
     }
 }

@@ -65,9 +65,6 @@ extension NodeRuntime {
         outputs.peers = contacts.all.filter { $0.node != own }
     }
 
-    /// Whether there is another member.
-    public var hasOthers: Bool { raft.voters.contains { $0 != configuration.node } }
-
     // MARK: The leader's work
 
     /// Moves the log format and Raft's membership towards their targets. Returns whether it proposed anything.
@@ -121,7 +118,11 @@ extension NodeRuntime {
             return known.count == voters.count ? .members(known.map { .add($0) }, request) : nil
         }
         let moved = known.filter { state.members[$0.node].map(\.address) ?? $0.address != $0.address }
-        return moved.isEmpty ? nil : .members(moved.map { .move($0) }, request)
+        guard moved.isEmpty else { return .members(moved.map { .move($0) }, request) }
+        // Each node has the bounds of all keys. One that does not answer now may be the smallest.
+        guard let keys = statuses.map({ Int($0.status.maximumKeys) }).filter({ $0 > 0 }).min() else { return nil }
+        let areAllKnown = statuses.count { $0.status.maximumKeys > 0 } == voters.count
+        return keys < state.maximumKeys || keys > state.maximumKeys && areAllKnown ? .budget(keys: keys) : nil
     }
 
     // MARK: What operators ask for

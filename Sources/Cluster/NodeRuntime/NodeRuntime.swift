@@ -34,6 +34,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     public var directory: RuleDirectory? { holder.directory }
 
     var outputs = Outputs()
+    /// The keys of the last requests that this node owns. It is a property only to reuse its memory.
+    private var ownKeys: [KeyIdentity?] = []
     /// As of the last ``finish(now:)``.
     package internal(set) var vitals = NodeVitals()
     /// Messages that must not leave before a write is durable.
@@ -49,8 +51,16 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var tickDue = false
     var rest: Rest
     var missRate: MissRate
-    var isDraining = false
+    /// The tick at which this node began to stop.
+    var drainsSince: UInt64?
+    /// Whether the leader has said that no other node needs this one.
+    var mayStop = false
+    var outage: Outage?
+    /// The state of things when the driver was last told to store the axes.
+    var axesSaved: (changes: UInt64, applied: LogIndex, at: ClockTime)
     var appliedBytes = 0
+    /// The size of the newest snapshot.
+    var snapshotBytes = 0
     /// Whether a copy of the state is being encoded.
     var isEncoding = false
     var lastRole = Role.follower
@@ -64,8 +74,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var membersAskedAt: UInt64 = 0
     var isRemoved = false
     var contacts = Contacts()
-    /// The parts of the last status for the leader that can change.
-    var lastStatus: (applied: LogIndex, served: UInt64, isDraining: Bool, misses: UInt32)?
+    /// The last status for the leader.
+    var lastStatus: NodeStatus?
     /// The numbers of the newest write that was handed out, and of the newest one that is durable.
     var lastWrite: UInt64 = 0
     var lastDurable: UInt64 = 0
@@ -83,6 +93,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     ) throws(RestoreFailure) {
         self.configuration = configuration
         self.store = store
+        axesSaved = (0, 0, now)
         rest = Rest(configuration.timing)
         missRate = MissRate(configuration.timing)
         var seeds = SplitMix64(seed: configuration.seed)
@@ -111,6 +122,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             do { state = try ReplicatedState(snapshot: snapshot.data, upTo: snapshot.index) } catch {
                 throw RestoreFailure("the snapshot at entry \(snapshot.index) cannot be read: \(error)")
             }
+            snapshotBytes = snapshot.data.count
             adopted(now: now)
         }
         membersAtStart = state.members
@@ -155,6 +167,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             case .handOver(let range, let epoch):
                 // Expected: if an assignment was faster, the request names an older epoch.
                 if state.epoch(of: range) == epoch { owner.release(range, state: state, now: now) }
+            case .mayStop(let incarnation):
+                if incarnation == configuration.incarnation, isDraining { mayStop = true }
             }
         case .formation(let notice):
             // Expected: the sender does not know yet that there is a cluster.
@@ -192,18 +206,21 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// caller.
     public mutating func submit(_ requests: [PendingRequest], sink: Int, now: ClockTime) {
         precondition(sink >= 0, "sinks count from 0: \(Holder.clientSink) is the lender's")
-        for i in requests.indices {
-            holder.prefetch(requests[i].bucket.id)
-            owner.prefetch(requests[i].bucket.id, in: requests[i].bucket.range, state: state)
-        }
         // Indexing a `Span` borrows each request instead of copying it.
         let requests = requests.span
-        for i in requests.indices { submit(requests[i], sink: sink, now: now) }
+        ownKeys.removeAll(keepingCapacity: true)
+        for i in requests.indices {
+            let (id, range) = (requests[i].bucket.id, requests[i].bucket.range)
+            ownKeys.append(owner.isServing(range) ? holder.identity(of: requests[i].bucket, key: requests[i].key) : nil)
+            holder.prefetch(id)
+            owner.prefetch(ownKeys[i]?.id ?? id, in: range, state: state)
+        }
+        for i in requests.indices { submit(requests[i], key: ownKeys[i], sink: sink, now: now) }
     }
 
-    private mutating func submit(_ request: PendingRequest, sink: Int, now: ClockTime) {
+    private mutating func submit(_ request: PendingRequest, key: KeyIdentity?, sink: Int, now: ClockTime) {
         guard let group = holder.submit(request, sink: sink, beside: owner.tenant, now: now) else { return }
-        let verdict = owner.admit(group, to: request.bucket, state: state, now: now)
+        let verdict = owner.admit(group, to: request.bucket, key: key, state: state, now: now)
         holder.finish(request, sink: sink, verdict: verdict, now: now)
     }
 
@@ -321,27 +338,6 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
 
     /// Says that the connection to a peer was lost. Some messages may be lost, too.
     public mutating func unreachable(_ peer: NodeID) { raft.unreachable(peer) }
-
-    /// Tells the leader that this node is about to stop. The leader then gives its ranges to other nodes, until
-    /// ``hasDrained`` is true.
-    public mutating func drain() {
-        isDraining = true
-        slotDesk.giveBackSpares()
-        outputs.sendsGoodbye = true
-    }
-
-    /// Whether this node has given away all ranges, and the leadership if another node can take it.
-    public var hasDrained: Bool {
-        isDraining && owner.held == 0 && (raft.role != .leader || !assigner.hasEligibleNode)
-    }
-
-    /// Whether other nodes own all ranges and may grant.
-    var isEverythingElsewhere: Bool {
-        RangeID.all.allSatisfy { range in
-            state.owner(of: range).map { $0.node != configuration.node } ?? false
-                && owner.coveredEpoch(of: range) == state.epoch(of: range)
-        }
-    }
 
     /// Says that the clock may have stopped or jumped. This ends all tenures and drops all allowances and brackets.
     public mutating func distrustClock(now: ClockTime) {

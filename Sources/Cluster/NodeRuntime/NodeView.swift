@@ -26,6 +26,9 @@ public struct NodeView: Sendable {
     public var buckets: Int
     /// The number of bounds in the replicated state.
     public var bounds: Int
+    /// The budget for live keys, and the part of it that the fullest of this node's ranges has used.
+    public var maximumKeys: Int
+    public var keyBudgetUsed: Double
     public var waitingAtOwner: Int
     public var waitingAtHolder: Int
     /// The newest stamp of any range, in nanoseconds.
@@ -51,7 +54,9 @@ extension NodeRuntime {
                 NodeView.Range(range: $0, owner: state.owner(of: $0)?.node, epoch: state.epoch(of: $0))
             },
             served: owner.served, buckets: owner.bucketCount,
-            bounds: RangeID.all.reduce(0) { $0 + state.boundCount(of: $1) }, waitingAtOwner: owner.waitingGroups,
+            bounds: RangeID.all.reduce(0) { $0 + state.boundCount(of: $1) }, maximumKeys: state.maximumKeys,
+            keyBudgetUsed: Double(owner.mostLiveKeys(state: state) * RangeID.count) / Double(max(1, state.maximumKeys)),
+            waitingAtOwner: owner.waitingGroups,
             waitingAtHolder: holder.waitingCount,
             newestStamp: RangeID.all.map { state.stamp(of: $0) }.max() ?? AxisTime(ns: 0),
             ownerCounters: owner.counters,

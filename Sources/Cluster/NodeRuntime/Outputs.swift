@@ -66,7 +66,7 @@ public struct Outgoing: Equatable, Sendable {
     public var mayGetLost: Bool {
         switch message {
         case .coordination(.report), .coordination(.answer), .coordination(.verdicts): true
-        case .coordination(.handOver), .raft, .formation, .transferLeadership: false
+        case .coordination(.handOver), .coordination(.mayStop), .raft, .formation, .transferLeadership: false
         }
     }
 
@@ -85,6 +85,8 @@ public struct Outputs: Sendable {
     public var image: StateImage?
     /// A snapshot of this node's own state. Save it when there is time.
     public var snapshot: Snapshot?
+    /// Whether to store ``NodeRuntime/savedAxes(at:)`` when there is time, in place of the last ones.
+    public var savesAxes = false
     /// Messages to send now, in this order.
     public var messages: [Outgoing] = []
     /// Decisions for callers.
@@ -101,6 +103,8 @@ public struct Outputs: Sendable {
     public var admissions: [Owner.Admission] = []
     /// Allowances that this owner has lent, if ``NodeRuntime/traceAdmissions()`` was called.
     package var lentAllowances: [Owner.LentAllowance] = []
+    /// The buckets to which this owner has taken spans back, if ``NodeRuntime/traceAdmissions()`` was called.
+    package var returnedTo: [BucketID] = []
     /// Messages to send now to embedded clients, in this order, if they are still connected.
     public var clientMessages: [(to: ClientID, message: ClientMessage)] = []
     /// The changed rules, to send now to all connected clients.
@@ -120,6 +124,8 @@ public struct Outputs: Sendable {
         writes.clear()
         image = nil
         snapshot = nil
+        savesAxes = false
+        returnedTo.clear()
         messages.clear()
         decided.clear()
         directory = nil

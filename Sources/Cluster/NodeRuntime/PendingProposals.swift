@@ -20,7 +20,7 @@ struct PendingProposals: Sendable {
             case .slots(_, let request): self = .slots(request)
             case .release(let part): self = .release(part.range, epoch: part.epoch, chunk: part.chunk)
             case .assign(let assignments): self = .assign(assignments)
-            case .genesis, .rules, .rulesOfFormat3, .members, .upgrade: return nil
+            case .genesis, .rules, .rulesOfFormat3, .members, .upgrade, .budget, .outage: return nil
             }
         }
     }

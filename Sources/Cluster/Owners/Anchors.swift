@@ -1,9 +1,8 @@
+import ClusterState
 import LimiterCore
 
 /// The stamp of each range, with the local clock time at which this process learnt it. A new owner continues the axis
 /// from there (design, section 4).
-///
-/// They belong to one process, and are never stored or sent.
 struct Anchors {
     private struct Anchor {
         var epoch: UInt64
@@ -13,12 +12,26 @@ struct Anchors {
 
     private var anchors: [Anchor?] = Array(repeating: nil, count: RangeID.count)
 
+    /// How often an anchor has begun a new epoch, or was dropped.
+    private(set) var changes: UInt64 = 0
+
     /// A cover of `epoch` was applied; `stamp` is the range's newest one, and `clock` was read after the entry arrived.
     mutating func covered(_ range: RangeID, epoch: UInt64, stamp: AxisTime, clock: ClockTime) {
         // A cover of a newer tenure replaces the anchor even if the stamp is the same. The new axis may have fallen
         // back, so what our clock has counted since the old anchor proves nothing.
         if let known = anchors[range.index], known.stamp >= stamp, known.epoch == epoch { return }
+        if anchors[range.index]?.epoch != epoch { changes += 1 }
         anchors[range.index] = Anchor(epoch: epoch, stamp: stamp, clock: clock)
+    }
+
+    /// The log has learnt how long an outage lasted. A process that ran through it knows better.
+    mutating func measured(_ stamp: Stamp, clock: ClockTime, drift: DriftBound) {
+        guard
+            epoch(of: stamp.range) != stamp.epoch
+                || axis(of: stamp.range, stamp: .never, at: clock, drift: drift) < stamp.axis
+        else { return }
+        anchors[stamp.range.index] = Anchor(epoch: stamp.epoch, stamp: stamp.axis, clock: clock)
+        changes += 1
     }
 
     /// Records the epoch and stamp from an adopted snapshot.
@@ -27,10 +40,11 @@ struct Anchors {
         // Epoch 0: the stamp may come from an earlier tenure, so the next cover of any epoch has to replace this
         // anchor.
         anchors[range.index] = Anchor(epoch: 0, stamp: stamp, clock: clock)
+        changes += 1
     }
 
     /// Forgets all anchors, because the clock cannot be trusted. Only what the log says still counts.
-    mutating func forgetAll() { anchors = Array(repeating: nil, count: RangeID.count) }
+    mutating func forgetAll() { (anchors, changes) = (Array(repeating: nil, count: RangeID.count), changes + 1) }
 
     /// The last tenure whose cover this process saw applied.
     func epoch(of range: RangeID) -> UInt64? { anchors[range.index]?.epoch }

@@ -2,34 +2,6 @@ public import Basics
 public import ClusterState
 public import LimiterCore
 
-/// What a node says about itself with every answer to a heartbeat.
-public struct NodeStatus: Hashable, Sendable {
-    public var incarnation: UInt64
-    public var applied: LogIndex
-    /// The ranges that it serves or is giving back, one bit each.
-    public var served: UInt64
-    /// Whether it is about to stop and wants to be asked for its ranges.
-    public var isDraining: Bool
-    /// The newest format of the log that it knows.
-    public var newestFormat: Format
-    /// Where the other nodes reach it; nil if an older version does not send it.
-    public var address: Address?
-    /// How many requests a second its allowance table cannot decide; 0 if an older version does not send it.
-    public var misses: UInt32 = 0
-
-    public init(
-        incarnation: UInt64, applied: LogIndex, served: UInt64, isDraining: Bool, newestFormat: Format = .newest,
-        address: Address? = nil
-    ) {
-        self.incarnation = incarnation
-        self.applied = applied
-        self.served = served
-        self.isDraining = isDraining
-        self.newestFormat = newestFormat
-        self.address = address
-    }
-}
-
 /// Runs on the leader. It tracks which nodes are alive and gives every range an owner, moving as few ranges as possible
 /// (design, section 3).
 ///
@@ -42,6 +14,8 @@ public struct Assigner: Sendable {
         var caughtUpAt: UInt64
         /// The tick at which it was last seen to come back from a silence, or to lag.
         var returnedAt: UInt64?
+        /// The tick at which its process first said that it is about to stop.
+        var drainsSince: UInt64?
     }
 
     /// Which node serves which ranges, as far as the leader can see. It stays valid until a log entry or a status
@@ -99,6 +73,8 @@ public struct Assigner: Sendable {
     public struct Plan: Sendable {
         public var assignments: [Assignment] = []
         public var handOvers: [(to: NodeID, range: RangeID, epoch: UInt64)] = []
+        /// The processes that are about to stop, and need not wait for others.
+        public var mayStop: [Tenant] = []
     }
 
     /// Takes the status of a follower, or of this node itself.
@@ -113,6 +89,7 @@ public struct Assigner: Sendable {
         let wasDraining = member.status.map { $0.isDraining && $0.incarnation == status.incarnation } ?? false
         member.status = status
         if wasDraining { member.status?.isDraining = true }
+        if !wasDraining { member.drainsSince = status.isDraining ? tick : nil }
         member.lastHeard = tick
         // A node is up to date if it has applied what was known to be committed one detection time ago.
         if status.applied >= (commits.first?.commit ?? 0) { member.caughtUpAt = tick }
@@ -205,7 +182,7 @@ public struct Assigner: Sendable {
 
     private func isEligible(_ node: NodeID) -> Bool {
         guard let status = members[node]?.status else { return false }
-        return isAlive(node) && !status.isDraining && !leaving.contains(node)
+        return isAlive(node) && !status.isDraining && !status.isMeasuring && !leaving.contains(node)
     }
 
     /// Whether a node has had no recent outage. A node that keeps dropping out would pause its keys each time.
@@ -217,6 +194,7 @@ public struct Assigner: Sendable {
     private mutating func plan(state: borrowing ReplicatedState) -> Plan {
         var plan = Plan()
         askDraining(state: state, into: &plan)
+        plan.mayStop = stoppable(state: state)
         var load = VoterMap<Int>()
         for voter in voters where isEligible(voter) { load[voter] = 0 }
         guard !load.entries.isEmpty else { return plan }
@@ -224,6 +202,7 @@ public struct Assigner: Sendable {
         // answers, up to the detection time.
         let everybody = voters.allSatisfy { members[$0]?.status != nil || hasEnded($0) }
         guard everybody || tick >= leaderSince + detection else { return plan }
+        guard !awaitsOutage else { return plan }
         followMisses()
         let standings = members.entries.map {
             Standing(node: $0.key, isAlive: isAlive($0.key), status: $0.value.status)
@@ -239,6 +218,12 @@ public struct Assigner: Sendable {
         }
         balance(load, state: state, into: &plan)
         return plan
+    }
+
+    /// Whether the log is about to learn how long an outage lasted, which takes a majority.
+    private var awaitsOutage: Bool {
+        voters.contains { members[$0]?.status?.isMeasuring == true && isAlive($0) }
+            && voters.count { members[$0]?.status?.isMeasuring == false } <= voters.count / 2
     }
 
     private mutating func followMisses() {
@@ -332,6 +317,18 @@ public struct Assigner: Sendable {
                 plan.handOvers.append((node, range, state.epoch(of: range)))
             }
         }
+    }
+
+    /// The draining processes, once all of them have given their ranges back. A release needs a majority, so none may
+    /// stop before. Each waits two heartbeats, in which the leader hears of others that are stopped with it.
+    private func stoppable(state: borrowing ReplicatedState) -> [Tenant] {
+        let draining = members.entries.filter { $0.value.drainsSince != nil && isAlive($0.key) }
+        guard !draining.isEmpty else { return [] }
+        let tenants = draining.map { Tenant(node: $0.key, incarnation: $0.value.status!.incarnation) }
+        guard draining.allSatisfy({ $0.value.status!.served == 0 && tick >= $0.value.drainsSince! + detection / 4 }),
+            !RangeID.all.contains(where: { state.owner(of: $0).map(tenants.contains) ?? false })
+        else { return [] }
+        return tenants
     }
 
     /// When all ranges have been served for a while, asks for a few of those that another node should have.

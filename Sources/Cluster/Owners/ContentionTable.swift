@@ -158,11 +158,6 @@ struct ContentionTable {
         return entries[Int(place) - 1].competitors.count { $0.lastSeen + ContentionTable.presenceLasts >= axis }
     }
 
-    /// Whether holders have competed for a bucket recently. `known` is the index cached in its record.
-    func isBusy(_ id: BucketID, known: Int32, at axis: AxisTime) -> Bool {
-        holders(known, at: axis) > 0 && entries[Int(known) - 1].id == id
-    }
-
     private mutating func decay(_ index: Int, to axis: AxisTime) {
         let elapsed = axis - entries[index].decayedAt
         guard elapsed > 10_000_000 else { return }

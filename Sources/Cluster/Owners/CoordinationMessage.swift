@@ -10,6 +10,8 @@ public enum CoordinationMessage: Hashable, Sendable {
     case verdicts(conversation: UInt64, VerdictBatch)
     /// The leader asks an owner to give a range back, to spread the load.
     case handOver(range: RangeID, epoch: UInt64)
+    /// The leader tells a process that is about to stop that no other one needs it to give ranges back.
+    case mayStop(incarnation: UInt64)
 }
 
 extension CoordinationMessage {
@@ -24,7 +26,7 @@ extension CoordinationMessage {
             try report.validate()
         case .answer(let answer): try answer.validate()
         case .verdicts(_, let batch): try batch.validate()
-        case .handOver: break
+        case .handOver, .mayStop: break
         }
     }
 }

@@ -13,7 +13,7 @@ extension Holder {
             case .formed: setDrift(state.parameters.drift)
             case .assigned(let range), .released(let range): moved |= 1 << UInt64(range.rawValue)
             case .membersChanged: setClusterSize(state.members.all.count)
-            case .covered, .done, .rulesChanged, .slots, .upgraded: continue
+            case .covered, .stamped, .done, .rulesChanged, .slots, .upgraded: continue
             }
         }
         guard moved != 0 else { return }

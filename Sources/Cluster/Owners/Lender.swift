@@ -89,6 +89,9 @@ public struct Lender: ~Copyable {
     /// Clients' requests that wait for the owner.
     public var waitingCount: Int { asked.count }
 
+    /// Whether a client that is connected may have long allowances, which it can return only to this node.
+    public var awaitsReturns: Bool { lent.values.contains(where: \.hasLong) }
+
     /// The number of verdicts and buckets that are kept to be repeated.
     public var keptCount: Int { conversations.keptCount }
 
@@ -165,8 +168,7 @@ public struct Lender: ~Copyable {
                     ?? false
                 {
                     holder.takeBack(
-                        span, of: bucket, key: item.name?.key ?? [], epoch: settlement.asOf.epoch, store: store,
-                        now: now)
+                        span, of: bucket, key: item.name?.key ?? [], epoch: settlement.asOf.epoch, now: now)
                 }
             }
             let (allowance, closed) = serve(
@@ -250,9 +252,11 @@ public struct Lender: ~Copyable {
         if item.want > 0 {
             let scaled = holder.drift.longest(now.ns)
             allowance = lend(
-                item, share: share, request: requests[Int(place) - 1], holder: holder, store: store, scaled: scaled)
+                item, share: share, request: requests[Int(place) - 1], holder: &holder, store: store, now: now)
             if let allowance, let bracket = holder.bracket(of: item.range) {
-                remember(allowance, of: item.id, lentTo: conversation, at: AxisTime(ns: bracket.base + scaled))
+                let axis = AxisTime(ns: bracket.base + scaled)
+                remember(allowance, of: item.id, lentTo: conversation, at: axis)
+                if allowance.isLong(at: axis) { lent[conversation]!.hasLong = true }
             }
             isHungry = isHungry || (allowance?.length ?? 0) < item.want
         }
@@ -397,12 +401,13 @@ public struct Lender: ~Copyable {
 
     /// Takes a part of the node's allowances out of its table, for a client; nil if that is not worth the message.
     private mutating func lend(
-        _ item: ReportItem, share: ContentionTable.Share, request: Int64, holder: borrowing Holder,
-        store: some AllowanceStore, scaled: Int64
+        _ item: ReportItem, share: ContentionTable.Share, request: Int64, holder: inout Holder,
+        store: some AllowanceStore, now: ClockTime
     ) -> Allowance? {
+        let scaled = holder.drift.longest(now.ns)
         guard let bracket = holder.bracket(of: item.range) else { return nil }
         let interval = item.terms.emissionInterval
-        let span: HeldSpan? = store.withTable(for: item.id) { table in
+        let span: HeldSpan? = holder.takeOut(of: item.id, store: store, now: now) { table in
             guard let standing = table.standing(item.id, scaled: scaled) else { return nil }
             let room = standing.held - share.closed
             let minimum = max(interval, request)
@@ -477,7 +482,7 @@ public struct Lender: ~Copyable {
             }
         case .limited:
             verdict.axis = AxisTime(ns: 0)
-            verdict.tat = AxisTime(ns: decision.resetAfter)
+            verdict.tat = decision.hasNoRoom ? .never : AxisTime(ns: decision.resetAfter)
             verdict.refusalTat = AxisTime(ns: max(0, decision.retryAfter) - request.time + request.tolerance)
         case .unavailable:
             switch decision.cause {

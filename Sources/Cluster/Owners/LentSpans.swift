@@ -6,6 +6,8 @@ import LimiterCore
 struct LentSpans {
     private var spans: [BucketID: [AxisSpan]] = [:]
     private var count = 0
+    /// Whether a long allowance was ever among them.
+    var hasLong = false
 
     /// The maximum number of spans that a node tracks per client. Spans lent beyond that cannot be returned.
     static let maximumCount = 4_096

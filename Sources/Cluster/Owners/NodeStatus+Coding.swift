@@ -15,8 +15,13 @@ extension NodeStatus {
         writer.write(newestFormat.rawValue)
         writer.write(address?.host ?? "")
         writer.write(UInt16(address?.port ?? 0))
-        // Older versions cannot read this. So it is 0 until all nodes know ``Format/misses``.
-        if misses > 0 { writer.write(misses) }
+        // Older versions cannot read these. So they are 0 until all nodes know ``Format/misses`` and ``Format/keys``.
+        let hasKeys = maximumKeys > 0 || isMeasuring
+        if misses > 0 || hasKeys { writer.write(misses) }
+        if hasKeys {
+            writer.write(maximumKeys)
+            writer.write(isMeasuring)
+        }
         return writer.bytes
     }
 
@@ -34,6 +39,7 @@ extension NodeStatus {
             let port = Int(try reader.read(UInt16.self))
             if !host.isEmpty, port > 0 { address = Address(host: host, port: port) }
             if reader.remaining > 0 { misses = try reader.read() }
+            if reader.remaining > 0 { (maximumKeys, isMeasuring) = (try reader.read(), try reader.readBool()) }
             try reader.finish()
         } catch {
             return nil

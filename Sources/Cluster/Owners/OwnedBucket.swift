@@ -1,11 +1,16 @@
+import ClusterState
+import Holders
 import LimiterCore
 
-/// An owner's record of one bucket. It takes 72 bytes, including the bucket's identity.
+/// An owner's record of one key. It takes 88 bytes, including the key's identity.
 struct BucketRecord: BitwiseCopyable, Sendable {
     /// The bucket's virtual time is handed out up to here.
     var tat: AxisTime
-    /// The highest bound that was proposed to the log for it.
+    /// The bound that the log has for it once all proposals are applied.
     var proposed: AxisTime = .never
+    /// The number of the tenure's bounds up to the last one that lowers this key's. The log's bound is of no use until
+    /// that many are applied, since it may fall at any moment.
+    var loweredAt: UInt64 = 0
     /// The virtual time up to which usage was carried over from earlier versions of the rule; `.never` if none was. The
     /// record must stay until the axis reaches this time, or the same tokens would be carried over again.
     var carriedOver: AxisTime = .never
@@ -16,19 +21,41 @@ struct BucketRecord: BitwiseCopyable, Sendable {
     var spentEnd: AxisTime = .never
     /// Its place among the tenure's contended buckets, 1-based; 0 for none.
     var contention: Int32 = 0
+    /// The index of its limit among the tenure's tags.
+    var tag: UInt32 = 0
     /// Whether tokens may come back, so that the ``tat`` falls.
     var mayFall = false
     /// How many more allowance requests to refuse, because a caller has given tokens back.
     var lendingPause: UInt8 = 0
     /// Whether it has lent to a holder that settles what it spends.
     var hearsOfSpending = false
+    /// Whether the last seconds of the ``tat`` may be tokens that nobody has used: allowances, or the cost of a crash.
+    var isEstimate = false
 }
 
-/// A bucket while its owner serves it: the record, with the identity and the terms that the request names.
+/// A bucket as a holder asks for it.
+struct NamedBucket: Sendable {
+    /// The holder's identity for it, which depends on the limit.
+    var id: BucketID
+    var key: KeyIdentity?
+    var terms: BucketTerms
+    var predecessors: [RuleDirectory.Predecessor] = []
+}
+
+extension NamedBucket {
+    init(_ item: ReportItem) {
+        self.init(id: item.id, key: item.key, terms: item.terms, predecessors: item.predecessors)
+    }
+}
+
+/// A bucket while its owner serves it: the record, with the terms that the request names.
 struct OwnedBucket: Sendable {
+    /// The identity of the record.
     let id: BucketID
     let terms: BucketTerms
     var record: BucketRecord
+    /// Whether requests have just begun to wait for its bound.
+    var isAwaited = false
 
     /// The bucket's virtual time is handed out up to here.
     var tat: AxisTime {

@@ -13,6 +13,7 @@ extension Owner {
     ) {
         if isTick {
             renew(state: state, now: now)
+            convertOutdated(state: state, now: now)
             repeatLostProposals(state: state, now: now)
             giveUpWaiters(now: now)
             serveGiving(state: state, now: now)
@@ -36,7 +37,11 @@ extension Owner {
             if axis - state.stamp(of: range) > 60_000_000_000, needsStamps || state[range].bounds.highest > axis {
                 needCover(range)
             }
+            // The next tenure has the new format, and a release costs nothing.
+            if tenures[range].isLegacy, state.format >= .keys, release(range, state: state, now: now) { continue }
             tenures[range].expireReturns(axis: axis)
+            tenures[range].reviewActivities(log: state[range], axis: axis)
+            if !tenures[range].pendingBounds.isEmpty { deferredRanges |= range.bit }
             if tenures[range].buckets.count > 0 { tenures[range].sweep(16, log: state[range], axis: axis) }
         }
     }
@@ -88,7 +93,9 @@ extension Owner {
             covers.append(
                 Cover(
                     range: range, epoch: epoch, stamp: axis, horizon: axis + parameters.horizon,
-                    bounds: Array(tenures[range].pendingBounds.prefix(taken))))
+                    bounds: Array(tenures[range].pendingBounds.prefix(taken)),
+                    firstBound: tenures[range].isLegacy
+                        ? 0 : tenures[range].proposedBounds - UInt64(tenures[range].pendingBounds.count)))
             tenures[range].pendingBounds.removeFirst(taken)
             count { $0.boundsProposed += UInt64(taken) }
             room -= taken
@@ -106,26 +113,40 @@ extension Owner {
         count { $0.coverBatches += 1 }
     }
 
-    mutating func batchApplied(_ number: UInt64, now: ClockTime) {
+    mutating func batchApplied(_ number: UInt64, state: borrowing ReplicatedState, now: ClockTime) {
         guard let at = inFlight.firstIndex(where: { $0.number == number }) else { return }  // it was proposed twice
+        // It has overtaken a batch that was lost. Both will be repeated.
+        guard !inFlight[at].covers.contains(where: { lacksBounds(of: $0, state: state) }) else { return }
         commitTime = max(min(now - inFlight[at].since, Owner.maximumCommitTime), commitTime - commitTime / 16)
         inFlight.remove(at: at)
         stalledSince = inFlight.isEmpty ? nil : now
     }
 
+    private func isOfTenure(_ cover: Cover) -> Bool {
+        tenures[cover.range].phase == .serving && tenures[cover.range].epoch == cover.epoch
+    }
+
+    /// Whether the log still has to take the bounds of a cover, which it does only in their order.
+    private func lacksBounds(of cover: Cover, state: borrowing ReplicatedState) -> Bool {
+        isOfTenure(cover) && !tenures[cover.range].isLegacy && !cover.bounds.isEmpty
+            && state[cover.range].appliedBounds <= cover.firstBound
+    }
+
     /// Proposes again whatever a snapshot lacks, since it does not say which proposals it contains. Otherwise a node
     /// that gets several snapshots in a row would keep waiting for proposals that were applied long ago.
     mutating func askForMissing(state: borrowing ReplicatedState) {
-        for cover in inFlight.flatMap(\.covers)
-        where tenures[cover.range].phase == .serving && tenures[cover.range].epoch == cover.epoch {
+        for cover in inFlight.flatMap(\.covers) where isOfTenure(cover) {
+            let isThere = tenures[cover.range].isCovered && state.horizon(of: cover.range) >= cover.horizon
+            if !isThere { needCover(cover.range) }
+            guard tenures[cover.range].isLegacy else { continue }
             let stamp = state.stamp(of: cover.range)
             let missing = cover.bounds.filter { $0.time > stamp && state.bound(of: $0.id, in: cover.range) < $0.time }
             tenures[cover.range].pendingBounds += missing
-            let isThere = tenures[cover.range].isCovered && state.horizon(of: cover.range) >= cover.horizon
-            if !missing.isEmpty || !isThere { needCover(cover.range) }
+            if !missing.isEmpty { needCover(cover.range) }
         }
-        inFlight = []
-        stalledSince = nil
+        inFlight = inFlight.filter { $0.covers.contains { lacksBounds(of: $0, state: state) } }
+        for i in inFlight.indices { inFlight[i].proposedAt = ClockTime(ns: -Owner.maximumProposalTimeout) }
+        if inFlight.isEmpty { stalledSince = nil }
     }
 
     /// There is a new leader: proposals in flight are repeated with the next tick.
@@ -134,20 +155,17 @@ extension Owner {
         for range in releases.keys { releases[range]!.proposedAt = ClockTime(ns: -Owner.maximumProposalTimeout) }
     }
 
-    /// Repeats proposals that may have been lost with their leader. Covers merge by `max`, so proposing them twice is
-    /// harmless.
+    /// Repeats proposals that may have been lost with their leader. The log takes the bounds of a cover only once, so proposing it
+    /// twice is harmless.
     private mutating func repeatLostProposals(state: borrowing ReplicatedState, now: ClockTime) {
         let timeout = min(max(Owner.proposalTimeout, 4 * commitTime), Owner.maximumProposalTimeout)
         for i in inFlight.indices where now - inFlight[i].proposedAt > timeout {
             // The same bounds with fresh stamps, for those tenures that still exist.
             var covers: [Cover] = []
-            for cover in inFlight[i].covers
-            where tenures[cover.range].phase == .serving && tenures[cover.range].epoch == cover.epoch {
-                let axis = tenures[cover.range].axis(at: now)
-                covers.append(
-                    Cover(
-                        range: cover.range, epoch: cover.epoch, stamp: axis, horizon: axis + parameters.horizon,
-                        bounds: cover.bounds))
+            for var cover in inFlight[i].covers where isOfTenure(cover) {
+                cover.stamp = tenures[cover.range].axis(at: now)
+                cover.horizon = cover.stamp + parameters.horizon
+                covers.append(cover)
             }
             inFlight[i].covers = covers
             inFlight[i].proposedAt = now
@@ -177,7 +195,7 @@ extension Owner {
             guard !late.isEmpty else { continue }
             tenures[range].waiting.removeAll { now - $0.since > Owner.logTimeout }
             waitingCount -= late.count
-            for waiter in late { give(Verdict(.unknown, for: waiter.group), to: waiter.conversation) }
+            for waiter in late { dismiss(waiter, .unknown, in: range, now: now) }
         }
     }
 
@@ -193,13 +211,17 @@ extension Owner {
     private var releasedBuckets: Int { releases.values.flatMap(\.chunks).reduce(0) { $0 + $1.tats.count } }
 
     /// Stops granting in a range for good, and proposes its exact state. Returns false if this process does not serve
-    /// the range, or if too much is in flight. The leader will ask again.
+    /// the range, if too much is in flight, or if holders are about to return allowances. The leader will ask again.
     @discardableResult
     public mutating func release(_ range: RangeID, state: borrowing ReplicatedState, now: ClockTime) -> Bool {
-        guard tenures[range].phase == .serving, releasedBuckets < Owner.maximumReleasedBuckets else { return false }
+        guard tenures[range].phase == .serving else { return false }
+        let axis = tenures[range].axis(at: now)
+        tenures[range].wantedAt = axis
+        guard releasedBuckets < Owner.maximumReleasedBuckets, !tenures[range].awaitsReturns(at: axis) else {
+            return false
+        }
         tenures[range].phase = .releasing
         stopServing(range)
-        let axis = tenures[range].axis(at: now)
         let (tats, floors) = tenures[range].exactState(log: state[range], axis: axis)
         let count = max(1, (tats.count + maximumBounds - 1) / maximumBounds)
         let chunks = (0..<count).map { k in

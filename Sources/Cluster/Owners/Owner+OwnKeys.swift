@@ -8,24 +8,26 @@ extension Owner {
     /// Admits a single request. Returns nil and spends nothing if the request cannot pass at once, or if its holder
     /// needs an answer about the bucket. The holder then asks in a report.
     package mutating func admit(
-        _ group: WaitingGroup, to requested: RequestedBucket, state: borrowing ReplicatedState, now: ClockTime
+        _ group: WaitingGroup, to requested: RequestedBucket, key: KeyIdentity?, state: borrowing ReplicatedState,
+        now: ClockTime
     ) -> Verdict? {
-        let range = requested.range
-        guard tenures[range].phase == .serving else { return nil }
+        let (range, named) = (requested.range, NamedBucket(id: requested.id, key: key, terms: requested.terms))
+        guard tenures[range].phase == .serving, isCurrent(named, in: range, state: state) else { return nil }
         let axis = tenures[range].axis(at: now)
-        var bucket = tenures[range].bucket(requested.id, requested.terms, after: [], log: state[range], axis: axis)
-        guard bucket.record.contention == 0, !bucket.record.mayFall else { return nil }
+        guard case .open(var bucket)? = open(named, in: range, changesRate: false, state: state, axis: axis),
+            bucket.record.contention == 0, !bucket.record.mayFall
+        else { return nil }
         let ruling = tenures[range].admit(group, to: &bucket, closed: 0, log: state[range], axis: axis)
         guard ruling.admitted > 0 else { return nil }
         bucket.record.request = group.typicalRequest(after: bucket.record.request)
         let shown = tenures[range].shownTat(of: bucket, axis: axis)
-        noteAdmitted(ruling, group, of: bucket, shown: shown, in: range, now: now)
+        noteAdmitted(ruling, group, of: named, shown: shown, in: range, now: now)
         requestNextBound(&bucket, in: range, state: state, axis: axis)
-        tenures[range].update(bucket)
+        tenures[range].update(bucket, axis: axis)
         return Verdict(firstTicket: 0, count: 1, outcome: .decided, admitted: 1, axis: axis, tat: shown)
     }
 
-    /// Makes a later decision about this bucket faster.
+    /// Makes a later decision about the record with this identity faster.
     package func prefetch(_ id: BucketID, in range: RangeID, state: borrowing ReplicatedState) {
         guard tenures[range].phase == .serving else { return }
         tenures[range].buckets.prefetch(id)

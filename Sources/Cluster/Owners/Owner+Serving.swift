@@ -23,7 +23,9 @@ extension Owner {
         var seenRanges: UInt64 = 0
         var items: [AnswerItem] = []
         items.reserveCapacity(report.items.count)
-        for i in report.items.indices { prefetch(report.items[i].id, in: report.items[i].range, state: state) }
+        for i in report.items.indices {
+            prefetch(report.items[i].key?.id ?? report.items[i].id, in: report.items[i].range, state: state)
+        }
         for var item in report.items {
             guard tenures[item.range].phase == .serving else {
                 for group in item.waiting { give(Verdict(.notOwner, for: group), to: report.conversation) }
@@ -41,7 +43,15 @@ extension Owner {
             {
                 item.settlement = nil
             }
-            items.append(serve(item, conversation: report.conversation, state: state, now: now))
+            // What a holder settles under another version of the rule still counts, if the rate is the same.
+            if !isCurrent(NamedBucket(item), in: item.range, state: state) {
+                for group in item.waiting { give(Verdict(.notOwner, for: group), to: report.conversation) }
+                guard item.settlement != nil else { continue }
+                (item.waiting, item.want, item.refused, item.predecessors) = ([], 0, 0, [])
+            }
+            if let served = serve(item, conversation: report.conversation, state: state, now: now) {
+                items.append(served)
+            }
         }
         return conversations.answer(report, readings: readings, items: items)
     }
@@ -49,16 +59,26 @@ extension Owner {
     /// Decides what one bucket's waiting requests get, and its holder's allowance.
     private mutating func serve(
         _ item: ReportItem, conversation: UInt64, state: borrowing ReplicatedState, now: ClockTime
-    ) -> AnswerItem {
-        let range = item.range
+    ) -> AnswerItem? {
+        let (range, named) = (item.range, NamedBucket(item))
         let axis = tenures[range].axis(at: now)
-        var bucket = tenures[range].bucket(
-            item.id, item.terms, after: item.predecessors, log: state[range], axis: axis)
+        func waiter(_ group: WaitingGroup) -> Tenure.Waiter {
+            Tenure.Waiter(conversation: conversation, bucket: named, group: group, since: now)
+        }
+        let changesRate = item.waiting.contains { $0.time > 0 }
+        let opening = open(named, in: range, changesRate: changesRate, state: state, axis: axis)
+        guard case .open(var bucket)? = opening else {
+            for group in item.waiting { turnAway(waiter(group), opening, in: range, now: now) }
+            return nil
+        }
         for span in item.settlement?.spans ?? [] { tenures[range].takeBack(span, to: &bucket, axis: axis) }
+        if isTracing, item.settlement?.spans.contains(where: { $0.used < $0.end - $0.start }) == true {
+            returnedTo.append(item.id)
+        }
         let isShared = item.want > 0 || item.refused > 0 || bucket.record.contention > 0
         var share = ContentionTable.Share()
         if isShared {
-            let place = tenures[range].contention.place(of: item.id, known: bucket.record.contention, at: axis)
+            let place = tenures[range].contention.place(of: bucket.id, known: bucket.record.contention, at: axis)
             bucket.record.contention = place
             share = tenures[range].contention.share(
                 place, holder: conversation, weight: Int64(item.weight), of: item.terms, at: axis)
@@ -67,11 +87,8 @@ extension Owner {
         let before = tenures[range].shownTat(of: bucket, axis: axis)
         var isHungry = item.refused > 0
         for group in item.waiting {
-            let waiter = Tenure.Waiter(
-                conversation: conversation, id: item.id, terms: item.terms, predecessors: item.predecessors,
-                group: group,
-                since: now)
-            isHungry = decide(waiter, in: range, &bucket, closed: share.closed, state: state, now: now) || isHungry
+            isHungry =
+                decide(waiter(group), in: range, &bucket, closed: share.closed, state: state, now: now) || isHungry
         }
         var allowance: Allowance?
         if item.want > 0, bucket.record.lendingPause > 0 {
@@ -89,10 +106,12 @@ extension Owner {
                 isHungry: isHungry,
                 of: item.terms, at: axis)
         }
-        tenures[range].update(bucket)
+        tenures[range].update(bucket, axis: axis)
+        // A caller may bring a faster limit at any time. Holders must not refuse by the slow one for hours after that.
+        let mayFall = bucket.record.mayFall || item.key?.rule == 0 && item.terms.isSlow
         return AnswerItem(
             range: range, id: item.id, tat: tenures[range].shownTat(of: bucket, axis: axis) + share.closed,
-            mayFall: bucket.record.mayFall && state.format >= .members, allowance: allowance)
+            mayFall: mayFall && state.format >= .members, allowance: allowance)
     }
 
     /// Decides a group of requests, and queues those that must wait for the log. Returns whether any were refused.
@@ -109,15 +128,12 @@ extension Owner {
                 giving.append((range, waiter))
                 return false
             }
-            let taken = tenures[range].takeBack(min(given, waiter.terms.tolerance), to: &bucket, axis: axis)
-            if taken > 0 { trace(-taken, waiter.group, of: bucket, shown: axis, in: range, at: now) }
+            let taken = tenures[range].takeBack(min(given, bucket.terms.tolerance), to: &bucket, axis: axis)
+            if taken > 0 { trace(-taken, waiter.group, of: waiter.bucket, shown: axis, in: range, at: now) }
         }
         guard waiter.group.time > 0, waiter.group.purpose != .giveBack else {  // read-only
-            let (group, tat) = (waiter.group, tenures[range].shownTat(of: bucket, axis: axis))
-            give(
-                Verdict(
-                    firstTicket: group.firstTicket, count: group.count, outcome: .decided, admitted: group.count,
-                    axis: axis, tat: tat), to: waiter.conversation)
+            let tat = tenures[range].shownTat(of: bucket, axis: axis)
+            give(Verdict(looking: waiter.group, at: axis, tat: tat), to: waiter.conversation)
             return false
         }
         let closed = closed + waiter.group.closed
@@ -147,7 +163,7 @@ extension Owner {
         let shown = tenures[range].shownTat(of: bucket, axis: axis)
         let tat = group.needsOwnSpans && (ruling.admitted > 0 || !group.gathers) ? bucket.tat : shown
         let standing = group.gathers ? shown : tat
-        if ruling.admitted > 0 { noteAdmitted(ruling, group, of: bucket, shown: tat, in: range, now: now) }
+        if ruling.admitted > 0 { noteAdmitted(ruling, group, of: waiter.bucket, shown: tat, in: range, now: now) }
         if ruling.admitted > 0 || ruling.waiting == 0 {
             count { $0.refused += UInt64(ruling.waiting == 0 ? ruling.refused : 0) }
             // If some must wait for the log, those over the limit wait behind them. They may still pass by then.
@@ -163,7 +179,7 @@ extension Owner {
             var rest = waiter
             rest.group.firstTicket += UInt64(ruling.admitted)
             rest.group.count -= UInt32(ruling.admitted)
-            wait(rest, in: range, &bucket, upTo: ruling.end, now: now)
+            wait(rest, in: range, &bucket, upTo: ruling.end, state: state, now: now)
         } else {
             requestNextBound(&bucket, in: range, state: state, axis: axis)
         }
@@ -183,14 +199,14 @@ extension Owner {
                 waiter.group, of: &bucket, closed: closed, mayScatter: state.format >= .offers, log: state[range],
                 axis: axis)
             if case .uncovered(let end) = reuse {
-                wait(waiter, in: range, &bucket, upTo: end, now: now)
+                wait(waiter, in: range, &bucket, upTo: end, state: state, now: now)
                 waiter.group.count = 0
             }
             guard case .admitted(let end) = reuse else { break }
             let shown = tenures[range].shownTat(of: bucket, axis: axis)
             bucket.record.mayFall = true
             count { $0.admitted += 1 }
-            trace(waiter.group.time, waiter.group, of: bucket, shown: shown, in: range, at: now)
+            trace(waiter.group.time, waiter.group, of: waiter.bucket, shown: shown, in: range, at: now)
             // The spans may not be adjacent, so each gets its own verdict.
             var verdict = Verdict(
                 firstTicket: waiter.group.firstTicket, count: 1, outcome: .decided, admitted: 1, axis: axis, tat: end)
@@ -205,16 +221,35 @@ extension Owner {
 
     /// Lets requests wait for the log, and asks the log for what they need.
     private mutating func wait(
-        _ waiter: Tenure.Waiter, in range: RangeID, _ bucket: inout OwnedBucket, upTo end: AxisTime, now: ClockTime
+        _ waiter: Tenure.Waiter, in range: RangeID, _ bucket: inout OwnedBucket, upTo end: AxisTime,
+        state: borrowing ReplicatedState, now: ClockTime
     ) {
-        guard waitingCount < Owner.maximumWaiting, !hasLostTheLog(at: now) else {
-            return give(Verdict(.unknown, for: waiter.group), to: waiter.conversation)
-        }
+        var asking = waiter
+        asking.hasAsked = true
+        guard enqueue(asking, in: range, now: now) else { return }
         tenures[range].requestBound(
-            upTo: end, for: &bucket, axis: tenures[range].axis(at: now), commitTime: commitTime)
+            upTo: end, for: &bucket, isNew: !waiter.hasAsked, log: state[range], axis: tenures[range].axis(at: now),
+            commitTime: commitTime)
+    }
+
+    /// Lets requests wait for the range's next cover. Returns false if they had to be turned away.
+    @discardableResult
+    mutating func enqueue(_ waiter: Tenure.Waiter, in range: RangeID, now: ClockTime) -> Bool {
+        guard waitingCount < Owner.maximumWaiting, !hasLostTheLog(at: now) else {
+            dismiss(waiter, .unknown, in: range, now: now)
+            return false
+        }
         needCover(range)
         tenures[range].waiting.append(waiter)
         waitingCount += 1
+        return true
+    }
+
+    /// Ends the wait of requests without a decision. The bound that was asked for them will have to fall again.
+    mutating func dismiss(_ waiter: Tenure.Waiter, _ outcome: Verdict.Outcome, in range: RangeID, now: ClockTime) {
+        give(Verdict(outcome, for: waiter.group), to: waiter.conversation)
+        guard waiter.hasAsked, let id = tenures[range].recordID(of: waiter.bucket) else { return }
+        tenures[range].watch(id, at: tenures[range].axis(at: now))
     }
 
     mutating func requestNextBound(
@@ -257,7 +292,9 @@ extension Owner {
         guard !tenures[range].waiting.isEmpty else { return }
         let waiting = tenures[range].waiting.takeAll()
         waitingCount -= waiting.count
-        for waiter in waiting { decideAgain(waiter, in: range, state: state, now: now) }
+        // Those that have a bound come first. The others would change their keys' rates, and make the bounds useless.
+        for waiter in waiting where waiter.hasAsked { decideAgain(waiter, in: range, state: state, now: now) }
+        for waiter in waiting where !waiter.hasAsked { decideAgain(waiter, in: range, state: state, now: now) }
     }
 
     /// Serves the requests to give tokens back that were waiting for holders to report those tokens as spent.
@@ -275,16 +312,19 @@ extension Owner {
         _ waiter: Tenure.Waiter, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime
     ) {
         let axis = tenures[range].axis(at: now)
-        var bucket = tenures[range].bucket(
-            waiter.id, waiter.terms, after: waiter.predecessors, log: state[range], axis: axis)
+        guard isCurrent(waiter.bucket, in: range, state: state) else {
+            return dismiss(waiter, .notOwner, in: range, now: now)
+        }
+        let opening = open(waiter.bucket, in: range, changesRate: true, state: state, axis: axis)
+        guard case .open(var bucket)? = opening else { return turnAway(waiter, opening, in: range, now: now) }
         _ = decide(waiter, in: range, &bucket, closed: 0, state: state, now: now)
-        tenures[range].update(bucket)
+        tenures[range].update(bucket, axis: axis)
     }
 
     /// Counts the admitted requests of a group, and records them for the decision log. `shown` is the `tat` that their
     /// holder hears.
     mutating func noteAdmitted(
-        _ ruling: Tenure.Ruling, _ group: WaitingGroup, of bucket: OwnedBucket, shown: AxisTime, in range: RangeID,
+        _ ruling: Tenure.Ruling, _ group: WaitingGroup, of bucket: NamedBucket, shown: AxisTime, in range: RangeID,
         now: ClockTime
     ) {
         count { $0.admitted += UInt64(ruling.admitted) }
@@ -300,7 +340,7 @@ extension Owner {
 
     /// Records one admission. A negative `time` means that tokens were returned.
     private mutating func trace(
-        _ time: Int64, _ group: WaitingGroup, of bucket: OwnedBucket, shown: AxisTime, in range: RangeID, at: ClockTime
+        _ time: Int64, _ group: WaitingGroup, of bucket: NamedBucket, shown: AxisTime, in range: RangeID, at: ClockTime
     ) {
         guard isTracing else { return }
         admissions.append(

@@ -14,6 +14,10 @@ public struct Owner: ~Copyable {
     private var lastEpochs = [UInt64](repeating: 0, count: RangeID.count)
     var anchors = Anchors()
     var conversations = Conversations<NodeID>(maximumCount: Owner.maximumConversations)
+    var rules = RulesInForce()
+    /// Ranges that have not been searched for outdated keys since the rules changed, and those that have some.
+    var unsearched: UInt64 = 0
+    var converting: UInt64 = 0
     var parameters = ClusterParameters()
     var drift = ClusterParameters().drift
     /// Messages to send besides answers: verdicts that became known later.
@@ -37,16 +41,10 @@ public struct Owner: ~Copyable {
     public var admissions: [Admission] = []
     /// The allowances that were lent, noted together with ``admissions``.
     package var lentAllowances: [LentAllowance] = []
-    private var tally = Counters()
-    /// The number of buckets that former tenures have forgotten.
-    private var forgotten: UInt64 = 0
+    /// The buckets whose spans may be handed out a second time from now on, noted together with ``admissions``.
+    package var returnedTo: [BucketID] = []
+    public private(set) var counters = Counters()
     private let inPlace = InPlace()
-
-    public var counters: Counters {
-        var counters = tally
-        counters.forgotten = RangeID.all.reduce(forgotten) { $0 + tenures[$1].forgotten }
-        return counters
-    }
 
     struct CoverBatch {
         var number: UInt64
@@ -103,7 +101,8 @@ public struct Owner: ~Copyable {
         public var coveredTakeovers: UInt64 = 0
         /// The total duration of the covered takeovers, in nanoseconds.
         public var takeoverTime: Int64 = 0
-        public var forgotten: UInt64 = 0
+        /// Requests for new keys that were refused, because their limit has used up its part of the budget.
+        public var refusedKeys: UInt64 = 0
     }
 
     /// The maximum number of conversations. A new one replaces the least recently active one.
@@ -169,6 +168,23 @@ public struct Owner: ~Copyable {
     /// there is none.
     package func coveredEpoch(of range: RangeID) -> UInt64? { anchors.epoch(of: range) }
 
+    /// How far the axes have come at least, for those ranges whose current epoch this process has an anchor for.
+    package func stamps(state: borrowing ReplicatedState, now: ClockTime) -> [Stamp] {
+        RangeID.all.compactMap { range in
+            let epoch = state.epoch(of: range)
+            // An epoch that has no cover yet may begin below our anchor.
+            let hasBegun =
+                anchors.epoch(of: range) == epoch || state.horizon(of: range) > state.floor(of: range)
+                || state.owner(of: range) == nil
+            guard hasBegun, anchors.epoch(of: range) != nil else { return nil }
+            let axis = anchors.axis(of: range, stamp: state.stamp(of: range), at: now, drift: drift)
+            return Stamp(range: range, epoch: epoch, axis: axis)
+        }
+    }
+
+    /// Grows whenever earlier ``stamps(state:now:)`` lose their use.
+    package var anchorChanges: UInt64 { anchors.changes }
+
     public func axis(of range: RangeID, at now: ClockTime) -> AxisTime? {
         tenures[range].phase == .serving ? tenures[range].axis(at: now) : nil
     }
@@ -179,16 +195,6 @@ public struct Owner: ~Copyable {
     public var waitingGroups: Int { waitingCount }
     /// The number of cover batches in flight.
     public var coversInFlight: Int { inFlight.count }
-
-    /// What the owner knows of a bucket: its `tat` and how many holders share it.
-    public func inspect(_ id: BucketID, in range: RangeID, at now: ClockTime) -> (
-        tat: AxisTime, axis: AxisTime, holders: Int
-    )? {
-        guard tenures[range].phase == .serving, let at = tenures[range].buckets.find(id) else { return nil }
-        let axis = tenures[range].axis(at: now)
-        let bucket = tenures[range].buckets[at]
-        return (bucket.tat, axis, tenures[range].contention.holders(bucket.contention, at: axis))
-    }
 
     // MARK: The log
 
@@ -209,10 +215,13 @@ public struct Owner: ~Copyable {
                 noteCover(of: range, now: now)
                 tenures[range].isCovered = true
                 serveWaiting(range, state: state, now: now)
+            case .stamped(let range):
+                let stamp = Stamp(range: range, epoch: state.epoch(of: range), axis: state.stamp(of: range))
+                anchors.measured(stamp, clock: now, drift: drift)
             case .released(let range): end(range)
             case .done(let request, _):
                 guard request.incarnation == tenant.incarnation else { continue }
-                batchApplied(request.number, now: now)
+                batchApplied(request.number, state: state, now: now)
             case .rulesChanged, .membersChanged, .slots, .upgraded:
                 continue
             }
@@ -222,8 +231,8 @@ public struct Owner: ~Copyable {
     /// Records how long this tenure had to wait before it could grant.
     private mutating func noteCover(of range: RangeID, now: ClockTime) {
         guard !tenures[range].isCovered else { return }
-        tally.coveredTakeovers += 1
-        tally.takeoverTime += now - tenures[range].since
+        counters.coveredTakeovers += 1
+        counters.takeoverTime += now - tenures[range].since
     }
 
     /// Handles a snapshot that replaced the log's entries: tenures of other epochs are over.
@@ -260,12 +269,14 @@ public struct Owner: ~Copyable {
     private func isOurs(_ owner: Tenant?) -> Bool { owner == tenant }
 
     private mutating func takeOver(_ range: RangeID, state: borrowing ReplicatedState, now: ClockTime) {
-        tally.takeovers += 1
+        counters.takeovers += 1
         let epoch = state.epoch(of: range)
         let axis = anchors.axis(of: range, stamp: state.stamp(of: range), at: now, drift: drift)
-        tenures[range] = Tenure(epoch: epoch, parameters: parameters, axis: axis, now: now)
+        tenures[range] = Tenure(
+            epoch: epoch, isLegacy: state[range].isLegacy, parameters: parameters, axis: axis, now: now)
         lastEpochs[range.index] = epoch
         served |= range.bit
+        unsearched |= range.bit
         needCover(range)
     }
 
@@ -276,7 +287,6 @@ public struct Owner: ~Copyable {
         releases[range] = nil
         for waiter in tenures[range].waiting { give(Verdict(.notOwner, for: waiter.group), to: waiter.conversation) }
         waitingCount -= tenures[range].waiting.count
-        forgotten += tenures[range].forgotten
         tenures[range] = Tenure()
         stopServing(range)
     }
@@ -295,5 +305,5 @@ public struct Owner: ~Copyable {
     /// Adds a verdict for a conversation. It is sent with the next answer, or with ``flush(state:now:isTick:)``.
     mutating func give(_ verdict: Verdict, to conversation: UInt64) { conversations.give(verdict, to: conversation) }
 
-    mutating func count(_ body: (inout Counters) -> Void) { body(&tally) }
+    mutating func count(_ body: (inout Counters) -> Void) { body(&counters) }
 }

@@ -99,6 +99,10 @@ struct ReturnedSpans {
     private mutating func store(_ list: [Part], of id: BucketID, at axis: AxisTime) {
         if parts[id] == nil, !list.isEmpty, parts.count >= ReturnedSpans.maximumBuckets {
             expire(at: axis)
+            // Spent time only helps to merge. Free time is tokens.
+            if parts.count >= ReturnedSpans.maximumBuckets, list.contains(where: { $0.free < $0.end }) {
+                for id in parts.keys.filter({ time(of: $0, upTo: AxisTime(ns: .max), at: axis) == 0 }) { forget(id) }
+            }
             guard parts.count < ReturnedSpans.maximumBuckets else { return }
         }
         count += list.count - (parts[id]?.count ?? 0)
@@ -107,11 +111,10 @@ struct ReturnedSpans {
 
     /// Forgets the buckets whose parts the axis has passed.
     mutating func expire(at axis: AxisTime) {
-        for (id, list) in parts.filter({ !$0.value.contains { $0.end > axis } }) {
-            count -= list.count
-            parts[id] = nil
-        }
+        for id in parts.filter({ !$0.value.contains { $0.end > axis } }).keys { forget(id) }
     }
+
+    mutating func forget(_ id: BucketID) { count -= parts.removeValue(forKey: id)?.count ?? 0 }
 
     // MARK: Handing out
 

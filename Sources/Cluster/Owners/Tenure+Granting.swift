@@ -22,8 +22,8 @@ extension Tenure {
     /// The second inequality: how far the log covers a bucket now; `.never` if nothing may be handed out at all.
     func coveredEnd(of bucket: OwnedBucket, log: borrowing RangeState, axis: AxisTime) -> AxisTime {
         guard isCovered, axis <= log.horizon + parameters.grace else { return .never }
-        let slack = parameters.slack(tolerance: bucket.terms.tolerance, exact: bucket.terms.isExact)
-        return max(log.bounds.bound(bucket.id), min(axis, log.horizon) + slack)
+        let bound = bucket.record.loweredAt <= log.appliedBounds ? log.bounds.bound(bucket.id) : .never
+        return max(bound, min(axis, log.horizon) + parameters.slack(of: bucket.terms))
     }
 
     // MARK: Requests
@@ -102,9 +102,24 @@ extension Tenure {
         else {
             return covered < min(wanted, half) ? .uncovered : .tooLittle
         }
-        bucket.tat = start + time
+        let allowance = Allowance(start: start, end: start + time)
+        if allowance.isLong(at: axis) {
+            guard mayLendLong(bucket, axis: axis) else { return .tooLittle }
+            let at = watch(bucket.id, at: axis)
+            (activities[at].lent, activities[at].lentAt) = ((Amount(activities[at].lent) + time).value, axis)
+            (bucket.record.mayFall, bucket.record.hearsOfSpending) = (true, true)
+        }
+        (bucket.tat, bucket.record.isEstimate) = (allowance.end, true)
         wasUsed = true
-        return .allowance(Allowance(start: start, end: start + time))
+        return .allowance(allowance)
+    }
+
+    /// A long allowance must be able to come back, so there is none while the range is about to move. Returned time
+    /// would be lost in a crash, so requests use it up first if there is much of it.
+    private func mayLendLong(_ bucket: OwnedBucket, axis: AxisTime) -> Bool {
+        guard axis - wantedAt > Loans.keepingTime, canWatch(bucket.id) else { return false }
+        let gaps = bucket.tat - shownTat(of: bucket, axis: axis)
+        return gaps <= max(Holder.minimumCredit, spending(of: bucket.id, at: axis) / 4)
     }
 
     /// The minimum length of an allowance from a nearly full bucket, in nanoseconds.
@@ -114,98 +129,7 @@ extension Tenure {
     private static let minimumBracketRoom: Int64 = 20_000_000
 
     /// The maximum length of an allowance, in nanoseconds: a second, or a sixteenth of the bucket if that is more.
-    /// Nobody else can use an unused allowance until it expires. So a quota of ten tokens a day is handed out one by
-    /// one.
+    /// Nobody else can use an unused allowance until it expires or comes back. So a quota of ten tokens a day is handed
+    /// out one by one.
     static func maximumAllowance(of terms: BucketTerms) -> Int64 { max(1_000_000_000, terms.tolerance / 16) }
-
-    // MARK: What the log must cover
-
-    /// How soon a tenure needs a batch of covers.
-    struct Need: OptionSet {
-        let rawValue: UInt8
-        /// There is something for the next batch. It is not urgent.
-        static let deferred = Need(rawValue: 1)
-        static let now = Need(rawValue: 2)
-    }
-
-    /// Asks the log for a bound that covers `end` and the spending expected after it.
-    mutating func requestBound(upTo end: AxisTime, for bucket: inout OwnedBucket, axis: AxisTime, commitTime: Int64) {
-        let ahead = lookAhead(bucket.terms, from: end, axis: axis, commitTime: commitTime)
-        propose(end + ahead, for: &bucket)
-        if isCovered, bucket.terms.hasOneToken(in: ahead) { preparesUntil = axis + Tenure.preparingTime }
-    }
-
-    /// Asks for the next bound of a bucket that is being drained, before it is needed.
-    mutating func requestNextBound(
-        for bucket: inout OwnedBucket, log: borrowing RangeState, axis: AxisTime, commitTime: Int64
-    ) -> Need {
-        let terms = bucket.terms
-        let covered = coveredEnd(of: bucket, log: log, axis: axis) - bucket.tat
-        let from = min(bucket.tat, terms.emptyTat(at: axis))
-        let ahead = lookAhead(terms, from: from, axis: axis, commitTime: commitTime)
-        let minimumAhead = max(ahead / 2, min(ahead, commitTime + Owner.batchingTime))
-        let slack = parameters.slack(tolerance: terms.tolerance, exact: terms.isExact)
-        // A bucket needs no bound within its slack.
-        guard bucket.tat > axis + slack / 2, slack < terms.tolerance else { return [] }
-        if terms.hasOneToken(in: ahead), covered < terms.emissionInterval {
-            return prepareNextToken(of: &bucket, bound: from + ahead, axis: axis)
-        }
-        // An even slower bucket asks for a bound when its next token is due.
-        guard 2 * terms.emissionInterval <= ahead, covered < minimumAhead else { return [] }
-        var need: Need = []
-        if bucket.record.proposed - bucket.tat < minimumAhead {
-            propose(from + ahead, for: &bucket)
-            need.insert(.deferred)
-        }
-        // A burst may use up what is left before the next batch.
-        if covered < ahead / 4 { need.insert(.now) }
-        return need
-    }
-
-    /// Asks for a bound that covers the next token of a slow bucket, so that its caller will not wait for the log.
-    ///
-    /// The bound is wasted if the caller does not come back soon. So the tenure asks only while such callers do wait,
-    /// and only while the log has plenty of room for bounds (decision 23).
-    private mutating func prepareNextToken(
-        of bucket: inout OwnedBucket, bound: AxisTime, axis: AxisTime
-    ) -> Need {
-        let end = bucket.tat + bucket.terms.emissionInterval
-        guard axis < preparesUntil, bucket.record.proposed < end, end <= bound,
-            buckets.count < min(parameters.bucketsPerRange, parameters.boundsPerRange) / 2
-        else { return [] }
-        propose(bound, for: &bucket)
-        return .deferred
-    }
-
-    /// How long the tenure keeps preparing tokens after a slow bucket has waited for the log, in nanoseconds.
-    static let preparingTime: Int64 = 2_000_000_000
-
-    /// How much virtual time a bound covers beyond `end`, the point needed now. It covers a tenth of the tolerance, so
-    /// that a slow bucket does not need a log entry per token. It also covers at least the spending expected in a
-    /// quarter of a second or in two commits.
-    ///
-    /// After a crash, everything that a bound covers counts as used. Any part beyond the point where the bucket is
-    /// empty would pause the bucket. So a bound exceeds that point by at most the expected spending.
-    private func lookAhead(
-        _ terms: BucketTerms, from end: AxisTime, axis: AxisTime, commitTime: Int64
-    ) -> Int64 {
-        let soon = max(250_000_000, 2 * commitTime)
-        let ahead =
-            terms.isExact ? terms.tolerance / 50 : min(terms.tolerance / 10, terms.emptyTat(at: axis) + soon - end)
-        return min(terms.tolerance, max(soon, ahead))
-    }
-
-    /// Puts a bound into the next batch, unless the same or a higher one has already been proposed.
-    private mutating func propose(_ bound: AxisTime, for bucket: inout OwnedBucket) {
-        guard bound > bucket.record.proposed else { return }
-        bucket.record.proposed = bound
-        pendingBounds.append(Bound(id: bucket.id, time: bound))
-    }
-}
-
-extension BucketTerms {
-    /// Whether a bound that looks this far ahead covers one more token, but not two. `exact` rules prepare no tokens.
-    fileprivate func hasOneToken(in ahead: Int64) -> Bool {
-        !isExact && emissionInterval <= ahead && ahead < 2 * emissionInterval
-    }
 }

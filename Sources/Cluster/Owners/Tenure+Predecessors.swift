@@ -2,8 +2,7 @@ import ClusterState
 import LimiterCore
 
 extension Tenure {
-    /// Carries the usage under earlier versions of a rule over to this version's bucket, once. So changing a rule does
-    /// not grant a new burst (design, section 7).
+    /// Carries the usage in the legacy records of a rule's earlier versions over to this bucket, once (decision 13).
     ///
     /// The earlier version with the highest usage counts, even if it is not the last one. The last one may have been
     /// too small to hold what was used before it.
@@ -14,13 +13,11 @@ extension Tenure {
         guard bucket.record.carriedOver == .never else { return }
         var (end, isFinal) = (axis, true)
         for old in predecessors {
-            let tat =
-                buckets.find(old.id).map { buckets[$0].tat }
-                ?? max(log.bounds.bound(old.id), floors[old.id.toleranceClass])
+            let tat = buckets.find(old.id).map { buckets[$0].tat } ?? log.bounds.bound(old.id)
             bucket.tat = max(bucket.tat, axis + bucket.terms.time(ofTokensIn: tat - axis, of: old))
             end = max(end, tat)
             // If requests for that version are still waiting for the log, they are served first.
-            if waiting.contains(where: { $0.id == old.id }) { isFinal = false }
+            if waiting.contains(where: { $0.bucket.id == old.id }) { isFinal = false }
         }
         if isFinal { bucket.record.carriedOver = end }
     }

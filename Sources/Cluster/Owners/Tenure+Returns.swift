@@ -9,9 +9,12 @@ extension Tenure {
     /// was spent from an allowance. So it decides every request itself while callers keep giving tokens back.
     static let lendingPause: UInt8 = 64
 
-    /// Takes back what a reservation has not used.
+    /// Takes back what a reservation or an allowance has not used.
     mutating func takeBack(_ settled: SettledSpan, to bucket: inout OwnedBucket, axis: AxisTime) {
         if settled.used < settled.end - settled.start { bucket.record.mayFall = true }
+        if let at = activities.find(bucket.id) {
+            activities[at].lent = max(0, activities[at].lent - (settled.end - settled.start))
+        }
         fileSpent(of: &bucket, axis: axis)
         for span in settled.end.isReceipt ? receipts.redeem(settled, of: bucket.id) : [settled] {
             let part = ReturnedSpans.Part(start: span.start, free: span.start + span.used, end: span.end)
@@ -59,6 +62,18 @@ extension Tenure {
         let (start, end) = (bucket.record.spentStart, bucket.record.spentEnd)
         (bucket.record.spentStart, bucket.record.spentEnd) = (.never, .never)
         if start < end { returned.add(ReturnedSpans.Part(start: start, free: end, end: end), to: &bucket, at: axis) }
+    }
+
+    /// Moves a quiet key's spent span back into its record, so that it leaves its place among the returned spans to
+    /// others.
+    mutating func keepSpent(of id: BucketID, in record: inout BucketRecord, axis: AxisTime) {
+        let parts = returned.parts(of: id, at: axis)
+        guard parts.count == 1, parts[0].free == parts[0].end,
+            record.spentStart == record.spentEnd || record.spentStart == parts[0].end
+        else { return }
+        let end = record.spentStart == record.spentEnd ? parts[0].end : record.spentEnd
+        (record.spentStart, record.spentEnd) = (parts[0].start, end)
+        returned.forget(id)
     }
 
     /// How many of the group's requests can skip their wait by using returned time.

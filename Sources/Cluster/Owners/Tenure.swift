@@ -19,16 +19,18 @@ struct Tenure: ~Copyable {
     /// Requests that wait for the log.
     struct Waiter: Sendable {
         var conversation: UInt64
-        var id: BucketID
-        var terms: BucketTerms
-        var predecessors: [RuleDirectory.Predecessor]
+        var bucket: NamedBucket
         var group: WaitingGroup
         var since: ClockTime
+        /// Whether a bound has been asked for them.
+        var hasAsked = false
     }
 
     var phase = Phase.none
     /// The log index of the assignment that started it; 0 while there is none.
     let epoch: UInt64
+    /// Whether it began before ``Format/keys``. Then each limit of a key has a record of its own, and bounds only rise.
+    let isLegacy: Bool
     /// When it began.
     let since: ClockTime
     /// The offset from this process's clock to the axis.
@@ -36,134 +38,78 @@ struct Tenure: ~Copyable {
     let parameters: ClusterParameters
     /// Whether a cover of this epoch has been applied. Nothing is granted until then.
     var isCovered = false
-    private(set) var buckets: KeyedTable<BucketRecord>
-    /// The start of the buckets that this tenure has forgotten, by tolerance class. No slack is added to these floors.
-    private(set) var floors = Array(repeating: AxisTime.never, count: BucketID.classes)
-    /// How many buckets it has forgotten.
-    private(set) var forgotten: UInt64 = 0
+    var buckets = KeyedTable<BucketRecord>(capacity: .max)
+    var tags = LimitTags()
+    /// The full buckets are removed when there are this many records.
+    var sweepsAtCount = Tenure.fewBuckets
+    /// When they were last removed to make room for a new key.
+    var sweptAt = AxisTime.never
     var contention = ContentionTable()
     var returned = ReturnedSpans()
     var receipts = Receipts()
     /// When expired returned time and receipts are dropped next.
     var nextExpiry = AxisTime.never
+    var activities = KeyedTable<Activity>(capacity: .max)
+    /// When ``activities`` are reviewed next.
+    var nextReview = AxisTime.never
+    /// When the leader last asked for the range.
+    var wantedAt = AxisTime.never
+    /// Keys that may be written down under another rate than their rule has now.
+    var outdated: [BucketID] = []
 
     /// Whether something was granted since the last cover was proposed.
     var wasUsed = false
     /// Bounds for the next batch of covers.
     var pendingBounds: [Bound] = []
+    /// The number of bounds that it has proposed, including the pending ones.
+    var proposedBounds: UInt64 = 0
     /// Until this axis time, slow buckets request the bound for their next token in advance.
     var preparesUntil = AxisTime.never
     var waiting: [Waiter] = []
 
     /// No tenure.
     init() {
-        epoch = 0
-        since = ClockTime(ns: 0)
-        offset = 0
-        parameters = ClusterParameters()
-        buckets = KeyedTable(capacity: 1)
+        self.init(epoch: 0, isLegacy: false, parameters: ClusterParameters(), axis: .never, now: ClockTime(ns: 0))
+        phase = .none
     }
 
     /// A new tenure. `axis` is what its axis reads at `now`.
-    init(epoch: UInt64, parameters: ClusterParameters, axis: AxisTime, now: ClockTime) {
+    init(epoch: UInt64, isLegacy: Bool, parameters: ClusterParameters, axis: AxisTime, now: ClockTime) {
         phase = .serving
         self.epoch = epoch
+        self.isLegacy = isLegacy
         since = now
         self.parameters = parameters
         offset = axis.ns - now.ns
-        buckets = KeyedTable(capacity: parameters.bucketsPerRange)
     }
 
     @inline(__always)
     func axis(at now: ClockTime) -> AxisTime { AxisTime(ns: now.ns + offset) }
 
-    // MARK: Buckets
-
-    /// Returns a bucket and creates its record if there is none. A new record carries over what was used under earlier
-    /// versions of the rule.
-    mutating func bucket(
-        _ id: BucketID, _ terms: BucketTerms, after predecessors: [RuleDirectory.Predecessor],
-        log: borrowing RangeState, axis: AxisTime
-    ) -> OwnedBucket {
-        let known = buckets.find(id).map { buckets[$0] }
-        var bucket = OwnedBucket(
-            id: id, terms: terms, record: known ?? BucketRecord(tat: start(of: id, terms, log: log)))
-        if !predecessors.isEmpty { carryOver(from: predecessors, to: &bucket, log: log, axis: axis) }
-        guard known == nil else { return bucket }
-        if buckets.isFull { makeRoom(log: log, axis: axis) }
-        guard buckets.insert(id, bucket.record) != nil else {
-            preconditionFailure("no room for a bucket after making room")
-        }
-        return bucket
-    }
-
-    /// Stores a bucket that was changed after ``bucket(_:_:after:log:axis:)``.
-    mutating func update(_ bucket: OwnedBucket) {
-        guard let at = buckets.find(bucket.id) else { preconditionFailure("bucket \(bucket.id) was never opened") }
-        buckets[at] = bucket.record
-    }
-
-    /// Where a bucket without a record starts: at or beyond everything that earlier tenures could hand out, and
-    /// everything that this tenure has forgotten.
-    private func start(of id: BucketID, _ terms: BucketTerms, log: borrowing RangeState) -> AxisTime {
-        let slack = parameters.slack(tolerance: terms.tolerance, exact: terms.isExact)
-        let handedOut = max(log.bounds.bound(id), log.floor + slack)
-        return max(handedOut + parameters.margin, floors[id.toleranceClass])
-    }
-
-    /// Makes room in a full table. It looks at some buckets and removes the full ones, at no cost. If there are none,
-    /// it forgets the fullest bucket that it saw and raises the floor of its class to that bucket's `tat`. All buckets
-    /// of the class without a record then lose the part of a burst that this one had used.
-    private mutating func makeRoom(log: borrowing RangeState, axis: AxisTime) {
-        let leastUsed = sweep(128, log: log, axis: axis)
-        guard buckets.isFull, let (id, _) = leastUsed, let position = buckets.find(id) else {
-            if buckets.isFull { makeRoom(log: log, axis: axis) }
-            return
-        }
-        let tat = buckets[position].tat
-        floors[id.toleranceClass] = max(floors[id.toleranceClass], tat)
-        buckets.remove(at: position)
-        forgotten += 1
-    }
-
-    /// Removes full buckets from the next `steps` cells. A full bucket needs no record.
-    @discardableResult
-    mutating func sweep(_ steps: Int, log: borrowing RangeState, axis: AxisTime) -> (BucketID, Int64)? {
-        let isFull = buckets.isFull
-        let passed = axis - parameters.margin
-        let quiet: AxisTime = axis - 1_000_000_000
-        let contention = contention
-        func rank(_ id: BucketID, _ record: BucketRecord) -> Int64? {
-            // Only a full table needs to evict a bucket.
-            guard isFull else { return nil }
-            // Evict busy buckets last. They would come straight back, start at their bounds, and lose the tokens in
-            // between.
-            let isBusy = contention.isBusy(id, known: record.contention, at: axis)
-            return id.part(of: record.tat - axis) + (isBusy ? id.part(of: .max) : 0)
-        }
-        return buckets.sweep(steps, rank: rank) { id, record in
-            // While a bound lies ahead or has been proposed, a bucket without a record would start at the bound. So
-            // keep the record, which is more exact.
-            record.tat <= axis && log.bounds.bound(id) <= passed
-                && (max(record.proposed, record.carriedOver) <= axis || isFull)
-                // Returns keep a bucket full, so keep its record while lending is paused.
-                && (record.lendingPause == 0 || record.tat <= quiet || isFull)
-        }
-    }
-
-    /// The exact state of the range for its release: all buckets that are not full, sorted by identity, and the floors.
+    /// The state of the range for its release, sorted by identity: the `tat` of each key whose bound is not exact. A
+    /// legacy tenure lists all buckets that are not full, and the floors.
     ///
     /// The next owner adds the margin to all of them. This tenure has done so already, and hands out nothing after the
     /// release. So subtract the margin here. Otherwise each handover would cost another margin.
     func exactState(log: borrowing RangeState, axis: AxisTime) -> (tats: [Bound], floors: [AxisTime]) {
         let margin = parameters.margin
-        let bounds = log.bounds.all(after: axis - margin)
         // Without a record, a bucket starts at its bound.
-        var tats = bounds.filter { buckets.find($0.id) == nil }
+        var tats = isLegacy ? log.bounds.all(after: axis - margin).filter { buckets.find($0.id) == nil } : []
         buckets.forEach { id, record in
-            if record.tat > axis { tats.append(Bound(id: id, time: record.tat - margin)) }
+            guard isLegacy ? record.tat > axis : !hasExactBound(id, record, log: log, axis: axis) else { return }
+            tats.append(Bound(id: id, time: max(.never, record.tat - margin), tag: tags[record.tag]))
         }
         tats.sort { $0.id < $1.id }
-        return (tats, zip(floors, log.bounds.floors).map { max($0 - margin, $1) })
+        return (tats, isLegacy ? log.bounds.floors : [])
+    }
+
+    /// Most keys of a large table are quiet, and the log has their `tat` already.
+    private func hasExactBound(
+        _ id: BucketID, _ record: BucketRecord, log: borrowing RangeState, axis: AxisTime
+    ) -> Bool {
+        guard record.loweredAt <= log.appliedBounds else { return false }
+        let bound = log.bounds.bound(id)
+        guard record.tat > axis else { return max(bound, record.proposed) <= axis - parameters.margin }
+        return record.proposed == bound && (record.tat == bound || record.tat == bound + parameters.margin)
     }
 }

@@ -22,8 +22,7 @@ struct ClusterPart: Service {
             // The task was cancelled. Another part of the node has failed, or nobody is left to take the ranges.
             return
         }
-        // A lone member has nobody to hand anything to.
-        if node.options.handsOver, await node.driver.hasOthers { await handOver() }
+        if node.options.handsOver { await handOver() }
     }
 
     private func handOver() async {

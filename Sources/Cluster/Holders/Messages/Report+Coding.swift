@@ -9,10 +9,11 @@ import LimiterCore
 //     interval  Int64
 //     tolerance Int64
 //     as the flags say: unit, reserve, used, refused, want, weight (UInt32), predecessors (UInt8 count),
-//     waiting (UInt16 count), settlement: epoch, axis, spans (UInt8 count)
+//     waiting (UInt16 count), settlement: epoch, axis, spans (UInt8 count), the key's id (16 bytes), its rule and version
 //     name: rule (UInt8 count), version UInt64, key (UInt16 count); from clients
 //
-// So a bucket that only reports its usage takes 43 bytes, and one request for an unknown bucket takes 65.
+// So a bucket that only reports its usage takes 43 bytes, and one request for an unknown bucket takes 65. Between
+// nodes, the key adds 16 or 32.
 
 extension Report {
     /// Conversation, number, verdicts seen, and the count of items.
@@ -23,7 +24,7 @@ extension Report {
         precondition(
             items.count <= Report.maximumItems,
             "\(items.count) buckets in a report; peers accept \(Report.maximumItems)")
-        var bytes = Report.headerBytes + items.count * (ReportItem.minimumBytes + 28)
+        var bytes = Report.headerBytes + items.count * (ReportItem.minimumBytes + 60)
         var groups = 0
         for item in items {
             bytes += item.predecessors.count * ReportItem.predecessorBytes
@@ -86,7 +87,10 @@ extension ReportItem {
         static let weight = Flags(rawValue: 1 << 9)
         static let settled = Flags(rawValue: 1 << 10)
         static let reportsSpent = Flags(rawValue: 1 << 11)
-        static let all = Flags(rawValue: 1 << 12 - 1)
+        static let key = Flags(rawValue: 1 << 12)
+        /// The key belongs to a rule.
+        static let rule = Flags(rawValue: 1 << 13)
+        static let all = Flags(rawValue: 1 << 14 - 1)
 
         init(rawValue: UInt16) { self.rawValue = rawValue }
 
@@ -104,6 +108,7 @@ extension ReportItem {
             if item.weight != 1 { insert(.weight) }
             if item.settlement != nil { insert(.settled) }
             if item.reportsSpent { insert(.reportsSpent) }
+            if let key = item.key { formUnion(key.rule == 0 ? .key : [.key, .rule]) }
         }
     }
 
@@ -173,6 +178,11 @@ extension ReportItem {
                 writer.write(span.used)
             }
         }
+        if let key { writer.write(key.id) }
+        if let key, flags.contains(.rule) {
+            writer.write(key.rule)
+            writer.write(key.version)
+        }
         if let name {
             precondition(
                 name.rule.count <= Rule.maximumNameLength && name.key.count <= Rule.maximumKeyBytes,
@@ -196,7 +206,7 @@ extension ReportItem {
     fileprivate init(from reader: inout ByteReader) throws(DecodingFailure) {
         let range = try reader.readRange()
         let flags = Flags(rawValue: try reader.read())
-        guard Flags.all.isSuperset(of: flags) else {
+        guard Flags.all.isSuperset(of: flags), flags.contains(.key) || !flags.contains(.rule) else {
             throw DecodingFailure("unknown flags of a bucket in a report, at offset \(reader.consumed)")
         }
         let id = try reader.readBucketID()
@@ -215,6 +225,11 @@ extension ReportItem {
         if flags.contains(.predecessors) { predecessors = try Self.decodePredecessors(from: &reader) }
         if flags.contains(.waiting) { waiting = try Self.decodeGroups(from: &reader) }
         if flags.contains(.settled) { settlement = try Self.decodeSettlement(of: range, from: &reader) }
+        if flags.contains(.key) { key = KeyIdentity(id: try reader.readBucketID(), rule: 0, version: 0) }
+        if flags.contains(.rule) {
+            key!.rule = try reader.read(UInt64.self, otherThan: 0)
+            key!.version = try reader.read()
+        }
         if flags.contains(.named) { name = try Self.decodeName(from: &reader) }
     }
 

@@ -96,6 +96,8 @@ public struct ReportItem: Hashable, Sendable {
     public var range: RangeID
     public var id: BucketID
     public var terms: BucketTerms
+    /// The identity of the bucket's key; from nodes only, and from log format 11 on.
+    public var key: KeyIdentity?
     /// The buckets that the key had under earlier versions of its rule, newest first.
     public var predecessors: [RuleDirectory.Predecessor] = []
     /// Tokens spent from allowances since the last report.
@@ -153,8 +155,8 @@ public struct Report: Hashable, Sendable {
     public static let maximumWeight = UInt32(maximumClients) * maximumClientWeight + 1
     /// How long a hungry holder still counts as sharing a bucket, in nanoseconds.
     package static let presenceLasts: Int64 = 1_000_000_000
-    /// The maximum number of predecessors of a bucket.
-    public static let maximumPredecessors = VersionedRule.maximumPrevious
+    /// The maximum number of predecessors of a bucket. One is added with the first change after log format 11.
+    public static let maximumPredecessors = VersionedRule.maximumPrevious + 1
 
     public init(conversation: UInt64, number: UInt64, verdictsSeen: UInt64, items: [ReportItem]) {
         self.conversation = conversation
@@ -270,6 +272,19 @@ extension Verdict {
     package init(_ outcome: Outcome, for group: WaitingGroup) {
         self.init(firstTicket: group.firstTicket, count: group.count, outcome: outcome)
     }
+
+    /// The refusal of a new key for which there is no room. It has no `tat`, since the key has no record. Holders of
+    /// earlier releases take it for an ordinary refusal.
+    package init(noRoomFor group: WaitingGroup, room: Int64) {
+        self.init(firstTicket: group.firstTicket, count: group.count, outcome: .decided, axis: AxisTime(ns: 0))
+        refusalTat = AxisTime(ns: room - group.time + Verdict.noRoomPause)
+    }
+
+    /// Whether it was made by ``init(noRoomFor:room:)``.
+    package var hasNoRoom: Bool { outcome == .decided && admitted == 0 && tat == .never && refusalTat != .never }
+
+    /// When a key without room should try again, in nanoseconds.
+    private static let noRoomPause: Int64 = 10_000_000_000
 
     /// The bucket's `tat` after the `number`-th of the admitted requests (from 0), which took `time` nanoseconds each.
     func tat(of number: UInt64, time: Int64) -> AxisTime {

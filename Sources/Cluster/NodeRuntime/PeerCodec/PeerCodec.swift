@@ -50,12 +50,13 @@ public enum PeerCodec {
         case answer = 33
         case verdicts = 34
         case handOver = 35
+        case mayStop = 36
         case formation = 48
         case transferLeadership = 49
 
         var isKnownToOldNodes: Bool {
             switch self {
-            case .forgotten, .removed, .read, .readResponse, .formation, .transferLeadership: false
+            case .forgotten, .removed, .read, .readResponse, .mayStop, .formation, .transferLeadership: false
             default: true
             }
         }
@@ -109,6 +110,9 @@ public enum PeerCodec {
             writer = self.writer(version, .handOver, bytes: 9)
             writer.write(range.rawValue)
             writer.write(epoch)
+        case .mayStop(let incarnation):
+            writer = self.writer(version, .mayStop, bytes: 8)
+            writer.write(incarnation)
         }
         return writer.bytes
     }
@@ -146,6 +150,7 @@ public enum PeerCodec {
             return .coordination(.verdicts(conversation: try reader.read(), try VerdictBatch(from: &reader)))
         case .handOver:
             return .coordination(.handOver(range: try reader.readRange(), epoch: try reader.read()))
+        case .mayStop: return .coordination(.mayStop(incarnation: try reader.read()))
         case .formation: return .formation(try FormationNotice(from: &reader))
         case .transferLeadership:
             let target = try reader.read(UInt32.self)

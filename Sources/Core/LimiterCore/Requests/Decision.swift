@@ -31,6 +31,8 @@ public struct Decision: Equatable, Sendable {
     public var isIsolated = false
     /// True if the rule is a shadow rule that would have refused.
     public var isShadowed = false
+    /// True if the key was refused because it is new, and its limit has used up its part of the memory for keys.
+    public var hasNoRoom = false
     /// Tokens in a full bucket.
     public var limit: Int64
     /// Whole tokens left, as far as the deciding node knows.

@@ -15,7 +15,7 @@ public struct RequestedBucket: Sendable {
     public var isWatched = false
     /// The rule's index in its ``RuleDirectory``; -1 if the caller supplied the limit.
     public var ruleIndex: Int32 = -1
-    /// The hash of the rule's name, which finds the rule when its place has changed; 0 if the caller supplied the
+    /// The keyed hash of the rule's name, which finds the rule when its place has changed; 0 if the caller supplied the
     /// limit.
     var ruleHash: UInt64 = 0
     /// The rule's version. Rules that were applied together have the same one.

@@ -2,12 +2,9 @@
 // hold allowances under a false limit, and admit other callers from them.
 
 extension RuleDirectory {
-    /// The name of a bucket's rule, even if the rule has changed since. Nil if it was deleted or has changed too often.
-    package func ruleName(of bucket: RequestedBucket, key: [UInt8]) -> String? {
-        if let name = ruleName(of: bucket) { return name }
-        return rules.indices.first { predecessors(of: bucket, key: key, ruleIndex: $0) != nil }.map {
-            rules[$0].rule.name
-        }
+    /// The name of a bucket's rule, even if the rule has changed since. Nil if it was deleted.
+    package func ruleName(ofAnyVersion bucket: RequestedBucket) -> String? {
+        place(of: bucket).map { rules[$0].rule.name }
     }
 
     /// The bucket that a client reports; nil if it does not belong to that key, or has another limit.
@@ -27,14 +24,16 @@ extension RuleDirectory {
             let isSame = known.range == reported.range && known.terms.hasSameArithmetic(as: reported.terms)
             return isSame ? known : nil
         }
+        let place = rules.place(ofRule: String(decoding: rule, as: UTF8.self))
+        guard place.map({ rules[$0].version }) != version else { return nil }
         // No caller uses an earlier version any more, so its limit matters to nobody else.
         let (range, id) = KeyedHash.bucket(
             hash.prefix(ofRule: hash.seed(ofRule: rule.span.bytes)), key: key.span.bytes, identity: (version, 0)
         ) { _ in reported.terms.tolerance }
         var earlier = reported
-        earlier.ruleHash = RuleDirectory.nameHash(rule.span.bytes)
-        // With these, the bucket finds the versions before it, and carries their usage over.
-        earlier.ruleIndex = Int32(rules.place(ofRule: String(decoding: rule, as: UTF8.self)) ?? -1)
+        earlier.ruleHash = hash.seed(ofRule: rule.span.bytes)
+        // With these, the node finds the version in force, and decides by that.
+        earlier.ruleIndex = Int32(place ?? -1)
         earlier.ruleVersion = version
         return (range, id) == (reported.range, reported.id) ? earlier : nil
     }

@@ -1,5 +1,5 @@
-// A key's usage under earlier versions of its rule also counts under later ones. A holder names the key's earlier
-// buckets in its reports, and the owner carries their usage over (design, section 7; decision 13).
+// Up to log format 10, each version of a rule had records of its own, which are known only by their hash. A holder names
+// them in its reports until they have refilled, and the owner carries their usage over (decision 13).
 
 extension RuleDirectory {
     /// A key's bucket under an earlier version of its rule.
@@ -23,26 +23,9 @@ extension RuleDirectory {
     public func predecessors(
         of bucket: RequestedBucket, key: [UInt8], axis: AxisTime = .never
     ) -> [Predecessor] {
-        guard remembersVersions, bucket.ruleIndex >= 0 else { return [] }
-        if let likely = place(of: bucket), let found = predecessors(of: bucket, key: key, ruleIndex: likely, axis: axis)
-        {
-            return found
-        }
-        // Two names may have the same hash.
-        return rules.indices.lazy.compactMap {
-            self.predecessors(of: bucket, key: key, ruleIndex: $0, axis: axis)
-        }.first ?? []
-    }
-
-    /// Nil if the bucket does not belong to this rule.
-    func predecessors(
-        of bucket: RequestedBucket, key: [UInt8], ruleIndex: Int, axis: AxisTime = .never
-    ) -> [Predecessor]? {
+        guard remembersVersions, let ruleIndex = place(of: bucket) else { return [] }
         let versions = [rules[ruleIndex].current] + rules[ruleIndex].previous
-        // One log entry may have set several rules, so the version alone does not identify the rule.
-        guard let at = versions.firstIndex(where: { $0.version == bucket.ruleVersion }),
-            predecessor(versions[at], key, ruleIndex: ruleIndex).id == bucket.id
-        else { return nil }
+        guard let at = versions.firstIndex(where: { $0.version == bucket.ruleVersion }) else { return [] }
         return versions[(at + 1)...].filter { $0.refilled > axis }.map { predecessor($0, key, ruleIndex: ruleIndex) }
     }
 

@@ -4,6 +4,8 @@ public final class RuleDirectory: Sendable {
     /// A rule as the fast path needs it. It has only plain values, so that reading it needs no reference counting.
     private struct Compiled: Sendable {
         var nameHash: UInt64
+        /// The keyed hash of the name, as in ``RequestedBucket/ruleHash``.
+        var seed: UInt64
         /// Where the name lies in ``names``.
         var nameStart: Int32
         var nameCount: Int32
@@ -28,7 +30,7 @@ public final class RuleDirectory: Sendable {
     public let rules: [VersionedRule]
     /// Nil in embedded clients, which find rules only by their names.
     public let ruleIndex: (any RuleIndex)?
-    /// Whether any rule has changed. If not, no bucket has predecessors.
+    /// Whether any bucket may have predecessors.
     let remembersVersions: Bool
     private let compiled: [Compiled]
     /// A bucket for each rule, and then for each override. Only its range and its identity are missing.
@@ -40,6 +42,8 @@ public final class RuleDirectory: Sendable {
     /// Open addressing by the name's hash: index + 1, or 0.
     private let cells: [Int32]
     private let mask: Int
+    /// The index of each rule, by its ``Compiled/seed``.
+    private let places: [UInt64: Int]
     let adHocPrefix: SipState
     /// Whether all requests are recorded, including those that supply their own limit.
     package let isRecorded: Bool
@@ -56,11 +60,13 @@ public final class RuleDirectory: Sendable {
         self.hash = hash
         self.drift = drift
         self.rules = rules.sorted { $0.rule.name < $1.rule.name }
-        remembersVersions = rules.contains { !$0.previous.isEmpty }
+        remembersVersions = rules.contains { $0.previous.contains { $0.refilled > .never } }
         var compiled: [Compiled] = []
         var overrides: [Overrides] = []
         var names: [UInt8] = []
-        var templates = self.rules.enumerated().map { RuleDirectory.template(of: $1, at: $0, limit: $1.rule.limit) }
+        var templates = self.rules.enumerated().map {
+            RuleDirectory.template(of: $1, at: $0, limit: $1.rule.limit, hash)
+        }
         for (i, versioned) in self.rules.enumerated() {
             let name = Array(versioned.rule.name.utf8)
             let seed = hash.seed(ofRule: name.span.bytes)
@@ -68,11 +74,12 @@ public final class RuleDirectory: Sendable {
             for override in versioned.rule.overrides {
                 let key = Array(override.key.utf8)
                 byKey[hash.hash(rule: seed, key: key.span.bytes)] = (key, templates.count)
-                templates.append(RuleDirectory.template(of: versioned, at: i, limit: override.limit))
+                templates.append(RuleDirectory.template(of: versioned, at: i, limit: override.limit, hash))
             }
             compiled.append(
                 Compiled(
-                    nameHash: templates[i].ruleHash, nameStart: Int32(names.count), nameCount: Int32(name.count),
+                    nameHash: RuleDirectory.nameHash(name.span.bytes), seed: seed,
+                    nameStart: Int32(names.count), nameCount: Int32(name.count),
                     prefix: hash.prefix(ofRule: seed), version: versioned.version, hasOverrides: !byKey.isEmpty))
             overrides.append(byKey)
             names += name
@@ -95,6 +102,7 @@ public final class RuleDirectory: Sendable {
         self.names = names
         self.cells = cells
         mask = size - 1
+        places = Dictionary(zip(compiled.map(\.seed), 0...)) { first, _ in first }
         let adHoc = Array(RuleDirectory.adHocName.utf8)
         adHocPrefix = hash.prefix(ofRule: hash.seed(ofRule: adHoc.span.bytes))
         isRecorded = false
@@ -104,14 +112,16 @@ public final class RuleDirectory: Sendable {
     init(_ other: RuleDirectory, isRecorded: Bool) {
         (hash, drift, rules, ruleIndex) = (other.hash, other.drift, other.rules, other.ruleIndex)
         (remembersVersions, overrides, names) = (other.remembersVersions, other.overrides, other.names)
-        (cells, mask, adHocPrefix) = (other.cells, other.mask, other.adHocPrefix)
+        (cells, mask, places, adHocPrefix) = (other.cells, other.mask, other.places, other.adHocPrefix)
         compiled = other.compiled
         templates = RuleDirectory.watch(other.templates, other.compiled, isRecorded: isRecorded)
         self.isRecorded = isRecorded
     }
 
     /// A rule's bucket with the rule's own limit, or with that of an override.
-    private static func template(of versioned: VersionedRule, at index: Int, limit: Limit) -> RequestedBucket {
+    private static func template(of versioned: VersionedRule, at index: Int, limit: Limit, _ hash: KeyedHash)
+        -> RequestedBucket
+    {
         let (rule, name) = (versioned.rule, Array(versioned.rule.name.utf8))
         // A rule is refused where its burst cannot be divided.
         let reserve = limit.part(percent: rule.reserveForCritical) ?? 0
@@ -121,7 +131,7 @@ public final class RuleDirectory: Sendable {
         bucket.onIsolation = rule.onIsolation
         bucket.isShadow = rule.shadow
         bucket.ruleIndex = Int32(index)
-        bucket.ruleHash = nameHash(name.span.bytes)
+        bucket.ruleHash = hash.seed(ofRule: name.span.bytes)
         bucket.ruleVersion = versioned.version
         return bucket
     }
@@ -247,6 +257,16 @@ public final class RuleDirectory: Sendable {
         return current.id == bucket.id ? current : nil
     }
 
+    /// The bucket of the same key under the version of its rule that is in force. Nil if it has that version already,
+    /// or if the rule is gone.
+    package func successor(of bucket: borrowing RequestedBucket, key: [UInt8]) -> RequestedBucket? {
+        guard let index = place(of: bucket), compiled[index].version != bucket.ruleVersion else { return nil }
+        return self.bucket(at: locate(ruleIndex: index, key: key.span.bytes)).with(bucket.priority)
+    }
+
+    /// The terms of a rule's keys that have no override.
+    package func terms(ofRule index: Int) -> BucketTerms { templates[index].terms }
+
     /// The request's bucket under the trial rule; nil if its rule has no trial.
     func trial(of request: borrowing WatchedRequest) -> RequestedBucket? {
         guard let index = index(of: request.bucket), compiled[index].trial >= 0 else { return nil }
@@ -312,21 +332,14 @@ public final class RuleDirectory: Sendable {
     /// The hash's state after the name of a rule.
     func prefix(ofRule index: Int) -> SipState { compiled[index].prefix }
 
-    /// The hashes of the names of ``rules``.
-    var ruleHashes: [UInt64] { compiled.map(\.nameHash) }
+    /// The keyed hashes of the names of ``rules``.
+    package var ruleHashes: [UInt64] { compiled.map(\.seed) }
 
     /// The index of a bucket's rule, regardless of version. The bucket may come from a different directory.
     package func place(of bucket: RequestedBucket) -> Int? {
         let known = Int(bucket.ruleIndex)
         guard known >= 0 else { return nil }
-        if known < compiled.count, compiled[known].nameHash == bucket.ruleHash { return known }
-        var at = Int(truncatingIfNeeded: bucket.ruleHash) & mask
-        while cells[at] != 0 {
-            let index = Int(cells[at]) - 1
-            if compiled[index].nameHash == bucket.ruleHash { return index }
-            at = (at + 1) & mask
-        }
-        return nil
+        return known < compiled.count && compiled[known].seed == bucket.ruleHash ? known : places[bucket.ruleHash]
     }
 
     /// The index of a bucket's rule if this directory has the same version of it.
@@ -343,7 +356,7 @@ extension RuleDirectory {
 
     /// Where a rule's decisions are counted; nil if there is no such rule.
     package func reference(toRule name: String) -> DecisionCounts.RuleReference? {
-        rules.place(ofRule: name).map { DecisionCounts.RuleReference(index: Int32($0), hash: compiled[$0].nameHash) }
+        rules.place(ofRule: name).map { DecisionCounts.RuleReference(index: Int32($0), hash: compiled[$0].seed) }
     }
 
     /// The identity of a key's slots. It does not depend on the rule's version, so that a change frees no slot.

@@ -3,14 +3,16 @@ public struct VersionedRule: Hashable, Sendable {
     public var rule: Rule
     /// The index of the log entry that set it.
     public var version: UInt64
-    /// Earlier versions, newest first. The tokens used under them are carried over.
+    /// Earlier versions, newest first: those whose records may not have refilled, and the most recent ones. Embedded
+    /// clients of earlier releases need the latter to name the requests that a change has overtaken.
     public var previous: [Earlier]
 
     public struct Earlier: Hashable, Sendable {
         public var version: UInt64
         public var limit: Limit
         public var overrides: [Rule.Override]
-        /// The axis time by which all buckets of this version have refilled; ``unknown`` if it was not recorded.
+        /// The axis time by which all records of this version have refilled; ``unknown`` if it was not recorded, and
+        /// ``AxisTime/never`` if the version had no records of its own.
         public var refilled: AxisTime
 
         /// Later than any axis can read.
@@ -29,8 +31,8 @@ public struct VersionedRule: Hashable, Sendable {
         func limit(for key: [UInt8]) -> Limit { overrides.first { $0.key.utf8.elementsEqual(key) }?.limit ?? limit }
     }
 
-    /// The maximum number of earlier versions that are remembered. A rule at this limit cannot change until one of them
-    /// has refilled.
+    /// The maximum number of earlier versions up to log format 10. There, a rule at this limit cannot change until one
+    /// of them has refilled.
     public static let maximumPrevious = 32
     /// The maximum number of earlier versions that embedded clients get, and that a log of the first format remembers.
     public static let maximumRecent = 3

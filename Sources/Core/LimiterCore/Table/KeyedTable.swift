@@ -28,6 +28,9 @@ public struct KeyedTable<Value: BitwiseCopyable>: ~Copyable {
     @usableFromInline var used = 0
     @inlinable public var count: Int { used }
 
+    /// The number of cells, which is the cost of a whole sweep.
+    public var size: Int { mask + 1 }
+
     /// How many values fit.
     public let capacity: Int
 

@@ -140,11 +140,6 @@ final class NodeDriver: @unchecked Sendable {
         }.get()
     }
 
-    /// Whether there is a node that can take over.
-    var hasOthers: Bool {
-        get async { (try? await withRuntime { runtime, _ in runtime.hasOthers }) ?? false }
-    }
-
     /// Gives all ranges to other nodes. Completes when the log says so.
     func drain() -> EventLoopFuture<Void> {
         loop.preconditionInEventLoop()

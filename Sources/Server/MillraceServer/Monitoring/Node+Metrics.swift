@@ -62,7 +62,7 @@ extension MetricsText {
         counter("millrace_owner_allowances_total", "Allowances handed out.", owner.allowances)
         counter("millrace_owner_bounds_proposed_total", "Bounds proposed.", owner.boundsProposed)
         counter("millrace_owner_takeovers_total", "Ranges taken over.", owner.takeovers)
-        counter("millrace_owner_forgotten_total", "Buckets forgotten by raising a floor.", owner.forgotten)
+        counter("millrace_owner_forgotten_total", "Deprecated: always 0, since no live key is forgotten.", 0)
     }
 
     fileprivate mutating func add(_ holder: Holder.Counters) {

@@ -1,0 +1,71 @@
+package import Basics
+import LimiterCore
+
+// A list of bounds has each one's identity and time. From format 11 on, the tags follow: those that occur, in the order
+// of their first bounds, and then each bound's index among them, unless there is only one.
+
+extension ByteWriter {
+    mutating func write(_ bounds: [Bound], as format: Format) {
+        write(each: bounds) { writer, bound in
+            writer.write(bound.id)
+            writer.write(bound.time.ns)
+        }
+        guard format >= .keys, !bounds.isEmpty else { return }
+        var tags = LimitTags()
+        let indexes = bounds.map { tags.add($0.tag) }
+        let count = indexes.max()! + 1
+        write(each: (0..<count).map { tags[$0] }) { writer, tag in
+            writer.write(tag.limit)
+            writer.write(tag.emissionInterval)
+            writer.write(tag.unit)
+        }
+        if count > 1 { for index in indexes { write(index) } }
+    }
+
+    package mutating func write(_ stamps: [Stamp]) {
+        write(each: stamps) { writer, stamp in
+            writer.write(stamp.range.rawValue)
+            writer.write(stamp.epoch)
+            writer.write(stamp.axis.ns)
+        }
+    }
+}
+
+extension ByteReader {
+    mutating func readBounds(_ format: Format, limit: Int = .max) throws(DecodingFailure) -> [Bound] {
+        var bounds = try readEach(limit: limit, bytesEach: 24) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> Bound in
+            Bound(id: try reader.readBucketID(), time: try reader.readPoint())
+        }
+        guard format >= .keys, !bounds.isEmpty else { return bounds }
+        let tags = try readEach(limit: bounds.count, bytesEach: 24) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> LimitTag in
+            LimitTag(limit: try reader.read(), emissionInterval: try reader.read(), unit: try reader.read())
+        }
+        guard tags.allSatisfy({ $0.emissionInterval > 0 && $0.unit > 0 }) else {
+            throw DecodingFailure("a bound's limit has no rate, before offset \(consumed)")
+        }
+        var used = 0
+        for i in bounds.indices {
+            let index = tags.count > 1 ? Int(try read(UInt32.self)) : 0
+            guard index < tags.count, index <= used else {
+                throw DecodingFailure("a bound names the wrong limit, at offset \(consumed)")
+            }
+            used = max(used, index + 1)
+            bounds[i].tag = tags[index]
+        }
+        guard Set(tags).count == used, used == tags.count else {
+            throw DecodingFailure("a limit is listed that no bound needs, before offset \(consumed)")
+        }
+        return bounds
+    }
+
+    package mutating func readStamps() throws(DecodingFailure) -> [Stamp] {
+        try readEach(limit: RangeID.count, bytesEach: 17) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> Stamp in
+            let stamp = Stamp(range: try reader.readRange(), epoch: try reader.read(), axis: try reader.readPoint())
+            guard stamp.axis.isReading else { throw DecodingFailure("no axis can read \(stamp.axis)") }
+            return stamp
+        }
+    }
+}

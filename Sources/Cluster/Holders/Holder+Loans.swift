@@ -1,0 +1,82 @@
+package import LimiterCore
+
+// A holder settles the spent parts of an allowance like reservations that were used up, and returns the rest when the
+// key has gone quiet. An owner can only close the gap that the rest leaves if it knows that the spans above are spent.
+// It also needs to know them where callers may give tokens back.
+
+extension Holder {
+    /// Whether the owner should hear what is spent of a bucket's allowances, however soon they expire.
+    func reportsSpending(of bucket: RequestedBucket) -> Bool {
+        canReportSpent && directory?.mayGetTokensBack(bucket) == true
+    }
+
+    /// The loan that a new allowance begins or continues; nil if it is left to expire.
+    func loan(of id: BucketID, for allowance: Allowance, axis: AxisTime, now: ClockTime) -> Loans.Loan? {
+        let due = borrows ? now + Loans.keepingTime : now
+        if var known = loans[id] {
+            known.due = due
+            return known
+        }
+        // The bracket is ahead of the axis, and the owner must not count on a settlement that never comes.
+        let isLong = allowance.isLong(at: axis - Loans.longLife / 8) && (canReportSpent || role.isClient)
+        guard let bucket = keys.bucket(id), isLong || reportsSpending(of: bucket) else { return nil }
+        return Loans.Loan(bucket: bucket, key: keys[id]!.key, due: due)
+    }
+
+    /// Settles what was spent of a bucket's allowances since the last call. With `returnsRest`, it also returns the
+    /// remainder, and the loan ends.
+    mutating func settleSpent(of id: BucketID, returnsRest: Bool = false, store: some AllowanceStore, now: ClockTime) {
+        guard var loan = loans[id] else { return }
+        let (tag, scaled) = (brackets[loan.bucket.range.index].tag, drift.longest(now.ns))
+        var ended: [(span: HeldSpan, used: Int64)] = []
+        store.withTable(for: id) { table in
+            for span in table.spentSpans(of: id, since: &loan.spans) { ended.append((span, span.time)) }
+            guard returnsRest else { return }
+            for span in loan.spans where span.tag == tag {
+                if let rest = table.takeOut(span, of: id, scaled: scaled) { ended.append((rest, 0)) }
+            }
+        }
+        loans[id] = returnsRest ? nil : loan
+        for (span, used) in ended { settle(span, used: used, of: loan, now: now) }
+    }
+
+    /// Lets `body` take spans out of a bucket's allowances for a client, which will settle them. What was spent before
+    /// is settled here, since it could not be told from them afterwards.
+    package mutating func takeOut<Result>(
+        of id: BucketID, store: some AllowanceStore, now: ClockTime, _ body: (inout AllowanceTable) -> Result
+    ) -> Result {
+        guard var loan = loans[id] else { return store.withTable(for: id, body) }
+        var spent: [HeldSpan] = []
+        let result = store.withTable(for: id) { table in
+            spent = table.spentSpans(of: id, since: &loan.spans)
+            defer { _ = table.spentSpans(of: id, since: &loan.spans) }
+            return body(&table)
+        }
+        loans[id] = loan
+        for span in spent { settle(span, used: span.time, of: loan, now: now) }
+        return result
+    }
+
+    /// Settles a span that is no longer in the table.
+    mutating func settle(_ span: HeldSpan, used: Int64, of loan: Loans.Loan, now: ClockTime) {
+        var settled = SettledReservation(bucket: loan.bucket, key: loan.key, span: span, used: used)
+        settled.isStored = false
+        settle(settled, now: now)
+    }
+
+    /// Returns all loans, and asks for no more, because this holder is about to leave.
+    package mutating func stopBorrowing(store: some AllowanceStore, now: ClockTime) {
+        borrows = false
+        for id in loans.all { settleSpent(of: id, returnsRest: true, store: store, now: now) }
+        settle([], now: now)
+    }
+
+    /// Whether owners have heard of all loans and reservations that have ended, and no allowance is on its way here.
+    package var hasReturnedAll: Bool {
+        loans.isEmpty
+            && conversations.allSatisfy { conversation in
+                conversation.settled.isEmpty
+                    && conversation.outstanding?.items.contains { $0.settlement != nil || $0.want > 0 } != true
+            }
+    }
+}

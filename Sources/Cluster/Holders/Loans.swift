@@ -1,0 +1,51 @@
+package import LimiterCore
+
+/// The buckets whose allowances a holder settles with their owners, span by span (design, section 5).
+package struct Loans {
+    struct Loan {
+        var bucket: RequestedBucket
+        var key: [UInt8]
+        /// The spans last seen in the table.
+        var spans: [HeldSpan] = []
+        /// When what is left goes back, unless another allowance comes before.
+        var due: ClockTime
+    }
+
+    /// How long a holder keeps what is left after the last allowance, in nanoseconds.
+    package static let keepingTime: Int64 = 1_000_000_000
+    /// An allowance that ends further than this ahead of the axis is *long*: it would not expire soon enough.
+    package static let longLife: Int64 = 2_000_000_000
+    /// How often it looks for loans that are due, in nanoseconds.
+    private static let lookInterval: Int64 = 100_000_000
+
+    private var loans: [BucketID: Loan] = [:]
+    private var nextLook = ClockTime(ns: .min)
+    /// No further bucket gets a long allowance while this many have one.
+    private let capacity: Int
+
+    init(capacity: Int) { self.capacity = capacity }
+
+    var isEmpty: Bool { loans.isEmpty }
+
+    subscript(id: BucketID) -> Loan? {
+        get { loans.isEmpty ? nil : loans[id] }
+        set { loans[id] = newValue }
+    }
+
+    func hasRoom(for id: BucketID) -> Bool { loans.count < capacity || loans[id] != nil }
+
+    /// The buckets of all loans, in ascending order.
+    var all: [BucketID] { loans.keys.sorted() }
+
+    /// The buckets whose loans are due, in ascending order.
+    mutating func due(at now: ClockTime) -> [BucketID] {
+        guard !loans.isEmpty, now >= nextLook else { return [] }
+        nextLook = now + Loans.lookInterval
+        return loans.compactMap { $0.value.due <= now ? $0.key : nil }.sorted()
+    }
+}
+
+extension AxisSpan {
+    /// Whether this allowance is long: see ``Loans/longLife``.
+    package func isLong(at axis: AxisTime) -> Bool { end - axis > Loans.longLife }
+}

@@ -1,0 +1,63 @@
+import ClusterState
+import Basics
+import LimiterCore
+import Owners
+import Raft
+
+// An outage refills buckets. A node stores how far the axes have come, and its next process tells the log how far they
+// have come since (design, section 4).
+
+/// What a new process has measured, until the log has it.
+struct Outage {
+    var stamps: [Stamp]
+    var isCertain: Bool
+    /// When the stamps were right.
+    var measuredAt: ClockTime
+    /// The ticks at which this process has had a leader.
+    var ticksWithLeader: UInt64 = 0
+}
+
+extension NodeRuntime {
+    /// How often the axes are stored again while the log moves, in nanoseconds. Older readings lose more to drift.
+    private static var savingInterval: Int64 { 60_000_000_000 }
+
+    /// Takes what the last process on this disk has stored. Call it before the first event.
+    public mutating func resume(from saved: SavedAxes, at now: MachineTime, refills: OutageRefill) {
+        guard saved.cluster == cluster, let (time, isCertain) = saved.outage(until: now, refills: refills) else {
+            return
+        }
+        outage = Outage(stamps: saved.stamps, isCertain: isCertain, measuredAt: now.clock + -time)
+    }
+
+    /// What the next process on this disk needs to measure an outage; nil if the stored axes must stay.
+    public func savedAxes(at now: MachineTime) -> SavedAxes? {
+        guard outage == nil, state.format >= .keys, let cluster else { return nil }
+        return SavedAxes(cluster: cluster, time: now, stamps: owner.stamps(state: state, now: now.clock))
+    }
+
+    /// Tells the log of an outage. After that, it says when the axes should be stored.
+    mutating func followOutages(now: ClockTime) {
+        guard outage == nil else { return reportOutage(now: now) }
+        let isOld = now - axesSaved.at > NodeRuntime.savingInterval && state.applied != axesSaved.applied
+        guard state.format >= .keys, isOld || owner.anchorChanges != axesSaved.changes else { return }
+        axesSaved = (owner.anchorChanges, state.applied, now)
+        outputs.savesAxes = true
+    }
+
+    private mutating func reportOutage(now: ClockTime) {
+        guard raft.leader != nil, state.format >= .keys, let known = outage else { return }
+        let detection = configuration.timing.ticks(configuration.timing.detection)
+        outage!.ticksWithLeader += 1
+        // This node gets no ranges meanwhile, so it must not try for ever.
+        guard known.ticksWithLeader < 5 * detection else {
+            outage = nil
+            return
+        }
+        guard known.ticksWithLeader % max(1, detection / 2) == 0 else { return }
+        let passed = state.parameters.drift.shortest(now - known.measuredAt)
+        let stamps = known.stamps.map { Stamp(range: $0.range, epoch: $0.epoch, axis: $0.axis + passed) }
+        let request = RequestID(incarnation: configuration.incarnation, number: 0)
+        _ = propose(
+            .outage(stamps.filter(\.axis.isReading), by: configuration.node, isCertain: known.isCertain, request))
+    }
+}

@@ -1,0 +1,39 @@
+import ClusterState
+import Holders
+import LimiterCore
+import Owners
+import Raft
+import Slots
+
+// A clean stop costs nothing: the node returns what it has borrowed, and gives its ranges back with their exact state.
+
+extension NodeRuntime {
+    /// Tells the leader that this node is about to stop. The leader then asks for its ranges, until ``hasDrained`` is
+    /// true.
+    public mutating func drain() {
+        if drainsSince == nil { drainsSince = ticks }
+        slotDesk.giveBackSpares()
+        outputs.sendsGoodbye = true
+    }
+
+    var isDraining: Bool { drainsSince != nil }
+
+    /// Whether this node has returned its allowances, and given away all ranges and, if another node can take it, the
+    /// leadership.
+    public var hasDrained: Bool {
+        guard let drainsSince, owner.held == 0, raft.role != .leader || !assigner.hasEligibleNode else { return false }
+        // Others that stop with it need a majority for their ranges. Leaders of earlier releases do not say when.
+        guard mayStop || raft.leader == nil || isRemoved || state.format < .keys else { return false }
+        // Under heavy load, some settlement is always on its way.
+        let isLate = ticks >= drainsSince + configuration.timing.ticks(configuration.timing.detection)
+        return isLate || holder.hasReturnedAll && !lender.awaitsReturns
+    }
+
+    /// Whether other nodes own all ranges and may grant.
+    var isEverythingElsewhere: Bool {
+        RangeID.all.allSatisfy { range in
+            state.owner(of: range).map { $0.node != configuration.node } ?? false
+                && owner.coveredEpoch(of: range) == state.epoch(of: range)
+        }
+    }
+}

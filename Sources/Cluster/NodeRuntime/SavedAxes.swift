@@ -1,0 +1,90 @@
+public import Basics
+import ClusterState
+public import LimiterCore
+
+/// A machine's clocks at one moment.
+public struct MachineTime: Equatable, Sendable {
+    /// A number that changes whenever the machine starts; 0 if it is not known.
+    public var boot: UInt64
+    /// Comparable among all processes of one boot.
+    public var clock: ClockTime
+    /// Nanoseconds since 1970.
+    public var wall: Int64
+
+    public init(boot: UInt64, clock: ClockTime, wall: Int64) {
+        self.boot = boot
+        self.clock = clock
+        self.wall = wall
+    }
+}
+
+/// Which outages refill buckets.
+public enum OutageRefill: String, CaseIterable, Sendable {
+    /// After a reboot, this relies on the wall clocks of a majority.
+    case always
+    /// Only those during which the machine kept running.
+    case sameBoot = "same-boot"
+    case never
+}
+
+/// How far the axes had come at one moment, as a node keeps it for its next process (design, section 4).
+///
+///     version   UInt8    1
+///     cluster   UInt64
+///     boot      UInt64, clock Int64, wall Int64
+///     stamps    as in an `outage` entry
+///     checksum  UInt32   of everything before it (CRC-32C)
+public struct SavedAxes: Equatable, Sendable {
+    var cluster: UInt64
+    var time: MachineTime
+    var stamps: [Stamp]
+
+    /// How far a wall clock may gain during an outage, in nanoseconds.
+    public static let wallTolerance: Int64 = 1_000_000_000
+    /// A longer outage counts as this long: ten years. An axis has room for 73.
+    private static let maximumOutage: Int64 = 315_360_000_000_000_000
+    private static let version: UInt8 = 1
+
+    /// The time that has passed at least, and whether no wall clock is needed to know that. Nil if none counts.
+    func outage(until now: MachineTime, refills: OutageRefill) -> (time: Int64, isCertain: Bool)? {
+        let isSameBoot = now.boot != 0 && now.boot == time.boot
+        guard refills == .always || refills == .sameBoot && isSameBoot else { return nil }
+        let byWall = Amount(now.wall) - time.wall
+        // A container may see the machine's clock with an offset. So even then, the wall clock has to agree.
+        let passed =
+            isSameBoot
+            ? min(Amount(now.clock.ns) - time.clock.ns, byWall + SavedAxes.wallTolerance)
+            : byWall - SavedAxes.wallTolerance
+        return (min(max(0, passed.value), SavedAxes.maximumOutage), isSameBoot)
+    }
+
+    /// The bytes to store.
+    public var encoded: [UInt8] {
+        var writer = ByteWriter()
+        writer.write(SavedAxes.version)
+        writer.write(cluster)
+        writer.write(time.boot)
+        writer.write(time.clock.ns)
+        writer.write(time.wall)
+        writer.write(stamps)
+        writer.write(CRC32C.checksum(writer.bytes))
+        return writer.bytes
+    }
+}
+
+extension SavedAxes {
+    /// Throws if the bytes are damaged.
+    public init(decoding bytes: [UInt8]) throws(DecodingFailure) {
+        var reader = ByteReader(bytes)
+        guard try reader.read(UInt8.self) == SavedAxes.version else {
+            throw DecodingFailure("its format is not known to this version of Millrace")
+        }
+        cluster = try reader.read()
+        time = MachineTime(boot: try reader.read(), clock: ClockTime(ns: try reader.read()), wall: try reader.read())
+        stamps = try reader.readStamps()
+        guard try reader.read(UInt32.self) == CRC32C.checksum(Array(bytes.dropLast(4))) else {
+            throw DecodingFailure("its checksum is wrong")
+        }
+        try reader.finish()
+    }
+}

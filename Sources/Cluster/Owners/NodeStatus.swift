@@ -1,0 +1,34 @@
+public import Basics
+public import ClusterState
+
+/// What a node says about itself with every answer to a heartbeat.
+public struct NodeStatus: Hashable, Sendable {
+    public var incarnation: UInt64
+    public var applied: LogIndex
+    /// The ranges that it serves or is giving back, one bit each.
+    public var served: UInt64
+    /// Whether it is about to stop and wants to be asked for its ranges.
+    public var isDraining: Bool
+    /// The newest format of the log that it knows.
+    public var newestFormat: Format
+    /// Where the other nodes reach it; nil if an older version does not send it.
+    public var address: Address?
+    /// How many requests a second its allowance table cannot decide; 0 if an older version does not send it.
+    public var misses: UInt32 = 0
+    /// How many live keys fit into its memory; 0 if it does not say.
+    public var maximumKeys: UInt32 = 0
+    /// Whether it has yet to tell the log how long an outage lasted. A tenure that began before would miss that.
+    public var isMeasuring = false
+
+    public init(
+        incarnation: UInt64, applied: LogIndex, served: UInt64, isDraining: Bool, newestFormat: Format = .newest,
+        address: Address? = nil
+    ) {
+        self.incarnation = incarnation
+        self.applied = applied
+        self.served = served
+        self.isDraining = isDraining
+        self.newestFormat = newestFormat
+        self.address = address
+    }
+}

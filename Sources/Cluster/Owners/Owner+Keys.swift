@@ -1,0 +1,102 @@
+public import ClusterState
+import Holders
+public import LimiterCore
+
+// Finds the record of a key, and keeps the records at the rates that the rules have now.
+
+extension Owner {
+    /// How many cells and keys a tick looks at after the rules have changed.
+    private static let searchSteps = 1 << 17
+    private static let conversionSteps = 4_096
+
+    /// Takes the rules in force, after the entry that changed them.
+    public mutating func follow(_ directory: RuleDirectory) {
+        rules = RulesInForce(directory)
+        unsearched = served
+    }
+
+    /// Whether the holder and this owner agree on the key's rule. Otherwise one of them lags behind the log, and the
+    /// holder asks again in a moment. A key's record has one rate, so two versions must not take turns.
+    func isCurrent(_ named: NamedBucket, in range: RangeID, state: borrowing ReplicatedState) -> Bool {
+        tenures[range].isLegacy || named.key.map { rules.isCurrent($0, applied: state.applied) } ?? false
+    }
+
+    /// Opens a bucket; nil if its holder has not named the key.
+    mutating func open(
+        _ named: NamedBucket, in range: RangeID, changesRate: Bool, state: borrowing ReplicatedState, axis: AxisTime
+    ) -> Tenure.Opening? {
+        guard let id = tenures[range].recordID(of: named) else { return nil }
+        let proposed = tenures[range].proposedBounds
+        let opening = tenures[range].open(
+            named, id: id, changesRate: changesRate, budget: state.maximumKeys / RangeID.count, log: state[range],
+            axis: axis)
+        if tenures[range].proposedBounds > proposed { deferredRanges |= range.bit }
+        return opening
+    }
+
+    /// Answers requests whose bucket could not be opened, or lets them wait until their rate can be put in force.
+    mutating func turnAway(_ waiter: Tenure.Waiter, _ opening: Tenure.Opening?, in range: RangeID, now: ClockTime) {
+        let group = waiter.group
+        switch opening {
+        case .noRoom(let tat)? where group.time == 0 || group.purpose == .giveBack,
+            .otherRate(let tat)? where group.time == 0:
+            give(Verdict(looking: group, at: tenures[range].axis(at: now), tat: tat), to: waiter.conversation)
+        case .noRoom?:
+            count { $0.refusedKeys += UInt64(group.count) }
+            give(
+                Verdict(noRoomFor: group, room: waiter.bucket.terms.room(for: group.priority)), to: waiter.conversation)
+        case .otherRate?: enqueue(waiter, in: range, now: now)
+        case .open?, nil: give(Verdict(.notOwner, for: group), to: waiter.conversation)
+        }
+    }
+
+    /// Does a tick's part of converting the keys whose rules have changed.
+    mutating func convertOutdated(state: borrowing ReplicatedState, now: ClockTime) {
+        var (cells, steps) = (Owner.searchSteps, Owner.conversionSteps)
+        for range in RangeMask(unsearched & served) where cells > 0 {
+            unsearched &= ~range.bit
+            if !tenures[range].isLegacy {
+                cells -= tenures[range].findOutdated(in: range, by: rules, log: state[range])
+            }
+            if !tenures[range].outdated.isEmpty { converting |= range.bit }
+        }
+        for range in RangeMask(converting & served) where steps > 0 {
+            let axis = tenures[range].axis(at: now)
+            steps -= tenures[range].convertOutdated(steps, by: rules, log: state[range], axis: axis)
+            if !tenures[range].pendingBounds.isEmpty { deferredRanges |= range.bit }
+            if tenures[range].outdated.isEmpty { converting &= ~range.bit }
+        }
+    }
+
+    /// What the owner knows of a bucket: its `tat` and how many holders share it.
+    public func inspect(_ bucket: RequestedBucket, key: KeyIdentity?, at now: ClockTime) -> (
+        tat: AxisTime, axis: AxisTime, holders: Int
+    )? {
+        let (range, named) = (bucket.range, NamedBucket(id: bucket.id, key: key, terms: bucket.terms))
+        guard tenures[range].phase == .serving, let id = tenures[range].recordID(of: named),
+            let at = tenures[range].buckets.find(id)
+        else { return nil }
+        let axis = tenures[range].axis(at: now)
+        let owned = OwnedBucket(id: id, terms: bucket.terms, record: tenures[range].buckets[at])
+        let tag = LimitTag(rule: key?.rule ?? 0, terms: bucket.terms)
+        let tat =
+            tenures[range].tags[owned.record.tag].hasSameRate(as: tag)
+            ? tenures[range].shownTat(of: owned, axis: axis)
+            : tenures[range].convertedTat(of: owned, to: tag, axis: axis)
+        return (tat, axis, tenures[range].contention.holders(owned.record.contention, at: axis))
+    }
+
+    /// The live keys of the fullest range that this process serves.
+    public func mostLiveKeys(state: borrowing ReplicatedState) -> Int {
+        RangeMask(served).reduce(0) { max($0, tenures[$1].liveKeys(log: state[$1])) }
+    }
+}
+
+extension Verdict {
+    /// The answer to requests that take nothing.
+    init(looking group: WaitingGroup, at axis: AxisTime, tat: AxisTime) {
+        self.init(
+            firstTicket: group.firstTicket, count: group.count, outcome: .decided, admitted: group.count, axis: axis,
+            tat: tat)
+    }
+}

@@ -1,0 +1,42 @@
+import ClusterState
+import LimiterCore
+
+/// The rules as an owner needs them. It knows keys only by their identities.
+struct RulesInForce: Sendable {
+    /// By ``KeyIdentity/rule``.
+    private var rules: [UInt64: (version: UInt64, terms: BucketTerms)] = [:]
+    private var overrides: [BucketID: BucketTerms] = [:]
+    private var overridden = [[BucketID]](repeating: [], count: RangeID.count)
+
+    init() {}
+
+    init(_ directory: RuleDirectory) {
+        for (index, (versioned, hash)) in zip(directory.rules, directory.ruleHashes).enumerated() {
+            rules[hash] = (versioned.version, directory.terms(ofRule: index))
+            let name = Array(versioned.rule.name.utf8)
+            for override in versioned.rule.overrides {
+                let key = Array(override.key.utf8)
+                guard let bucket = directory.bucket(rule: name.span.bytes, key: key.span.bytes) else { continue }
+                let id = directory.identity(of: bucket, key: key.span.bytes).id
+                overrides[id] = bucket.terms
+                overridden[bucket.range.index].append(id)
+            }
+        }
+    }
+
+    /// Whether a request was made by the version of its rule that is in force after the entry `applied`. A rule that
+    /// was deleted decides the requests that it has left behind.
+    func isCurrent(_ key: KeyIdentity, applied: UInt64) -> Bool {
+        key.rule == 0 || rules[key.rule].map { $0.version == key.version } ?? (key.version <= applied)
+    }
+
+    /// Whether keys with this tag may have another rate now.
+    func mayBeOutdated(_ tag: LimitTag) -> Bool {
+        rules[tag.limit].map { !LimitTag(rule: tag.limit, terms: $0.terms).hasSameRate(as: tag) } ?? false
+    }
+
+    func overriddenKeys(in range: RangeID) -> [BucketID] { overridden[range.index] }
+
+    /// The terms of a key; nil if there is no such rule.
+    func terms(of key: BucketID, rule: UInt64) -> BucketTerms? { rules[rule].map { overrides[key] ?? $0.terms } }
+}

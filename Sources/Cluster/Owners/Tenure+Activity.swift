@@ -1,0 +1,103 @@
+import ClusterState
+import Holders
+import LimiterCore
+
+// What a crash costs a key is measured by its traffic: the log covers a busy key ahead by part of what it has spent
+// lately, and that is taken back when the key goes quiet (design, section 3).
+
+/// The last seconds of a key for which more is at stake than ``ClusterParameters/quietTime``.
+struct Activity: BitwiseCopyable, Sendable {
+    /// The beginning of the current second.
+    var since: AxisTime
+    /// The virtual time that was handed out in this second and in the last one, less what came back.
+    var current: Int64 = 0
+    var previous: Int64 = 0
+    /// The virtual time of long allowances that are not settled, and when the last one was lent.
+    var lent: Int64 = 0
+    var lentAt = AxisTime.never
+
+    private static let second: Int64 = 1_000_000_000
+
+    /// About one second's spending, in nanoseconds of virtual time.
+    func spending(at axis: AxisTime) -> Int64 {
+        axis - since < Activity.second ? max(current, previous) : axis - since < 2 * Activity.second ? current : 0
+    }
+
+    mutating func add(_ time: Int64, at axis: AxisTime) {
+        let seconds = (axis - since) / Activity.second
+        if seconds > 0 {
+            (since, current, previous) = (since + seconds * Activity.second, 0, seconds > 1 ? 0 : current)
+        }
+        current = max(0, (Amount(current) + time).value)
+    }
+
+    /// Whether holders have allowances that they would have returned by now, if they were going to.
+    func awaitsReturns(at axis: AxisTime) -> Bool { lent > 0 && axis - lentAt < Loans.keepingTime / 10 * 13 }
+}
+
+extension Tenure {
+    /// Further keys of a range count as quiet: their bounds do not look ahead, and they get no long allowances.
+    static let maximumActivities = 16_384
+    private static let reviewInterval: Int64 = 250_000_000
+    /// Lowering and converting can wait while this many bounds are pending.
+    var hasRoomForBounds: Bool { pendingBounds.count < Command.maximumBounds }
+
+    func spending(of id: BucketID, at axis: AxisTime) -> Int64 {
+        activities.count == 0 ? 0 : activities.find(id).map { activities[$0].spending(at: axis) } ?? 0
+    }
+
+    /// The position of a key's activity, which it adds if there is none.
+    @discardableResult
+    mutating func watch(_ id: BucketID, at axis: AxisTime) -> Int {
+        activities.find(id) ?? activities.insert(id, Activity(since: axis))!
+    }
+
+    func canWatch(_ id: BucketID) -> Bool { activities.count < Tenure.maximumActivities || activities.find(id) != nil }
+
+    /// Counts what a bucket has handed out since its `tat` was `before`, and watches it if its bound must fall later.
+    mutating func noteActivity(of bucket: OwnedBucket, from before: AxisTime, axis: AxisTime) {
+        guard max(bucket.tat, bucket.record.proposed) - axis > Loans.longLife else { return }
+        let quiet = ClusterParameters.quietTime(emissionInterval: bucket.terms.emissionInterval)
+        // The first request of a key says nothing of its traffic, and most keys never get a second one.
+        let isSpending = before > axis && bucket.tat > before && bucket.terms.isSlow && canWatch(bucket.id)
+        let isTooHigh = !bucket.isAwaited && bucket.record.proposed - max(bucket.tat, axis) > quiet
+        guard let at = isSpending || isTooHigh ? watch(bucket.id, at: axis) : activities.find(bucket.id) else { return }
+        if !bucket.terms.isExact { activities[at].add(bucket.tat - max(before, axis), at: axis) }
+    }
+
+    /// Lowers the bounds that are too far ahead for their keys' traffic, and forgets the keys that have gone quiet.
+    mutating func reviewActivities(log: borrowing RangeState, axis: AxisTime) {
+        guard activities.count > 0, axis >= nextReview else { return }
+        nextReview = axis + Tenure.reviewInterval
+        let awaited = Set(waiting.compactMap { recordID(of: $0.bucket) })
+        var watched: [(id: BucketID, activity: Activity)] = []
+        activities.forEach { id, activity in if !awaited.contains(id) { watched.append((id, activity)) } }
+        for (id, activity) in watched {
+            let spending = activity.spending(at: axis)
+            let isOver = spending == 0 && !activity.awaitsReturns(at: axis)
+            if let at = buckets.find(id) {
+                var record = buckets[at]
+                let quiet = ClusterParameters.quietTime(emissionInterval: tags[record.tag].emissionInterval)
+                if !isLegacy, record.proposed - max(record.tat, axis) > quiet + spending / 2 {
+                    guard hasRoomForBounds else { continue }
+                    lowerBound(of: id, &record)
+                }
+                if isOver { keepSpent(of: id, in: &record, axis: axis) }
+                buckets[at] = record
+            }
+            if isOver { activities.remove(at: activities.find(id)!) }
+        }
+    }
+
+    /// Whether holders will soon return allowances. A later tenure could not take them back.
+    func awaitsReturns(at axis: AxisTime) -> Bool {
+        var awaits = false
+        activities.forEach { _, activity in awaits = awaits || activity.awaitsReturns(at: axis) }
+        return awaits
+    }
+}
+
+extension BucketTerms {
+    /// Whether a tenth of the bucket takes longer than ``ClusterParameters/quietTime`` to refill.
+    var isSlow: Bool { tolerance > 10 * ClusterParameters.quietTime }
+}

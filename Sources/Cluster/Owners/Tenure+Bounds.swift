@@ -1,0 +1,125 @@
+import ClusterState
+import LimiterCore
+
+// What the log must cover.
+
+extension Tenure {
+    /// How soon a tenure needs a batch of covers.
+    struct Need: OptionSet {
+        let rawValue: UInt8
+        /// There is something for the next batch. It is not urgent.
+        static let deferred = Need(rawValue: 1)
+        static let now = Need(rawValue: 2)
+    }
+
+    /// Asks the log for a bound that covers `end` and the spending expected after it. New requests come on top of those
+    /// that wait already, since each round of a slow bucket would otherwise admit only one.
+    mutating func requestBound(
+        upTo end: AxisTime, for bucket: inout OwnedBucket, isNew: Bool, log: borrowing RangeState, axis: AxisTime,
+        commitTime: Int64
+    ) {
+        let ahead = lookAhead(bucket, from: end, axis: axis, commitTime: commitTime)
+        var bound = end + ahead
+        if isNew, bucket.terms.isSlow, awaitsBound(bucket, log: log, axis: axis) {
+            let queued = bucket.record.proposed + (end - max(bucket.tat, axis))
+            bound = max(bound, min(queued, bucket.terms.emptyTat(at: axis)))
+        }
+        propose(bound, for: &bucket)
+        bucket.isAwaited = true
+        if isCovered, bucket.terms.hasOneToken(in: ahead) { preparesUntil = axis + Tenure.preparingTime }
+    }
+
+    /// Whether the last bound that was proposed for a bucket is not applied yet.
+    func awaitsBound(_ bucket: OwnedBucket, log: borrowing RangeState, axis: AxisTime) -> Bool {
+        bucket.record.loweredAt > log.appliedBounds || bucket.record.proposed > max(axis, log.bounds.bound(bucket.id))
+    }
+
+    /// Asks for the next bound of a bucket that is being drained, before it is needed.
+    mutating func requestNextBound(
+        for bucket: inout OwnedBucket, log: borrowing RangeState, axis: AxisTime, commitTime: Int64
+    ) -> Need {
+        let terms = bucket.terms
+        let covered = coveredEnd(of: bucket, log: log, axis: axis) - bucket.tat
+        let from = min(bucket.tat, terms.emptyTat(at: axis))
+        let ahead = lookAhead(bucket, from: from, axis: axis, commitTime: commitTime)
+        let minimumAhead = max(ahead / 2, min(ahead, commitTime + Owner.batchingTime))
+        let slack = parameters.slack(of: terms)
+        // A bucket needs no bound within its slack.
+        guard bucket.tat > axis + slack / 2, slack < terms.tolerance else { return [] }
+        if terms.hasOneToken(in: ahead), covered < terms.emissionInterval {
+            return prepareNextToken(of: &bucket, bound: from + ahead, axis: axis)
+        }
+        // An even slower bucket asks for a bound when its next token is due.
+        guard 2 * terms.emissionInterval <= ahead, covered < minimumAhead else { return [] }
+        var need: Need = []
+        if bucket.record.proposed - bucket.tat < minimumAhead {
+            propose(from + ahead, for: &bucket)
+            need.insert(.deferred)
+        }
+        // A burst may use up what is left before the next batch.
+        if covered < ahead / 4 { need.insert(.now) }
+        return need
+    }
+
+    /// Asks for a bound that covers the next token of a slow bucket, so that its caller will not wait for the log.
+    ///
+    /// The bound is wasted if the caller does not come back soon. So the tenure asks only while such callers do wait,
+    /// and only while the log has plenty of room for bounds (decision 23).
+    private mutating func prepareNextToken(
+        of bucket: inout OwnedBucket, bound: AxisTime, axis: AxisTime
+    ) -> Need {
+        let end = bucket.tat + bucket.terms.emissionInterval
+        guard axis < preparesUntil, bucket.record.proposed < end, end <= bound,
+            buckets.count < min(parameters.bucketsPerRange, parameters.boundsPerRange) / 2
+        else { return [] }
+        propose(bound, for: &bucket)
+        return .deferred
+    }
+
+    /// How long the tenure keeps preparing tokens after a slow bucket has waited for the log, in nanoseconds.
+    static let preparingTime: Int64 = 2_000_000_000
+
+    /// How much virtual time a bound covers beyond `end`, the point needed now, so that a bucket does not need a log
+    /// entry per token. It covers the refill of a quarter of a second or of two commits, and up to a tenth of the
+    /// tolerance.
+    ///
+    /// After a crash, everything that a bound covers counts as used. So it goes beyond the quiet time only by a quarter
+    /// of a second's spending. Any part beyond the point where the bucket is empty would pause the bucket, so that is
+    /// short too.
+    private func lookAhead(_ bucket: OwnedBucket, from end: AxisTime, axis: AxisTime, commitTime: Int64) -> Int64 {
+        let terms = bucket.terms
+        let quiet = ClusterParameters.quietTime(emissionInterval: terms.emissionInterval)
+        let soon = min(quiet, max(250_000_000, 2 * commitTime))
+        let ahead =
+            terms.isExact
+            ? min(terms.tolerance / 50, quiet / 2)
+            : min(
+                terms.tolerance / 10, max(quiet, spending(of: bucket.id, at: axis) / 4),
+                terms.emptyTat(at: axis) + soon - end)
+        return min(terms.tolerance, max(soon, ahead))
+    }
+
+    /// Puts a bound into the next batch, unless the same or a higher one has already been proposed.
+    private mutating func propose(_ bound: AxisTime, for bucket: inout OwnedBucket) {
+        if bound > bucket.record.proposed { append(bound, of: bucket.id, &bucket.record) }
+    }
+
+    /// Gives up what the log covers beyond a key's `tat`. Until the log has that, the key can use only its slack.
+    mutating func lowerBound(of id: BucketID, _ record: inout BucketRecord) {
+        append(record.tat, of: id, &record)
+        record.loweredAt = proposedBounds
+    }
+
+    private mutating func append(_ bound: AxisTime, of id: BucketID, _ record: inout BucketRecord) {
+        record.proposed = bound
+        pendingBounds.append(Bound(id: id, time: bound, tag: isLegacy ? .none : tags[record.tag]))
+        proposedBounds += 1
+    }
+}
+
+extension BucketTerms {
+    /// Whether a bound that looks this far ahead covers one more token, but not two. `exact` rules prepare no tokens.
+    fileprivate func hasOneToken(in ahead: Int64) -> Bool {
+        !isExact && emissionInterval <= ahead && ahead < 2 * emissionInterval
+    }
+}

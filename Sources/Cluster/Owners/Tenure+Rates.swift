@@ -1,0 +1,65 @@
+import ClusterState
+import LimiterCore
+
+// Usage belongs to the key. When its rate changes, the same tokens are written down in the new rate's virtual time
+// (design, section 7).
+
+extension Tenure {
+    /// How much of an estimated `tat` may be tokens that nobody has used, apart from long allowances.
+    private static let uncertainty: Int64 = 6_000_000_000
+
+    /// The `tat` that a bucket's usage has at the rate of `tag`, to which the bucket's terms belong.
+    ///
+    /// A second of a fast rate may be years of a slow one. So what may never have been used can empty the bucket, but
+    /// cannot take it into debt.
+    func convertedTat(of bucket: OwnedBucket, to tag: LimitTag, axis: AxisTime) -> AxisTime {
+        let (old, used) = (tags[bucket.record.tag], max(0, shownTat(of: bucket, axis: axis) - axis))
+        let lent = activities.find(bucket.id).map { activities[$0].lent } ?? 0
+        let certain = bucket.record.isEstimate ? max(0, used - Tenure.uncertainty) - lent : used
+        return axis + max(old.convert(certain, to: tag), min(old.convert(used, to: tag), bucket.terms.tolerance))
+    }
+
+    /// Puts another rate in force. The log's bound is in the old rate's virtual time, so it is replaced.
+    mutating func convert(_ bucket: inout OwnedBucket, to tag: LimitTag, log: borrowing RangeState, axis: AxisTime) {
+        let old = bucket.record
+        var new = BucketRecord(tat: convertedTat(of: bucket, to: tag, axis: axis), loweredAt: old.loweredAt)
+        (new.carriedOver, new.contention, new.mayFall) = (old.carriedOver, old.contention, true)
+        new.tag = tags.add(tag)
+        tags.remove(old.tag)
+        bucket.record = new
+        returned.forget(bucket.id)
+        if let at = activities.find(bucket.id) { activities.remove(at: at) }
+        let hasBound = max(old.proposed, log.bounds.bound(bucket.id)) > axis - parameters.margin
+        if hasBound || new.tat > axis + parameters.slack(of: bucket.terms) { lowerBound(of: bucket.id, &bucket.record) }
+        buckets[buckets.find(bucket.id)!] = bucket.record
+    }
+
+    /// Lists the keys that may need converting after the rules have changed. Returns how many cells it has looked at.
+    mutating func findOutdated(in range: RangeID, by rules: RulesInForce, log: borrowing RangeState) -> Int {
+        let matches = tags.matching(rules.mayBeOutdated)
+        var keys = log.bounds.keys(where: rules.mayBeOutdated) + rules.overriddenKeys(in: range)
+        if matches.contains(true) { buckets.forEach { id, record in if matches[Int(record.tag)] { keys.append(id) } } }
+        // The order of a replica's table depends on its history.
+        outdated = keys.sorted(by: >)
+        return keys.isEmpty ? 0 : buckets.size + log.bounds.count
+    }
+
+    /// Converts up to `steps` of the ``outdated`` keys, so that they drain at the rate in force before anybody asks for
+    /// them. Returns the steps that it has taken.
+    mutating func convertOutdated(
+        _ steps: Int, by rules: RulesInForce, log: borrowing RangeState, axis: AxisTime
+    ) -> Int {
+        var taken = 0
+        while taken < steps, hasRoomForBounds, let id = outdated.popLast() {
+            taken += 1
+            let (record, bound) = (buckets.find(id).map { buckets[$0] }, log.bounds[id])
+            guard let old = record.map({ tags[$0.tag] }) ?? bound?.tag, let terms = rules.terms(of: id, rule: old.limit)
+            else { continue }
+            let tag = LimitTag(rule: old.limit, terms: terms)
+            guard !tag.hasSameRate(as: old) else { continue }
+            var bucket = OwnedBucket(id: id, terms: terms, record: record ?? load(bound!, start: .never))
+            convert(&bucket, to: tag, log: log, axis: axis)
+        }
+        return taken
+    }
+}

@@ -1,0 +1,146 @@
+import ClusterState
+import Holders
+import LimiterCore
+
+// The records of keys: where they start, how many there may be, and when they end (design, sections 2 and 3).
+
+extension Tenure {
+    enum Opening {
+        case open(OwnedBucket)
+        /// The key is new, and its limit has used up its part of the budget. It would start at this `tat`.
+        case noRoom(tat: AxisTime)
+        /// The key is counted at another rate for now. Its usage would be this `tat` at the rate that was asked for.
+        case otherRate(tat: AxisTime)
+    }
+
+    /// The identity of a bucket's record; nil if its holder does not know yet that records belong to keys.
+    func recordID(of named: NamedBucket) -> BucketID? { isLegacy ? named.id : named.key?.id }
+
+    /// Returns a bucket, and creates its record if there is none. Only requests that take or give tokens put their rate
+    /// in force. `budget` is the maximum number of the range's live keys.
+    mutating func open(
+        _ named: NamedBucket, id: BucketID, changesRate: Bool, budget: Int, log: borrowing RangeState, axis: AxisTime
+    ) -> Opening {
+        let tag = LimitTag(rule: named.key?.rule ?? 0, terms: named.terms)
+        guard let record = buckets.find(id).map({ buckets[$0] }) ?? add(named, id, tag, budget, log: log, axis: axis)
+        else { return .noRoom(tat: start(of: named, log: log)) }
+        var bucket = OwnedBucket(id: id, terms: named.terms, record: record)
+        if !isLegacy, !tags[record.tag].hasSameRate(as: tag) {
+            // Requests at the former rate may be waiting for the log. Two rates would displace each other for ever.
+            guard changesRate, !awaitsBound(bucket, log: log, axis: axis) else {
+                return .otherRate(tat: convertedTat(of: bucket, to: tag, axis: axis))
+            }
+            convert(&bucket, to: tag, log: log, axis: axis)
+        }
+        if !named.predecessors.isEmpty { carryOver(from: named.predecessors, to: &bucket, log: log, axis: axis) }
+        return .open(bucket)
+    }
+
+    /// Stores a bucket that was changed after ``open(_:id:changesRate:budget:log:axis:)``.
+    mutating func update(_ bucket: OwnedBucket, axis: AxisTime) {
+        guard let at = buckets.find(bucket.id) else { preconditionFailure("bucket \(bucket.id) was never opened") }
+        let before = buckets[at].tat
+        buckets[at] = bucket.record
+        noteActivity(of: bucket, from: before, axis: axis)
+    }
+
+    /// Creates a record; nil if there is no room. A key with a bound is live, and always gets one.
+    private mutating func add(
+        _ named: NamedBucket, _ id: BucketID, _ tag: LimitTag, _ budget: Int, log: borrowing RangeState, axis: AxisTime
+    ) -> BucketRecord? {
+        if buckets.count >= sweepsAtCount { sweepAll(log: log, axis: axis) }
+        if !isLegacy, let bound = log.bounds[id], bound.time + parameters.margin > axis {
+            return load(bound, start: bound.tag.hasSameRate(as: tag) ? slackStart(named.terms, log: log) : .never)
+        }
+        var record = BucketRecord(tat: start(of: named, log: log))
+        // A legacy bucket has its bound under the holder's identity.
+        func isLive(_ id: BucketID) -> Bool { log.bounds[id].map { $0.time > axis } ?? false }
+        guard
+            makeRoom(for: tag, budget, log: log, axis: axis) || isLive(named.id)
+                || named.predecessors.contains(where: { isLive($0.id) })
+        else { return nil }
+        (record.tag, record.isEstimate) = (tags.add(tag), record.tat > axis)
+        _ = buckets.insert(id, record)
+        return record
+    }
+
+    /// Creates the record of a key from its bound, which includes what was carried over.
+    mutating func load(_ bound: Bound, start: AxisTime) -> BucketRecord {
+        var record = BucketRecord(tat: max(start, bound.time + parameters.margin), proposed: bound.time)
+        (record.tag, record.isEstimate, record.carriedOver) = (tags.add(bound.tag), true, AxisTime(ns: 0))
+        _ = buckets.insert(bound.id, record)
+        return record
+    }
+
+    /// Where a key without a bound of its own starts: at or beyond everything that earlier tenures could hand out.
+    private func start(of named: NamedBucket, log: borrowing RangeState) -> AxisTime {
+        // Only legacy tenures write bounds under the holder's identity. Most tables have none, and need no look-up.
+        let hasLegacy = log.bounds.tags.keys(of: .none) > 0
+        let bound = hasLegacy ? log.bounds.bound(named.id) : log.bounds.floors[named.id.toleranceClass]
+        return max(slackStart(named.terms, log: log), bound + parameters.margin)
+    }
+
+    /// Beyond everything that earlier tenures could hand out without a bound.
+    func slackStart(_ terms: BucketTerms, log: borrowing RangeState) -> AxisTime {
+        let wide = parameters.wideSlack(tolerance: terms.tolerance, exact: terms.isExact)
+        return max(log.floor + parameters.slack(of: terms), log.wideFloor + wide) + parameters.margin
+    }
+
+    // MARK: The budget
+
+    /// A limit may have this many keys for each place that is still free. So a flood ends at eight ninths of the budget,
+    /// a second one at eight ninths of the rest, and smaller limits always find room.
+    static let keysPerFreePlace = 8
+    /// Below this number of records, only the ticks remove full buckets.
+    static let fewBuckets = 1_024
+
+    /// The number of live keys, as far as the budget is concerned.
+    func liveKeys(log: borrowing RangeState) -> Int {
+        let pending = isLegacy ? 0 : Int(clamping: proposedBounds - min(proposedBounds, log.appliedBounds))
+        return max(buckets.count, log.bounds.count + min(pending, buckets.count))
+    }
+
+    private func hasRoom(for tag: LimitTag, _ budget: Int, log: borrowing RangeState) -> Bool {
+        let free = budget - liveKeys(log: log)
+        guard free < budget / 2 else { return free > 0 }
+        return max(tags.keys(of: tag), log.bounds.tags.keys(of: tag)) < Tenure.keysPerFreePlace * free
+    }
+
+    private mutating func makeRoom(
+        for tag: LimitTag, _ budget: Int, log: borrowing RangeState, axis: AxisTime
+    ) -> Bool {
+        if hasRoom(for: tag, budget, log: log) { return true }
+        // Only covers make the log drop the bounds that the axis has passed.
+        if log.bounds.lowest < axis { wasUsed = true }
+        // A sweep takes some nanoseconds for each cell, and 64 ranges must not keep the node busy with that.
+        guard axis - sweptAt > max(100_000_000, Int64(buckets.size) * 10_000) else { return false }
+        sweptAt = axis
+        sweepAll(log: log, axis: axis)
+        return hasRoom(for: tag, budget, log: log)
+    }
+
+    private mutating func sweepAll(log: borrowing RangeState, axis: AxisTime) {
+        sweep(.max, log: log, axis: axis)
+        sweepsAtCount = max(Tenure.fewBuckets, 2 * buckets.count)
+    }
+
+    /// Removes full buckets from the next `steps` cells. A full bucket needs no record.
+    mutating func sweep(_ steps: Int, log: borrowing RangeState, axis: AxisTime) {
+        let passed = axis - parameters.margin
+        let quiet: AxisTime = axis - 1_000_000_000
+        var tags = LimitTags()
+        swap(&tags, &self.tags)
+        _ = buckets.sweep(steps) { id, record in
+            // While a bound lies ahead or has been proposed, a bucket without a record would start at the bound. So
+            // keep the record, which is more exact.
+            guard record.tat <= axis, max(record.proposed, record.carriedOver) <= axis,
+                record.loweredAt <= log.appliedBounds, log.bounds.bound(id) <= passed,
+                // Returns keep a bucket full, so keep its record while lending is paused.
+                record.lendingPause == 0 || record.tat <= quiet
+            else { return false }
+            tags.remove(record.tag)
+            return true
+        }
+        self.tags = tags
+    }
+}
