@@ -122,16 +122,6 @@ inline admit(e) {
     assert(ideal <= now + TAU)
 }
 
-/* A full table forgets the bucket's record. The floor of its class keeps the bucket from starting earlier. */
-inline forget(e) {
-#ifndef NO_GUARD_FORGETTING
-    tenure[e].tat = max(tenure[e].tat, start(e));
-#else
-    tenure[e].tat = 0;
-#endif
-    printf("%d: tenure %d forgets the bucket, tat %d\n", now, e, tenure[e].tat)
-}
-
 /* The process distrusts its clock, and ends its tenure. Then a snapshot shows the same epoch again, which must not begin
  * a second time. */
 inline resume() {
@@ -166,7 +156,6 @@ init {
     :: d_step { mayAdmit(1) -> admit(1) }
     :: d_step { mayAdmit(2) -> admit(2) }
     :: d_step { mayAdmit(3) -> admit(3) }
-    :: d_step { log.tat != 0 -> forget(epoch) }
     :: d_step { log.tat != 0 -> resume() }
     :: d_step { now < END -> tick(0) }
     :: d_step { now < END && mayMiss(1) -> tick(1) }

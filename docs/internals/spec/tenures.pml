@@ -60,7 +60,8 @@ inline cover() {
     printf("log %d: cover of epoch %d, bound %d\n", committed, latest.epoch, latest.bound)
 }
 
-/* Proposals get late. A cover that was proposed before the last one does not lower the bound. */
+/* Proposals get late. A cover that was proposed before the last one does not lower the bound. For bounds
+ * that are meant to fall, see lowering.pml. */
 inline lateCover() {
 #ifndef NO_GUARD_BOUNDS_RISE
     skip
