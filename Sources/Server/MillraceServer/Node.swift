@@ -32,6 +32,7 @@ public final class Node: Service {
     /// The node's certificate; nil without TLS.
     let tls: TLSIdentity?
     private let wal: WriteAheadLog
+    private let axesFile: AxesFile
     private let diskClaim: DiskClaim
     private let runtimeGroup: MultiThreadedEventLoopGroup
     private let group: any EventLoopGroup
@@ -43,7 +44,7 @@ public final class Node: Service {
     /// How many threads the front ends should have on this machine. One core is left for the runtime (decision 23).
     public static var frontEndThreads: Int { max(1, min(System.coreCount - 1, 8)) }
 
-    /// The maximum time for closing the log. A disk that hangs must not keep the process alive.
+    /// The maximum time for the last writes. A disk that hangs must not keep the process alive.
     private static let logTimeout = TimeAmount.seconds(1)
 
     /// Opens the node's log, which may take seconds. The front ends will run on `group`. The runtime gets a thread of
@@ -77,7 +78,8 @@ public final class Node: Service {
                 parameters: Node.parameters(timescale: options.timescale)),
             timing: NodeConfiguration.Timing(percent: options.timescale))
         configuration.founders = options.founders.map { NodeID($0) }
-        let runtime: NodeRuntime<DecisionPath>
+        configuration.keyMemory = options.keyMemory
+        var runtime: NodeRuntime<DecisionPath>
         do {
             runtime = try NodeRuntime(configuration, restored: restored, store: path, now: SystemClock.now())
         } catch {
@@ -93,10 +95,14 @@ public final class Node: Service {
             )
         }
         self.diskClaim = diskClaim
+        axesFile = AxesFile(folder: options.dataFolder, logger: logger)
+        if let saved = axesFile.read() {
+            runtime.resume(from: saved, at: .afterOutage(), refills: options.outageRefill)
+        }
         runtimeGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         driver = NodeDriver(
-            runtime: runtime, loop: runtimeGroup.next(), wal: wal, decisionLog: decisionLog, logger: logger,
-            onFatal: onFatal)
+            runtime: runtime, loop: runtimeGroup.next(), wal: wal, axesFile: axesFile, decisionLog: decisionLog,
+            logger: logger, onFatal: onFatal)
         self.options = options
         let limits = ConnectionLimits(files: options.maximumFiles)
         budget = FrontendBudget(maximumConnections: limits.applications, maximumRefusals: limits.refusals)
@@ -110,6 +116,7 @@ public final class Node: Service {
                 "data": "\(options.dataFolder)", "log_entries": "\(restored.entries.count)",
                 "term": "\(restored.hardState.term)",
             ])
+        logKeyMemory()
     }
 
     // MARK: Running
@@ -190,7 +197,11 @@ public final class Node: Service {
     /// Disconnects from the other nodes and closes the log.
     private func close() async {
         try? await driver.loop.flatSubmit { self.driver.stop() }.get()
-        let closed = NIOThreadPool.singleton.runIfActive(eventLoop: driver.loop) { self.wal.close() }
+        let closed = NIOThreadPool.singleton.runIfActive(eventLoop: driver.loop) {
+            // Closing the log unlocks the folder, so that comes last.
+            self.axesFile.flush()
+            self.wal.close()
+        }
         let timeout = driver.loop.makePromise(of: Void.self)
         let timer = driver.loop.scheduleTask(in: Node.logTimeout) { timeout.succeed() }
         closed.cascade(to: timeout)
@@ -236,6 +247,19 @@ extension Node {
         var parameters = ClusterParameters()
         parameters.horizon = parameters.horizon * timescale / 100
         return parameters
+    }
+
+    private func logKeyMemory() {
+        let keys: Int = min(NodeConfiguration.maximumKeys, options.keyMemory / NodeConfiguration.bytesPerKey)
+        let metadata: Logger.Metadata = [
+            "key_memory": "\(KeyMemory.description(of: options.keyMemory))", "keys": "\(keys)",
+            "available": "\(KeyMemory.description(of: AvailableMemory.bytes))",
+        ]
+        logger.info("memory for keys", metadata: metadata)
+        guard options.keyMemory > AvailableMemory.bytes else { return }
+        logger.warning(
+            "--key-memory is more than this process may use, so a flood of keys can end it: lower the setting",
+            metadata: metadata)
     }
 
     private static func openLog(

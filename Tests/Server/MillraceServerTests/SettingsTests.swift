@@ -1,3 +1,4 @@
+import NodeRuntime
 import Testing
 
 @testable import MillraceServer
@@ -31,6 +32,20 @@ struct SettingsTests {
         for wrong in ["limits.example:8080", "*.example"] {
             settings["MILLRACE_HTTP_NAMES"] = wrong
             #expect(throws: StartFailure.self) { try options(settings) }
+        }
+    }
+
+    @Test func memoryAndOutages() throws {
+        var settings = ["MILLRACE_NODE": "1", "MILLRACE_CLUSTER": "1=127.0.0.1:7101"]
+        let standard = try options(settings)
+        #expect(standard.keyMemory == KeyMemory.standard() && standard.outageRefill == .always)
+        settings["MILLRACE_KEY_MEMORY"] = "512MiB"
+        settings["MILLRACE_OUTAGE_REFILL"] = "same-boot"
+        let chosen = try options(settings)
+        #expect(chosen.keyMemory == 512 << 20 && chosen.outageRefill == .sameBoot)
+        for variable in ["MILLRACE_KEY_MEMORY", "MILLRACE_OUTAGE_REFILL"] {
+            let failure = #expect(throws: StartFailure.self) { try options(settings.merging([variable: "off"]) { $1 }) }
+            #expect(failure?.description.contains(variable) == true)
         }
     }
 

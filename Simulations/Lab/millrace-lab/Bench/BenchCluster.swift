@@ -42,6 +42,7 @@ struct BenchCluster {
             options.http = Address(host: "127.0.0.1", port: 18_080 + Int(member.id))
             options.grpc = Address(host: "127.0.0.1", port: 19_080 + Int(member.id))
             options.rulesFile = rulesFile
+            options.keyMemory = KeyMemory.standard(nodes: count)
             configure(&options)
             nodes.append(
                 try Node(options, group: group, logger: logger) { failure in

@@ -35,6 +35,7 @@ final class NodeDriver: @unchecked Sendable {
     let loop: any EventLoop
     let path: DecisionPath
     private let wal: WriteAheadLog
+    private let axesFile: AxesFile
     private let logger: Logger
     private let inbox = Mutex(Inbox())
     private let decisionLog: DecisionLog?
@@ -79,12 +80,13 @@ final class NodeDriver: @unchecked Sendable {
     private var catchingUp = CatchingUp.notAsked
 
     init(
-        runtime: consuming NodeRuntime<DecisionPath>, loop: any EventLoop, wal: WriteAheadLog,
+        runtime: consuming NodeRuntime<DecisionPath>, loop: any EventLoop, wal: WriteAheadLog, axesFile: AxesFile,
         decisionLog: DecisionLog?, logger: Logger, onFatal: @escaping @Sendable (StartFailure) -> Void
     ) {
         self.loop = loop
         path = runtime.store
         self.wal = wal
+        self.axesFile = axesFile
         self.logger = logger
         self.decisionLog = decisionLog
         self.onFatal = onFatal
@@ -161,6 +163,8 @@ final class NodeDriver: @unchecked Sendable {
 
     func stop() -> EventLoopFuture<Void> {
         loop.preconditionInEventLoop()
+        // The ranges may have got new epochs since the last tick.
+        if !isStopped { saveAxes() }
         isStopped = true
         ticker.stop()
         endDraining()
@@ -313,6 +317,7 @@ final class NodeDriver: @unchecked Sendable {
         for write in outputs.writes { submit(write) }
         if let image = outputs.image { encode(image) }
         if let snapshot = outputs.snapshot { wal.saveSnapshot(snapshot) }
+        if outputs.savesAxes { saveAxes() }
         if !outputs.messages.isEmpty {
             for next in outputs.messages {
                 let isOld = transport.knowsOnlyOldVersion(next.to)
@@ -329,6 +334,10 @@ final class NodeDriver: @unchecked Sendable {
         for (number, answer) in outputs.slotAnswers { slotCallers.answer(number, answer) }
         for event in outputs.events { log(event) }
         if drained != nil, runtime.hasDrained { endDraining() }
+    }
+
+    private func saveAxes() {
+        if let saved = runtime.savedAxes(at: .beforeOutage()) { axesFile.save(saved.encoded) }
     }
 
     /// Encodes a copy of the state on another thread, since a large one takes longer than an election.

@@ -2,7 +2,7 @@ import Owners
 import PeerTransport
 
 extension MetricsText {
-    /// Repeats counters under the names that they had in release d699631, for the dashboards and alerts that use them.
+    /// Repeats counters under the names that they had in earlier releases, for the dashboards and alerts that use them.
     mutating func addFormerNames(of lender: Lender.Counters, _ transport: PeerTransportStatistics) {
         func help(_ name: String) -> String { "Deprecated: use \(name)." }
         counter("millrace_client_reports_total", help("millrace_lender_reports_total"), lender.reports)
@@ -13,5 +13,6 @@ extension MetricsText {
         counter(
             "millrace_client_messages_total", help("millrace_clients_messages_total"),
             transport.clientMessagesReceived + transport.clientMessagesSent)
+        counter("millrace_owner_forgotten_total", "Deprecated: always 0, since no live key is forgotten.", 0)
     }
 }

@@ -48,6 +48,10 @@ extension MetricsText {
         gauge("millrace_ranges_owned", "Key ranges that this node serves.", view.served.nonzeroBitCount)
         gauge("millrace_owner_buckets", "Live buckets of those ranges.", view.buckets)
         gauge("millrace_bounds", "Bounds in the replicated state.", view.bounds)
+        gauge("millrace_key_budget", "The maximum number of live keys in the cluster.", view.maximumKeys)
+        gauge(
+            "millrace_key_budget_used_ratio", "How much of its part of that budget this node's fullest range uses.",
+            view.keyBudgetUsed)
         gauge("millrace_rules", "Rules in force.", view.rules.count)
         gauge("millrace_requests_waiting", "Requests that wait for an owner's decision.", view.waitingAtHolder)
         gauge(
@@ -62,7 +66,9 @@ extension MetricsText {
         counter("millrace_owner_allowances_total", "Allowances handed out.", owner.allowances)
         counter("millrace_owner_bounds_proposed_total", "Bounds proposed.", owner.boundsProposed)
         counter("millrace_owner_takeovers_total", "Ranges taken over.", owner.takeovers)
-        counter("millrace_owner_forgotten_total", "Deprecated: always 0, since no live key is forgotten.", 0)
+        counter(
+            "millrace_owner_no_room_total", "Requests refused because their key was new and its limit had no room.",
+            owner.refusedKeys)
     }
 
     fileprivate mutating func add(_ holder: Holder.Counters) {

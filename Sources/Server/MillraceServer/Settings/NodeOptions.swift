@@ -1,5 +1,6 @@
 public import Basics
 package import Discovery
+package import NodeRuntime
 import Owners
 public import PeerSecurity
 
@@ -54,7 +55,11 @@ public struct NodeOptions: Sendable {
     package var maximumBytesOfOneClient = 32 << 20
     /// The maximum number of open files and connections (``OpenFileLimit``).
     public var maximumFiles = 65_536
-    /// Whether a stopping node first hands its ranges over. That is useless if all nodes stop together.
+    /// The memory for live keys, in bytes. The smallest value among the nodes counts for the whole cluster.
+    public var keyMemory: Int = KeyMemory.standard()
+    /// Which outages refill buckets.
+    package var outageRefill: OutageRefill = .always
+    /// Whether a stopping node first hands its ranges over. Otherwise a stop costs as much as a crash.
     public var handsOver = true
 
     /// - Parameter address: where the others reach this node; nil to take it from `members`.
@@ -101,6 +106,10 @@ public struct NodeOptions: Sendable {
                 "the process may open only \(maximumFiles) files per node, and connections count as files: at least "
                     + "\(ConnectionLimits.minimumFiles) are needed. Raise the limit (ulimit -n, LimitNOFILE= in systemd)"
             )
+        }
+        guard keyMemory >= KeyMemory.minimum else {
+            throw StartFailure(
+                .configuration, "the memory for keys must be at least \(KeyMemory.description(of: KeyMemory.minimum))")
         }
         try checkPorts()
         guard secrets.isEmpty || tls?.authority == nil else {

@@ -2,6 +2,7 @@ import AccessTokens
 import Basics
 import Discovery
 import Foundation
+import NodeRuntime
 import PeerSecurity
 public import Logging
 import RuleFiles
@@ -17,7 +18,7 @@ public struct Settings: Sendable {
         "http-names", "resp-password",
         "token", "tokens",
         "secret-file", "tls-cert", "tls-key", "tls-ca", "insecure",
-        "timescale", "udp",
+        "key-memory", "outage-refill", "timescale", "udp",
         "log-level",
         "decision-log",
     ]
@@ -154,6 +155,14 @@ public struct Settings: Sendable {
         return level
     }
 
+    private func outageRefill() throws(StartFailure) -> OutageRefill {
+        guard let (text, source) = values["outage-refill"] else { return .always }
+        guard let refill = OutageRefill(rawValue: text) else {
+            throw StartFailure(.configuration, "\(source): write always, same-boot or never, not '\(text)'")
+        }
+        return refill
+    }
+
     private func httpNames() throws(StartFailure) -> [String] {
         guard let (text, source) = values["http-names"] else { return [] }
         let names = text.split { $0 == "," || $0 == " " }.map(String.init)
@@ -241,6 +250,10 @@ public struct Settings: Sendable {
         options.tls = try tlsFiles()
         if let file = values["secret-file"]?.value { options.secrets = try readSecrets(file) }
         options.tokensFile = values["tokens"]?.value
+        if let (text, source) = values["key-memory"] {
+            options.keyMemory = try KeyMemory.bytes(text, available: AvailableMemory.bytes, source: source)
+        }
+        options.outageRefill = try outageRefill()
         options.usesDatagrams = try flag("udp")
         if let text = values["timescale"]?.value { options.timescale = try number("timescale", text) }
         options.decisionLog = values["decision-log"]?.value

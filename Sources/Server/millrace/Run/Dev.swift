@@ -57,6 +57,7 @@ struct Dev: AsyncParsableCommand {
                 options.grpc = Address(host: "127.0.0.1", port: 9080 + portOffset + Int(member.id))
                 options.clients = Address(host: "127.0.0.1", port: 7200 + portOffset + Int(member.id))
                 options.rulesFile = rules
+                options.keyMemory = KeyMemory.standard(nodes: nodes)
                 return options
             }
             try await NodeProcess(nodes: all) { say(welcome(all)) }.run()

@@ -25,11 +25,9 @@ struct NodeProcess {
         let files = OpenFileLimit.raise() / nodes.count
         let group = MultiThreadedEventLoopGroup(numberOfThreads: Node.frontEndThreads)
         let notReady = Atomic<Int>(nodes.count)
-        let services = try nodes.map { options in
+        let running = try nodes.map { options in
             var options = options
             options.maximumFiles = files
-            // If there are several nodes, the whole cluster is in this process and ends with it.
-            options.handsOver = nodes.count == 1
             return try Node(options, group: group, logger: logger) {
                 if notReady.subtract(1, ordering: .relaxed).newValue == 0 { whenReady() }
             } onFatal: { failure in
@@ -42,7 +40,9 @@ struct NodeProcess {
         // Operators do not need the service group's own log messages.
         var quiet = logger
         quiet.logLevel = max(logger.logLevel, .error)
-        try await ServiceGroup(services: services, gracefulShutdownSignals: [.sigterm, .sigint], logger: quiet).run()
+        try await ServiceGroup(
+            services: [NodeGroup(running)], gracefulShutdownSignals: [.sigterm, .sigint], logger: quiet
+        ).run()
         // Everything is closed. The threads end with the process.
         group.shutdownGracefully { _ in }
     }

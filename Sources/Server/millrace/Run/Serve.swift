@@ -97,6 +97,18 @@ struct Serve: AsyncParsableCommand {
     @Flag(help: "Allow non-loopback addresses without encryption.")
     var insecure = false
 
+    @Option(
+        help: ArgumentHelp(
+            "The memory for live keys, such as 512MiB, 4GiB or 25%. By default half of the machine's or container's.",
+            valueName: "size"))
+    var keyMemory: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "Whether buckets refill while the cluster is down. The default, always, trusts wall clocks after a reboot.",
+            valueName: "always|same-boot|never"))
+    var outageRefill: String?
+
     @Option(help: ArgumentHelp("Scales all timeouts and intervals, in percent.", valueName: "percent"))
     var timescale: Int64?
 
@@ -133,6 +145,8 @@ struct Serve: AsyncParsableCommand {
             "tls-key": tlsKey,
             "tls-ca": tlsCa,
             "insecure": insecure ? "true" : nil,
+            "key-memory": keyMemory,
+            "outage-refill": outageRefill,
             "timescale": timescale.map(String.init),
             "udp": udp ? "true" : nil,
             "log-level": logLevel,

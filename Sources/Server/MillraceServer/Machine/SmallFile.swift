@@ -1,0 +1,34 @@
+import Glibc
+
+/// Reads files that have a few kilobytes. Those of `/proc` do not tell their size beforehand.
+enum SmallFile {
+    /// The maximum number of bytes that are read. The list of mounts is the largest of these files.
+    static let maximumBytes = 4 << 20
+
+    /// A call of the C library has failed.
+    struct Failure: Error, CustomStringConvertible {
+        var code: CInt = errno
+
+        var description: String { String(cString: strerror(code)) }
+    }
+
+    /// The content of a file, up to ``maximumBytes``. A relative path starts at the open `folder`.
+    static func bytes(_ path: String, in folder: CInt = AT_FDCWD) throws(Failure) -> [UInt8] {
+        // A named pipe must not block the caller.
+        let file = openat(folder, path, O_RDONLY | O_NONBLOCK | O_CLOEXEC)
+        guard file >= 0 else { throw Failure() }
+        defer { close(file) }
+        var bytes: [UInt8] = []
+        var piece = [UInt8](repeating: 0, count: 4_096)
+        while bytes.count < maximumBytes {
+            let count = read(file, &piece, min(piece.count, maximumBytes - bytes.count))
+            guard count >= 0 else { throw Failure() }
+            if count == 0 { break }
+            bytes += piece[..<count]
+        }
+        return bytes
+    }
+
+    /// The content of a text file; nil if it cannot be read.
+    static func text(_ path: String) -> String? { (try? bytes(path)).map { String(decoding: $0, as: UTF8.self) } }
+}
