@@ -46,6 +46,8 @@ enum Injector {
         case .crash: cluster.crash(node, restartingAfter: fault.duration, parts: Int(fault.amount))
         case .failedSync: cluster.crash(node, restartingAfter: fault.duration, parts: 0)
         case .crashEverybody: crashEverybody(fault, cluster)
+        case .stop: stop([node], for: fault, cluster)
+        case .stopEverybody: stop(cluster.living, for: fault, cluster)
         case .pause: cluster.pause(node, for: fault.duration)
         case .isolate, .split, .oneWay: cut(links(of: fault, at: node, cluster), for: fault, cluster)
         case .cutFromLog: set(\.isCutFromLog, to: true, then: false, at: node, for: fault.duration, cluster)
@@ -182,6 +184,17 @@ enum Injector {
             cluster.crash(
                 i, restartingAfter: cluster.draws.within(0...max(0, fault.duration), .crash, i),
                 parts: Int(fault.amount))
+        }
+    }
+
+    private static func stop(_ nodes: [Int], for fault: Fault, _ cluster: SimulatedCluster) {
+        cluster.stop(nodes) { cluster, i in
+            if fault.amount == 1 { cluster.reboot(i) }
+            let delay = fault.kind == .stop ? fault.duration : cluster.draws.within(0...fault.duration, .crash, i)
+            cluster.after(delay) { cluster in
+                let node = cluster.nodes[i]
+                if node.process == nil, !node.refusesToStart, !node.isLost { cluster.start(i) }
+            }
         }
     }
 

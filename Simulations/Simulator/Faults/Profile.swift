@@ -92,6 +92,7 @@ package enum Profile: String, CaseIterable, Sendable {
         var draws = Draws(seed: seed ^ 0x3E3B_E125)
         if draws.chance(permille: 500, .reads) { schedule.conditions.readsPerSecond = 10 }
         changeMembers(in: &schedule, &draws)
+        if self != .calm { addOutages(to: &schedule, &draws) }
         if workload == nil { Profile.driveOneNode(in: &schedule) }
         return schedule
     }
@@ -107,6 +108,26 @@ package enum Profile: String, CaseIterable, Sendable {
             schedule.workload.loads[i].perSecond *= Double(schedule.nodes)
         }
         schedule.conditions.minimumMissesOfSoleOwner = 4
+    }
+
+    /// In some schedules, processes also stop cleanly, all are down for seconds, or a minority's wall clocks leap.
+    private func addOutages(to schedule: inout Schedule, _ draws: inout Draws) {
+        // If members leave, a minority of the machines can be a majority of the voters.
+        if !schedule.faults.contains(where: { $0.kind == .leave }), draws.chance(permille: 500, .outages) {
+            let first = draws.below(schedule.nodes, .outages)
+            schedule.conditions.leapingWallClocks = (0..<(schedule.nodes - 1) / 2).map { (first + $0) % schedule.nodes }
+        }
+        let latest = schedule.faultTime - SimulatedCluster.drainingTime - 500_000_000
+        guard latest > 0, draws.chance(permille: 300, .outages) else { return }
+        for _ in 0...draws.below(2, .outages) {
+            let kind = [Fault.Kind.stop, .stopEverybody, .crashEverybody][draws.below(3, .outages)]
+            schedule.faults.append(
+                Fault(
+                    at: draws.within(0...latest, .outages), kind: kind,
+                    target: .node(draws.below(schedule.nodes, .outages)),
+                    duration: draws.within(10_000_000...3_000_000_000, .outages),
+                    amount: draws.within(0...(kind == .crashEverybody ? 3 : 1), .outages)))
+        }
     }
 
     /// In some schedules, nodes also leave and return, move, or lose their disks.
@@ -283,6 +304,9 @@ package enum Profile: String, CaseIterable, Sendable {
             amount = [maximum, -maximum, draws.within(-maximum...maximum, .schedule)][draws.below(3, .schedule)]
         case .step: amount = draws.within(-200 * ms...200 * ms, .schedule)
         case .drain: duration = draws.within(10 * ms...300 * ms, .schedule)
+        case .stop, .stopEverybody:
+            duration = draws.within(10 * ms...2_000 * ms, .schedule)
+            amount = draws.within(0...1, .schedule)
         case .changeRule: amount = draws.within(100...3_000, .schedule)
         case .replaceRule:
             duration = draws.within(0...1_000 * ms, .schedule)

@@ -84,6 +84,11 @@ package struct Run: Sendable {
         options.rules = try schedule.workload.rules.map { try $0.rule() }
         if schedule.conditions.slotsPerSecond > 0 { options.rules.append(try SlotDriver.rule()) }
         options.conditions = schedule.conditions
+        if schedule.conditions.bucketsPerRange < Schedule.Conditions().bucketsPerRange {
+            // The budget differs from the one of the first entry, so that the leader has to log it.
+            let keys = (schedule.conditions.bucketsPerRange + 2) * RangeID.count
+            options.keyMemory = keys * NodeConfiguration.bytesPerKey
+        }
         options.keepsTrace = keepsTrace
         return SimulatedCluster(seed: schedule.seed, options: options)
     }

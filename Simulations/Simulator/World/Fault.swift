@@ -60,8 +60,12 @@ package struct Fault: Codable, Equatable, Sendable {
         case suspend
         /// The driver no longer trusts the node's clock.
         case distrust
-        /// The node gives its ranges away, stops, and starts again after `duration`.
+        /// The node begins to give its ranges away, is killed 300 ms later, and starts again after `duration`.
         case drain
+        /// The process stops cleanly, and starts again after `duration`. If `amount` is 1, its machine reboots.
+        case stop
+        /// Like `stop`, for all processes at once. Each starts again within `duration`.
+        case stopEverybody
         /// The node starts an election for no reason.
         case campaign
         /// The node starts an election at once, without asking for pre-votes.

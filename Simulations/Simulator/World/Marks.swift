@@ -16,6 +16,10 @@ package struct Marks: Sendable {
         case allowanceLost
         case repeatedReport
         case everybodyDown
+        /// A process ended after it had drained, or because it had waited too long for that.
+        case cleanStop, lateStop
+        /// A machine started with a wall clock that was far ahead.
+        case wallClockLeap
         /// A write failed, or a process could not open its log, because the disk was full.
         case diskRefused
         /// A log refused to start on a damaged disk.

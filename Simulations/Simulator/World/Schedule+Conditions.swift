@@ -13,9 +13,9 @@ extension Schedule {
         package var tableCapacity = 4_096
         /// How long after its horizon a tenure may still hand out covered spans, in nanoseconds.
         package var grace: Int64 = 10_000_000_000
-        /// How many live buckets an owner keeps for each range, and how many bounds the state of the log keeps. They
-        /// forget any excess.
+        /// The budget of live keys for each range. Near its end, owners refuse new keys.
         package var bucketsPerRange = 65_536
+        /// How many bounds of legacy tenures the state of the log keeps for each range.
         package var boundsPerRange = 65_536
         /// Bytes of entries that a node keeps behind its snapshot for followers that lag. With 0, those are sent
         /// snapshots.
@@ -34,6 +34,8 @@ extension Schedule {
         package var readsPerSecond = 0
         /// Nodes that stay dead when the others have healed; never a majority.
         package var lost: [Int] = []
+        /// Machines whose wall clocks leap ahead at each reboot; never a majority.
+        package var leapingWallClocks: [Int] = []
         /// Entries after which a node compacts its log.
         package var compactAfterEntries: UInt64 = 50_000
         /// How far any bucket may run ahead in virtual time without a log record, in nanoseconds.

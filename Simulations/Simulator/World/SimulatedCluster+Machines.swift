@@ -27,6 +27,7 @@ extension SimulatedCluster {
         do {
             var runtime = try NodeRuntime(
                 configuration, restored: restored, store: store, now: nodes[i].clock(at: time))
+            resume(&runtime, at: i)
             runtime.traceAdmissions()
             runtime.limitCommands(toBounds: options.conditions.boundsPerCommand)
             nodes[i].process = SimulatedNode.Process(runtime: runtime, store: store, incarnation: incarnation)
@@ -162,9 +163,38 @@ extension SimulatedCluster {
         // Its callers have lost their connections.
         asked = asked.filter { $0.value.incarnation != process.incarnation }
         // If only the process has died, its machine refuses new connections.
-        guard parts == 3 else { return }
+        guard parts == 3 else { return reboot(i) }
         for other in living where !network.isCut(from: i, to: other) && !network.isCut(from: other, to: i) {
             tell(other, thatProcessEnded: i)
+        }
+    }
+
+    /// Stops processes as SIGTERM does: each drains, and ends when it has drained or after ``drainingTime``. Then
+    /// `ended` is called with its node. The caller has to run the cluster meanwhile.
+    package func stop(_ stopping: [Int], ended: @escaping (SimulatedCluster, Int) -> Void = { _, _ in }) {
+        for i in stopping {
+            guard let process = nodes[i].process, nodes[i].pausedUntil <= time else { continue }
+            act(i) { runtime, _ in runtime.drain() }
+            end(process, at: i, by: time + SimulatedCluster.drainingTime, ended)
+        }
+    }
+
+    /// How long a process that stops waits for its ranges to be taken, in nanoseconds.
+    package static let drainingTime: Int64 = 2_500_000_000
+
+    private func end(
+        _ process: SimulatedNode.Process, at i: Int, by deadline: Int64,
+        _ ended: @escaping (SimulatedCluster, Int) -> Void
+    ) {
+        after(10_000_000) { cluster in
+            guard cluster.nodes[i].process === process else { return }
+            let hasDrained = process.runtime.hasDrained
+            guard hasDrained || cluster.time >= deadline else {
+                return cluster.end(process, at: i, by: deadline, ended)
+            }
+            cluster.marks.reach(hasDrained ? .cleanStop : .lateStop)
+            cluster.crash(i, parts: 3)
+            ended(cluster, i)
         }
     }
 

@@ -1,6 +1,6 @@
 package import ClusterState
 package import LimiterCore
-import NodeRuntime
+package import NodeRuntime
 import Raft
 
 extension SimulatedCluster {
@@ -15,6 +15,9 @@ extension SimulatedCluster {
         package var delay: ClosedRange<Int64> = 100_000...400_000
         /// How long a write takes to be durable; nil to use the conditions.
         package var syncTime: ClosedRange<Int64>?
+        package var outageRefill = OutageRefill.always
+        /// Each node's memory for keys, in bytes; nil for no `budget` entry.
+        package var keyMemory: Int?
         /// Keep every event, not only their hash.
         package var keepsTrace = false
 
@@ -37,6 +40,7 @@ extension SimulatedCluster {
 
         /// Sets a node's configuration, except for the limits of its tables.
         func configure(_ configuration: inout NodeConfiguration) {
+            configuration.keyMemory = keyMemory
             configuration.compactAfterEntries = conditions.compactAfterEntries
             if let misses = conditions.minimumMissesOfSoleOwner { configuration.minimumMissesOfSoleOwner = misses }
             configuration.raft.maximumRetainedBytes = conditions.retainedBytes

@@ -136,6 +136,7 @@ package final class SimulatedCluster {
             let clock = SimulatedClock(start: draws.within(0...1_000_000_000_000_000, .clock, i), drift: drift)
             nodes.append(
                 SimulatedNode(index: i, clock: clock, disk: SimulatedDisk(inFiles: options.conditions.logsInFiles)))
+            nodes[i].wallOffset = SimulatedCluster.wallStart + draws.within(0...3_600_000_000_000, .outages, i)
         }
         for i in 0..<options.nodes { start(i) }
     }
@@ -342,6 +343,7 @@ package final class SimulatedCluster {
                 .saved(snapshot, node: i, incarnation: process.incarnation),
                 at: time + draws.within(0...20_000_000, .snapshot, i))
         }
+        if process.outputs.savesAxes { saveAxes(of: i, process) }
         for id in process.outputs.returnedTo { for invariant in ofAdmissions { invariant.tokensComeBack(to: id) } }
         for loan in process.outputs.lentAllowances {
             for invariant in ofAdmissions { invariant.ownerLent(loan, by: i, self) }

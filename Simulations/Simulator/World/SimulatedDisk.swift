@@ -15,6 +15,8 @@ package struct SimulatedDisk {
     }
 
     package private(set) var durable = PersistedState()
+    /// The encoded axes from which the next process measures an outage.
+    package var savedAxes: [UInt8]?
     private var pending: [Write] = []
     /// When the last pending write will be done.
     private(set) var busyUntil: Int64 = 0

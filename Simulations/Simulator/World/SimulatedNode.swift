@@ -39,6 +39,10 @@ package final class SimulatedNode {
     /// Whether its log has refused to start, so that it waits for an operator.
     package var refusesToStart = false
     @exclusivity(unchecked) private var clock: SimulatedClock
+    /// How many times the machine has started.
+    package internal(set) var boots: UInt64 = 1
+    /// The wall clock's reading at the start of the run, plus its jumps.
+    var wallOffset: Int64 = 0
     /// The end of the current pause. Until then, the process gets no events, but its clock keeps running.
     @exclusivity(unchecked) package var pausedUntil: Int64 = 0
     /// Whether it is cut off from the log, and from nothing else.
@@ -63,6 +67,10 @@ package final class SimulatedNode {
     }
 
     func clock(at time: Int64) -> ClockTime { clock.reading(at: time) }
+
+    func machineTime(at time: Int64) -> MachineTime {
+        MachineTime(boot: UInt64(index + 1) << 32 | boots, clock: clock(at: time), wall: wallOffset + time)
+    }
 
     /// How much true time passes while the clock counts `ns`.
     func trueTime(of ns: Int64) -> Int64 { clock.trueTime(of: ns) }
