@@ -356,10 +356,24 @@ enum Injector {
         cluster.act(node) { runtime, _ in _ = runtime.change(rules: [.put(rule)]) }
     }
 
-    /// The first rule of the workload, with the burst that the fault specifies.
+    /// A rule of the workload, changed as the fault specifies; nil if that is not a valid rule.
     private static func changedRule(_ fault: Fault, _ schedule: Schedule) -> Rule? {
-        guard let terms = schedule.workload.rules.first else { return nil }
-        return try? terms.rule(burst: max(1, terms.burst * fault.amount / 1_000))
+        let change = fault.alteration ?? Fault.Alteration()
+        guard var terms = schedule.workload.rules.dropFirst(change.rule).first,
+            let period = Int64(exactly: Int128(terms.period) * 1_000 / Int128(max(1, change.rate))),
+            let burst = Int64(exactly: max(1, Int128(terms.burst) * Int128(fault.amount) / 1_000)),
+            let limit = try? Limit(tokens: terms.tokens, per: period, burst: burst)
+        else { return nil }
+        terms.isExact = terms.isExact != change.togglesExact
+        terms.delay = change.delay ?? terms.delay
+        terms.reserveForCritical = terms.delay > 0 ? nil : change.reserve ?? terms.reserveForCritical
+        guard change.isOverride else {
+            (terms.period, terms.burst) = (period, burst)
+            return try? terms.rule()
+        }
+        return try? terms.rule().overriding([
+            Rule.Override(key: Workload.Load(terms.name, perSecond: 0).key(0), limit: limit)
+        ])
     }
 
     private static func replaceRule(_ fault: Fault, _ node: Int?, _ cluster: SimulatedCluster, _ schedule: Schedule) {
@@ -370,21 +384,13 @@ enum Injector {
 
     /// Adds a rule whenever it is missing, until the end of the run, because a proposed deletion can take effect at any
     /// time.
-    private static func addAgain(_ rule: Rule, attempts: Int = 0, _ cluster: SimulatedCluster) {
-        var attempts = attempts
+    private static func addAgain(_ rule: Rule, _ cluster: SimulatedCluster) {
         if let leader = cluster.leader, cluster.nodes[leader].pausedUntil <= cluster.time,
             cluster.bucket(leader, rule: rule.name, key: "") == nil
         {
             cluster.marks.reach(.ruleReplaced)
-            attempts += 1
-            // If the rule has changed too often, the cluster refuses new limits, but still accepts the most recent
-            // ones.
-            let takesLast = attempts > 3
-            cluster.act(leader) { runtime, _ in
-                let last = takesLast ? runtime.ruleChanges.first { $0.name == rule.name }?.before : nil
-                _ = runtime.change(rules: [.put(last ?? rule)])
-            }
+            cluster.act(leader) { runtime, _ in _ = runtime.change(rules: [.put(rule)]) }
         }
-        cluster.after(200_000_000) { [attempts] in addAgain(rule, attempts: attempts, $0) }
+        cluster.after(200_000_000) { addAgain(rule, $0) }
     }
 }

@@ -93,8 +93,29 @@ package enum Profile: String, CaseIterable, Sendable {
         if draws.chance(permille: 500, .reads) { schedule.conditions.readsPerSecond = 10 }
         changeMembers(in: &schedule, &draws)
         if self != .calm { addOutages(to: &schedule, &draws) }
-        if workload == nil { Profile.driveOneNode(in: &schedule) }
+        Profile.alterRules(in: &schedule, &draws)
+        guard workload == nil else { return schedule }
+        Profile.driveOneNode(in: &schedule)
+        schedule.conditions.isAudited = draws.chance(permille: 600, .probes)
         return schedule
+    }
+
+    /// In most schedules, the changes of rules alter every field, and not only the burst.
+    private static func alterRules(in schedule: inout Schedule, _ draws: inout Draws) {
+        func chance(_ permille: Int) -> Bool { draws.chance(permille: permille, .alterations) }
+        guard chance(700) else { return }
+        let rule = chance(500) ? 0 : draws.below(schedule.workload.rules.count, .alterations)
+        for i in schedule.faults.indices where [.changeRule, .replaceRule].contains(schedule.faults[i].kind) {
+            var change = Fault.Alteration(rule: rule)
+            if chance(600) { change.rate = draws.within(chance(500) ? 300...1_000 : 1_000...4_000, .alterations) }
+            change.togglesExact = chance(200)
+            if chance(250) { change.reserve = draws.below(60, .alterations) }
+            if chance(200) { change.delay = chance(500) ? 0 : draws.within(1...400_000_000, .alterations) }
+            change.isOverride = chance(200)
+            // Then the rule may keep its version.
+            if chance(200) { schedule.faults[i].amount = 1_000 }
+            schedule.faults[i].alteration = change
+        }
     }
 
     /// In some schedules, one node gets the whole load. The leader should then give it all ranges.

@@ -14,8 +14,8 @@ final class Accounting: Invariant {
 
     override func ended(_ cluster: SimulatedCluster) {
         looked(cluster)
-        for (id, ledger) in cluster.ledgers where ledger.heardFromOwners > ledger.spentByOwners {
-            violated("callers heard of more admissions of \(id) than owners made", at: cluster.time)
+        for key in cluster.books.overstated {
+            violated("callers heard of more admissions of \(key) than owners made", at: cluster.time)
         }
         if cluster.unsettled > 0 { violated("\(cluster.unsettled) requests were never settled", at: cluster.time) }
     }

@@ -1,19 +1,24 @@
+import ClusterState
 import LimiterCore
 import NodeRuntime
 import Owners
 
-/// A new version of a rule starts with as many tokens used as the old one had (design, section 2), so that a change
-/// does not hand out the burst again. The promise holds for each version by itself. Across versions, an extra half
-/// burst is tolerated, for requests in flight.
+/// Usage belongs to the key (design, section 7): a new version of a rule starts with as many tokens used as the old one
+/// had, and they drain at the rate in force. It does not matter how often the rule changed in between, or whether it
+/// was deleted.
 ///
-/// The check runs at the end and uses the times of the decisions, since callers may hear of them late. It applies only
-/// if one tenure served both versions, because the log does not know what the old version granted on slack. It does not
-/// matter how often the rule changed in between, or whether it was deleted.
+/// The check runs at the end and uses the times of the decisions, since callers may hear of them late. It leaves out
+/// what a version admits once a later one is known, since that may come from allowances that were already lent.
 final class CarriedTokens: Invariant {
     /// The epochs in which a version of a bucket was served.
     @exclusivity(unchecked) private var epochs: [BucketID: ClosedRange<UInt64>] = [:]
 
-    init() { super.init("CarriedTokens", admissions: true) }
+    private let rho: Int64
+
+    init(rho: Int64) {
+        self.rho = rho
+        super.init("CarriedTokens", admissions: true)
+    }
 
     override func ownerLent(_ loan: Owner.LentAllowance, by node: Int, _ cluster: SimulatedCluster) {
         note(loan.id, loan.epoch)
@@ -33,57 +38,57 @@ final class CarriedTokens: Invariant {
     }
 
     override func ended(_ cluster: SimulatedCluster) {
-        var versions: [String: [(id: BucketID, ledger: Ledger)]] = [:]
-        for (id, ledger) in cluster.ledgers {
-            if let key = ledger.key { versions[key, default: []].append((id, ledger)) }
-        }
-        for (key, ledgers) in versions.sorted(by: { $0.key < $1.key }) where ledgers.count > 1 {
-            judge(key, ledgers)
+        for places in cluster.books.placesByKey where places.count > 1 && cluster.books.ledgers[places[0]].rule != nil {
+            judge(places, cluster.books)
         }
     }
 
-    private func judge(_ key: String, _ ledgers: [(id: BucketID, ledger: Ledger)]) {
-        let known = ledgers.filter { !$0.ledger.admitted.isEmpty }
-            .sorted {
-                let (a, b) = ($0.ledger.admitted[0], $1.ledger.admitted[0])
-                return (a.time, a.number) < (b.time, b.number)
+    private func judge(_ places: [Int], _ books: Books) {
+        let versions = books.versions(of: books.ledgers[places[0]])
+        // The tokens used at the time `last`, after the admissions of the version at `previous`.
+        var (used, last) = (0.0, Int64(0))
+        var previous: (index: Int, epochs: ClosedRange<UInt64>?)?
+        for (index, version) in versions.enumerated() {
+            guard let place = places.first(where: { books.ledgers[$0].version == version.number }) else { continue }
+            let ledger = books.ledgers[place]
+            let end = versions[(index + 1)...].map(\.since).min() ?? .max
+            let admitted = ledger.admitted.filter { $0.time < end || $0.span < 0 }
+                .sorted { ($0.time, $0.number) < ($1.time, $1.number) }
+            guard let first = admitted.first else { continue }
+            let tenures = epochs[books.ids[place]]
+            if let previous {
+                let isOneTenure = tenures != nil && tenures == previous.epochs && tenures!.count == 1
+                used = carried(used, through: versions[previous.index...index], in: first.time - last, isOneTenure)
+                last = max(last, first.time)
             }
-        let sorted = known.map(\.ledger)
-        var grants: [(time: Int64, number: Int, tokens: Double, version: Int)] = []
-        for (version, ledger) in sorted.enumerated() {
-            for (time, span, number) in ledger.admitted {
-                grants.append((time, number, ledger.terms.tokens(in: span), version))
+            for (time, span, _) in admitted {
+                used =
+                    max(min(used, 0), used - refill(of: version.terms, in: time - last)) + version.terms.worth(of: span)
+                last = max(last, time)
+                let excess = used - version.terms.worth(of: version.terms.tolerance)
+                guard previous != nil, span > 0, excess > 1 else { continue }
+                return violated(
+                    "\(ledger.key!) was granted \(Int(excess)) tokens too many in version \(version.number)", at: time)
             }
-        }
-        grants.sort { ($0.time, $0.number) < ($1.time, $1.number) }
-        // Tokens used, as a bucket of the newest version counts them.
-        var (used, last, newest) = (0.0, Int64(0), 0)
-        // A node that lags behind the log still gets tokens of the older version, which has a bucket of its own.
-        for grant in grants where grant.version >= newest {
-            let terms = sorted[grant.version].terms
-            used = max(
-                min(used, 0),
-                used - terms.tokens(in: grant.time - last) * 1.02)
-            last = grant.time
-            let burst = Double(terms.tokens(in: terms.tolerance) as Int64)
-            if grant.version > newest {
-                let tenures = [known[newest], known[grant.version]].map { epochs[$0.id] }
-                let isOneTenure = tenures[0] != nil && tenures[0] == tenures[1] && tenures[0]!.count == 1
-                let (old, new) = (sorted[newest], sorted[grant.version])
-                let isOneRule = new.rule != nil && new.rule == old.rule && old.version < new.version
-                newest = grant.version
-                used = isOneTenure && isOneRule ? min(used, burst) : -burst
-            }
-            used += grant.tokens
-            if newest > 0, used > burst * 1.5 + 5 {
-                violated("\(key) was granted \(Int(used - burst)) tokens too many across versions", at: grant.time)
-                return
-            }
+            previous = (index, tenures)
         }
     }
-}
 
-extension BucketTerms {
-    /// The tokens that a span of virtual time is worth.
-    fileprivate func tokens(in span: Int64) -> Double { Double(span) / Double(emissionInterval) * Double(unit) }
+    /// The least that is left of `used` tokens after they have passed through these versions in `time` nanoseconds.
+    private func carried(
+        _ used: Double, through versions: ArraySlice<Books.Version>, in time: Int64, _ isOneTenure: Bool
+    ) -> Double {
+        // The log does not know what a tenure has granted on slack.
+        let unlogged = isOneTenure ? 0 : ClusterParameters.quietTime
+        var left = used - versions.reduce(0) { max($0, refill(of: $1.terms, in: time + unlogged)) }
+        // An owner does not put a key in debt for tokens that may be in allowances.
+        for (old, new) in zip(versions, versions.dropFirst()) where !new.terms.hasSameRate(as: old.terms) {
+            left = min(left, new.terms.worth(of: new.terms.tolerance))
+        }
+        return max(min(used, 0), left)
+    }
+
+    private func refill(of terms: BucketTerms, in time: Int64) -> Double {
+        terms.worth(of: max(0, time)) * (1 + Double(rho) / 1e9)
+    }
 }

@@ -6,7 +6,8 @@ import Raft
 /// No bound in the log lies more than half a second past the point where its bucket is empty (design, section 3).
 /// After a crash, the bucket would pause for that long.
 ///
-/// Callers that wait for their turn move that point. Buckets with debts, and those of `exact` rules, are left out.
+/// Callers that wait for their turn move that point. Keys with debts, those of `exact` rules, and those whose rate has
+/// changed are left out.
 final class CrashPause: Invariant {
     /// Two commits, in nanoseconds. An owner counts at most 250 ms for each.
     private static let longestPause: Int64 = 500_000_000
@@ -30,13 +31,15 @@ final class CrashPause: Invariant {
     }
 
     private func judge(_ bound: Bound, at axis: AxisTime, _ cluster: SimulatedCluster) {
-        // Forged reports may name buckets that have no ledger.
-        guard let book = cluster.books.place(of: bound.id) else { return }
-        let terms = cluster.books.ledgers[book].terms
-        guard !terms.isExact, !cluster.books.ledgers[book].wasCharged else { return }
-        let pause = bound.time - (axis + terms.tolerance + cluster.books.ledgers[book].maximumWait)
+        // Forged reports may name keys that have no ledger.
+        let ledgers = cluster.books.places(ofRecord: bound.id).map { cluster.books.ledgers[$0] }
+        guard let first = ledgers.first, !ledgers.contains(where: \.wasCharged) else { return }
+        let ahead = bound.time - axis - ledgers.reduce(0) { max($0, $1.maximumWait) }
+        guard ahead - first.terms.tolerance > CrashPause.longestPause else { return }
+        let limits = cluster.books.versions(of: first).map(\.terms)
+        guard limits.allSatisfy({ !$0.isExact && $0.hasSameRate(as: first.terms) }) else { return }
+        let pause = ahead - limits.reduce(0) { max($0, $1.tolerance) }
         guard pause > CrashPause.longestPause else { return }
-        let key = cluster.books.ledgers[book].key ?? "\(bound.id)"
-        violated("after a crash, entry \(checked) would pause \(key) for \(pause) ns", at: cluster.time)
+        violated("after a crash, entry \(checked) would pause \(first.key!) for \(pause) ns", at: cluster.time)
     }
 }

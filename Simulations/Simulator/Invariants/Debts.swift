@@ -26,8 +26,8 @@ final class Debts: Invariant {
     }
 
     @exclusivity(unchecked) private var accounts: [BucketID: Account] = [:]
-    /// The virtual time that callers have given back, less what owners have taken.
-    @exclusivity(unchecked) private var given: [BucketID: Int128] = [:]
+    /// The tokens that callers have given back, less what owners have taken, by the key's record.
+    @exclusivity(unchecked) private var given: [BucketID: Double] = [:]
     /// The newest epoch of each range that a process has served.
     @exclusivity(unchecked) private var epochs = [UInt64](repeating: 0, count: RangeID.count)
     private let rho: Int64
@@ -49,14 +49,19 @@ final class Debts: Invariant {
         add(entry, to: bucket.id, bucket.terms)
     }
 
-    override func callerGivesBack(_ span: Int64, to id: BucketID) { given[id, default: 0] += Int128(span) }
+    override func callerGivesBack(_ span: Int64, to id: BucketID, _ cluster: SimulatedCluster) {
+        guard let ledger = cluster.books.place(of: id).map({ cluster.books.ledgers[$0] }) else { return }
+        given[ledger.record!, default: 0] += ledger.terms.worth(of: span)
+    }
 
     override func ownerTookBack(_ admission: Owner.Admission, _ cluster: SimulatedCluster) {
         let id = admission.id
         add(Entry(asked: cluster.time, confirmed: .min, span: admission.time, epoch: 0), to: id, admission.terms)
-        let left = given[id, default: 0] + Int128(admission.time)
-        given[id] = left
-        if left < 0 { violated("\(id) got \(-left) ns more back than its callers gave", at: cluster.time) }
+        let record = cluster.books.place(of: id).flatMap { cluster.books.ledgers[$0].record } ?? id
+        let left = given[record, default: 0] + admission.terms.worth(of: admission.time)
+        given[record] = left
+        // A millionth of a token: rounding.
+        if left < -1e-6 { violated("\(id) got \(-left) tokens more back than its callers gave", at: cluster.time) }
     }
 
     /// Loans are left out: a bucket that lends also admits, and an event does not say whether tokens came back before

@@ -52,6 +52,8 @@ package class Invariant {
     func said(_ message: PeerMessage, by node: Int, to: Int, _ cluster: SimulatedCluster) {}
     /// A node has handed a message to the network for an embedded client.
     func said(_ message: ClientMessage, by node: Int, to client: ClientID, _ cluster: SimulatedCluster) {}
+    /// An embedded client has handed a report to the network.
+    func clientReported(_ report: Report) {}
     /// A node has received an owner's answer.
     func heard(_ answer: Answer, by node: Int, _ cluster: SimulatedCluster) {}
     /// An owner has admitted a request that is due at `time`.
@@ -72,7 +74,7 @@ package class Invariant {
     /// A caller has heard that the bucket was charged `span` virtual nanoseconds. It had asked at the time `asked`.
     func callerCharged(_ span: Int64, to bucket: RequestedBucket, asked: Int64, _ cluster: SimulatedCluster) {}
     /// A caller asks to give back `span` virtual nanoseconds.
-    func callerGivesBack(_ span: Int64, to id: BucketID) {}
+    func callerGivesBack(_ span: Int64, to id: BucketID, _ cluster: SimulatedCluster) {}
     /// An owner has taken back tokens that it had admitted.
     func ownerTookBack(_ admission: Owner.Admission, _ cluster: SimulatedCluster) {}
     /// A caller has acquired a slot.
@@ -98,7 +100,7 @@ package class Invariant {
             ? [Promise(rho: rho + 4 * beyond, stretch: 4 * beyond)]
             : [
                 Promise(rho: rho), AxisContinuity(rho: rho), SpanDisjointness(), Expiry(rho: rho), ZombieMargin(),
-                SlotCount(), Debts(rho: rho), CrashPause(),
+                SlotCount(), Debts(rho: rho), CrashPause(), CarriedTokens(rho: rho),
             ]
         return clocks + independentOfClocks()
     }
@@ -106,7 +108,7 @@ package class Invariant {
     /// The invariants that hold however wrong the clocks are.
     static func independentOfClocks() -> [Invariant] {
         [
-            LendingDisjointness(), ReturnedTokens(), Answers(), CarriedTokens(), ElectionSafety(), StateMachineSafety(),
+            LendingDisjointness(), ReturnedTokens(), Answers(), ElectionSafety(), StateMachineSafety(),
             DurableCommit(), MemberChanges(), Reads(), ReplicaAgreement(), Acknowledged(), Monotonicity(),
             QueueLimits(),
             Accounting(), LogRecovery(),

@@ -15,6 +15,15 @@ final class LendingDisjointness: Invariant {
 
     override func tokensComeBack(to id: BucketID) { reused.insert(id) }
 
+    /// What a client returns may be lent again.
+    override func clientReported(_ report: Report) {
+        for item in report.items {
+            for span in item.settlement?.spans ?? [] where span.start + span.used < span.end {
+                spans[item.id]?.remove(span.start.ns + span.used, span.end.ns)
+            }
+        }
+    }
+
     override func said(_ message: ClientMessage, by node: Int, to client: ClientID, _ cluster: SimulatedCluster) {
         guard case .answer(let answer) = message, answer.number > answered[answer.conversation] ?? 0 else { return }
         answered[answer.conversation] = answer.number

@@ -33,7 +33,8 @@ package struct Liveness {
                         + "ranges served \(cluster.servedCounts)"
                 ))
         }
-        cluster.run(until: healed + recovery)
+        let debts = workload.loads.filter(\.isOverDemand).map { Liveness.timeToPay($0, cluster) }
+        cluster.run(until: healed + recovery + (debts.max() ?? 0))
         let start = cluster.time
         let due = liveness.lag(cluster)
         cluster.run(for: measured)
@@ -65,6 +66,16 @@ package struct Liveness {
     private static func takeoverPause(_ cluster: SimulatedCluster) -> Int64 {
         let margin = cluster.parameters.margin
         return margin > recovery / 3 ? margin : 0
+    }
+
+    /// How long a key may need to drain what it has used above its burst under earlier versions of its rule.
+    private static func timeToPay(_ load: Workload.Load, _ cluster: SimulatedCluster) -> Int64 {
+        guard let ledger = cluster.knownLedger(rule: load.rule, key: load.key(0)) else { return 0 }
+        // A crash takes a bucket up to a second past the point where it is empty.
+        let earlier = cluster.books.versions(of: ledger).filter { $0.terms != ledger.terms }
+        let most = earlier.reduce(0) { max($0, $1.terms.worth(of: $1.terms.tolerance + 1_000_000_000)) }
+        let time = most / ledger.terms.worth(of: 1) - Double(ledger.terms.tolerance)
+        return Int64(min(max(0, time), 1e18))
     }
 
     /// The last entry that each living node has applied, and the last one that it should apply.
@@ -106,15 +117,13 @@ package struct Liveness {
     }
 
     /// The fraction of the limit that must be used: 0.95. Drifting clocks, slow disks, commands of two bounds, and
-    /// tables smaller than the number of keys (allowances, buckets or bounds) lower it.
+    /// a table of allowances that is smaller than the number of keys lower it. A small budget for keys does not.
     private static func minimumUse(_ cluster: SimulatedCluster) -> Double {
         let options = cluster.options
         let clocks = 2 * Double(cluster.parameters.rho) / 1e9
         let disk = crawls(cluster) ? 0.25 : isSlow(cluster) ? 0.05 : 0
         let commands = options.conditions.boundsPerCommand < 100 ? 0.1 : 0
-        let isSmall =
-            options.conditions.tableCapacity < cluster.bucketsAsked
-            || min(cluster.parameters.bucketsPerRange, cluster.parameters.boundsPerRange) < 100
+        let isSmall = options.conditions.tableCapacity < cluster.bucketsAsked
         return 0.95 - clocks - disk - commands - (isSmall ? 0.15 : 0)
     }
 
@@ -144,10 +153,9 @@ package struct Liveness {
         }
         // Shares are not equal if a node also asks for clients, or if a holder without room for its allowances has to
         // ask for every request.
-        let parameters = cluster.parameters
         guard load.onlyNode == nil, cluster.clients.isEmpty,
             cluster.options.conditions.tableCapacity >= cluster.bucketsAsked,
-            min(parameters.bucketsPerRange, parameters.boundsPerRange) >= 100, !Liveness.crawls(cluster)
+            !Liveness.crawls(cluster)
         else { return }
         let parts = cluster.living.map { ledger.granted(node: $0, from: from) }
         let mean = Double(parts.reduce(0, +)) / Double(parts.count)
@@ -166,8 +174,11 @@ package struct Liveness {
         // The token itself takes time to refill. The span that the log covered may be lost, but it ends soon after the
         // point where the bucket is empty, except with exact rules.
         let reserved = ledger.terms.isExact ? ledger.terms.tolerance / 25 : 0
-        let due = (Amount(ledger.terms.emissionInterval) * load.maximumCost + reserved + 2_000_000_000).value
-        guard due < Liveness.recovery + Liveness.measured, terms.tokens > 0 else { return }
+        let debt = Liveness.timeToPay(load, cluster)
+        let due = (Amount(ledger.terms.emissionInterval) * load.maximumCost + reserved + debt + 2_000_000_000).value
+        guard due < Liveness.recovery + Liveness.measured, terms.tokens > 0,
+            ledger.terms.time(of: load.minimumCost, for: .normal) != nil
+        else { return }
         if ledger.firstGrant(after: healed) == nil {
             problems.append((cluster.time, "no grant for '\(load.rule)' since healing"))
             problems.append((cluster.time, cluster.describe(rule: load.rule, key: load.key(0))))

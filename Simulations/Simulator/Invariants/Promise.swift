@@ -21,10 +21,10 @@ final class Promise: Invariant {
     private let rho: Int64
     private struct Name: Hashable, Comparable {
         var id: BucketID
-        /// Whether only normal requests count.
-        var isNormal = false
+        /// If this is not 0, only the normal requests count that were decided with this part kept for critical ones.
+        var reserve: Int64 = 0
 
-        static func < (a: Name, b: Name) -> Bool { (a.id, a.isNormal ? 1 : 0) < (b.id, b.isNormal ? 1 : 0) }
+        static func < (a: Name, b: Name) -> Bool { (a.id, a.reserve) < (b.id, b.reserve) }
     }
 
     @exclusivity(unchecked) private var shadows: [Name: Shadow] = [:]
@@ -40,7 +40,11 @@ final class Promise: Invariant {
     }
 
     override func holderAdmitted(_ bucket: RequestedBucket, _ span: Int64, by node: Int, _ cluster: SimulatedCluster) {
-        admit(bucket.id, bucket.terms, isNormal: bucket.isPartlyClosed, span, at: cluster.time, now: cluster.time)
+        // An allowance stays valid if it was lent before the reserve changed.
+        let hasChanged = cluster.books.place(of: bucket.id).map { cluster.books.ledgers[$0].hasChangedReserve } ?? false
+        admit(
+            bucket.id, bucket.terms, isNormal: bucket.isPartlyClosed && !hasChanged, span, at: cluster.time,
+            now: cluster.time)
     }
 
     /// A returned span counted as admitted when it was taken. Now it may be admitted again.
@@ -87,7 +91,8 @@ final class Promise: Invariant {
         admit(Name(id: id), tolerance: tolerance, interval: interval, span, at: time, now: now)
         guard isNormal, terms.criticalReserve > 0 else { return }
         admit(
-            Name(id: id, isNormal: true), tolerance: tolerance - terms.criticalReserve, interval: interval, span,
+            Name(id: id, reserve: terms.criticalReserve), tolerance: tolerance - terms.criticalReserve,
+            interval: interval, span,
             at: time,
             now: now)
     }
@@ -124,7 +129,7 @@ final class Promise: Invariant {
         let excess = shadow.sum - stretched - shadow.minimum - shadow.tolerance - 2
         if excess > 0 {
             violated(
-                "\(id.id) admitted \(id.isNormal ? "for normal requests " : "")\(Double(excess) / Double(shadow.interval)) tokens too many (\(excess) ns of virtual time)",
+                "\(id.id) admitted \(id.reserve > 0 ? "for normal requests " : "")\(Double(excess) / Double(shadow.interval)) tokens too many (\(excess) ns of virtual time)",
                 at: time)
         }
     }

@@ -52,6 +52,7 @@ package struct Run: Sendable {
             SlotDriver(rule, perSecond: schedule.conditions.slotsPerSecond, until: end).start(cluster)
         }
         cluster.read(perSecond: schedule.conditions.readsPerSecond, until: end)
+        let audit = schedule.hasAudit ? Audit(schedule, cluster) : nil
         look(cluster)
         for (number, fault) in schedule.faults.enumerated() {
             cluster.after(fault.at) { Injector.inject(fault, number, $0, schedule) }
@@ -63,11 +64,9 @@ package struct Run: Sendable {
             hasLies ? [] : Liveness.judge(cluster, schedule.workload, isPromised: schedule.label == nil)
         load.stop()
         cluster.run(for: 4_000_000_000)
-        for invariant in cluster.invariants {
-            invariant.ended(cluster)
-            violations += invariant.violations
-        }
         Run.noteMarks(cluster)
+        if let audit, violations.isEmpty { violations = audit.run() }
+        violations += cluster.verdict()
         violations.sort { $0.time < $1.time }
         for violation in violations {
             cluster.trace.note(
@@ -83,6 +82,7 @@ package struct Run: Sendable {
         options.nodes = schedule.nodes
         options.rules = try schedule.workload.rules.map { try $0.rule() }
         if schedule.conditions.slotsPerSecond > 0 { options.rules.append(try SlotDriver.rule()) }
+        if schedule.hasAudit { options.rules += try Probes.rules.map { try $0.rule() } }
         options.conditions = schedule.conditions
         if schedule.conditions.bucketsPerRange < Schedule.Conditions().bucketsPerRange {
             // The budget differs from the one of the first entry, so that the leader has to log it.

@@ -33,7 +33,8 @@ package struct Sweep: Sendable {
 
     /// The rare paths that a long enough sweep of this profile must have taken.
     package static func required(_ profile: Profile) -> [Marks.Mark] {
-        [.memberLeft, .memberJoined, .diskReplaced] + typical(of: profile)
+        [.memberLeft, .memberJoined, .diskReplaced] + (profile == .beyond ? [] : [.audited, .cleanStop])
+            + typical(of: profile)
     }
 
     private static func typical(of profile: Profile) -> [Marks.Mark] {

@@ -1,6 +1,6 @@
 import LimiterCore
 
-/// Sends a workload's requests to every node until it is stopped.
+/// Sends a workload's requests to every node until it is stopped. They wait as long as their rule allows.
 final class LoadDriver {
     private let workload: Workload
     private var hasStopped = false
@@ -16,18 +16,17 @@ final class LoadDriver {
     func start(_ cluster: SimulatedCluster) {
         for (number, load) in workload.loads.enumerated() {
             for _ in 0..<8 { known.append(Array(repeating: nil, count: min(load.keys, LoadDriver.maximumKnown))) }
-            let wait = wait(load)
             for node in cluster.nodes.indices where load.onlyNode == nil || load.onlyNode == node {
                 let entity = number * 8 + node
                 switch load.pattern {
                 case .steady:
                     guard load.perSecond > 0 else { continue }
                     again(entity, in: 0...2 * Int64(1e9 / load.perSecond), cluster) { [self] cluster in
-                        ask(load, entity, node, wait, cluster)
+                        ask(load, entity, node, cluster)
                     }
                 case .bursts(let every, let count):
                     again(entity, in: every / 2...every * 3 / 2, cluster) { [self] cluster in
-                        for _ in 0..<count { ask(load, entity, node, wait, cluster) }
+                        for _ in 0..<count { ask(load, entity, node, cluster) }
                     }
                 }
             }
@@ -40,13 +39,12 @@ final class LoadDriver {
             let load = workload.loads[i % workload.loads.count]
             let share = max(1, count / workload.loads.count)
             let perSecond = min(50, max(1, load.perSecond * Double(cluster.nodes.count) / 2 / Double(share)))
-            let wait = wait(load)
             let client = cluster.addClient()
             let entity = 10_000 + client
             again(entity, in: 0...2 * Int64(1e9 / perSecond), cluster) { cluster in
                 let (key, cost, priority) = LoadDriver.draw(load, entity, cluster)
                 cluster.clientRequest(
-                    client, rule: load.rule, key: load.key(key), cost: cost, wait: wait, priority: priority)
+                    client, rule: load.rule, key: load.key(key), cost: cost, wait: .max, priority: priority)
             }
         }
     }
@@ -63,9 +61,6 @@ final class LoadDriver {
         }
     }
 
-    /// How long a request of this load may wait for its turn, in nanoseconds.
-    private func wait(_ load: Workload.Load) -> Int64 { workload.rules.first { $0.name == load.rule }?.delay ?? 0 }
-
     /// Draws a request's key, cost and priority.
     private static func draw(
         _ load: Workload.Load, _ entity: Int, _ cluster: SimulatedCluster
@@ -78,16 +73,16 @@ final class LoadDriver {
         return (key, cost, isCritical ? .critical : .normal)
     }
 
-    private func ask(_ load: Workload.Load, _ entity: Int, _ node: Int, _ wait: Int64, _ cluster: SimulatedCluster) {
+    private func ask(_ load: Workload.Load, _ entity: Int, _ node: Int, _ cluster: SimulatedCluster) {
         let (key, cost, priority) = LoadDriver.draw(load, entity, cluster)
         if key < LoadDriver.maximumKnown {
             if known[entity][key]?.isValid(at: node, cluster) != true {
                 known[entity][key] = cluster.known(node, rule: load.rule, key: load.key(key))
             }
-            if let key = known[entity][key] { cluster.request(node, key, cost: cost, wait: wait, priority: priority) }
+            if let key = known[entity][key] { cluster.request(node, key, cost: cost, wait: .max, priority: priority) }
         } else {
             cluster.request(
-                node, rule: load.rule, key: load.key(key), cost: cost, wait: wait, priority: priority)
+                node, rule: load.rule, key: load.key(key), cost: cost, wait: .max, priority: priority)
         }
     }
 }

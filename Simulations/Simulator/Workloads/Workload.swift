@@ -41,9 +41,9 @@ package struct Workload: Codable, Equatable, Sendable {
             return copy
         }
 
-        package func rule(burst: Int64? = nil) throws -> Rule {
+        package func rule() throws -> Rule {
             try Rule(
-                name: name, limit: Limit(tokens: tokens, per: period, burst: burst ?? self.burst),
+                name: name, limit: Limit(tokens: tokens, per: period, burst: burst),
                 onLimit: delay > 0 ? .delay(delay) : .reject, onIsolation: RuleTerms.isolation(onIsolation),
                 exact: isExact
             ).reserving(percentForCritical: reserveForCritical ?? 0)

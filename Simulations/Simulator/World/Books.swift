@@ -4,7 +4,13 @@ import LimiterCore
 struct Books {
     /// In the order of the first requests.
     var ledgers: [Ledger] = []
+    /// The bucket of each ledger.
+    private(set) var ids: [BucketID] = []
     private var places: [BucketID: Int] = [:]
+    /// The ledgers of each key, one for each of its limits, by the identity of the owner's record.
+    private var keys: [BucketID: [Int]] = [:]
+    /// Every set of rule versions that a node has had, and when the first one had it.
+    private(set) var directories: [(since: Int64, directory: RuleDirectory)] = []
     private var admissions = 0
 
     /// Numbers an admission, in the order of the decisions.
@@ -17,11 +23,85 @@ struct Books {
     func place(of id: BucketID) -> Int? { places[id] }
 
     /// The index of a bucket's ledger. Starts a ledger if there is none.
-    mutating func openPlace(of bucket: RequestedBucket) -> Int {
-        if let found = places[bucket.id] { return found }
-        ledgers.append(Ledger(terms: bucket.terms, range: bucket.range))
-        places[bucket.id] = ledgers.count - 1
+    mutating func openPlace(of bucket: RequestedBucket, key: String, in directory: RuleDirectory) -> Int {
+        if let found = places[bucket.id] {
+            if ledgers[found].terms != bucket.terms { ledgers[found].hasChangedReserve = true }
+            return found
+        }
+        let bytes = Array(key.utf8)
+        var ledger = Ledger(terms: bucket.terms, range: bucket.range)
+        ledger.key = key
+        ledger.rule = bucket.ruleIndex < 0 ? nil : directory.ruleName(of: bucket)
+        ledger.version = bucket.ruleVersion
+        ledger.record = directory.identity(of: bucket, key: bytes.span.bytes).id
+        keys[ledger.record!, default: []].append(ledgers.count)
+        places[bucket.id] = ledgers.count
+        ledgers.append(ledger)
+        ids.append(bucket.id)
         return ledgers.count - 1
+    }
+
+    /// The index of the ledger of a bucket that an owner has decided on. A holder moves a request to the version in
+    /// force, which no caller may have named. Nil if the bucket is forged.
+    mutating func openPlace(ofDecided id: BucketID) -> Int? {
+        if let found = places[id] { return found }
+        for (_, directory) in directories.reversed() {
+            for (place, ledger) in ledgers.enumerated() where keys[ledger.record!]![0] == place {
+                guard let bucket = directory.bucket(of: ledger), bucket.id == id else { continue }
+                return openPlace(of: bucket, key: ledger.key!, in: directory)
+            }
+        }
+        return nil
+    }
+
+    /// The indexes of a key's ledgers.
+    func places(ofRecord record: BucketID) -> [Int] { keys[record] ?? [] }
+
+    /// The indexes of the ledgers of each key, in the order of the first requests.
+    var placesByKey: [[Int]] { keys.values.sorted { $0[0] < $1[0] } }
+
+    /// Keeps a node's rules, unless these versions are known.
+    mutating func note(_ directory: RuleDirectory, at time: Int64) {
+        let versions = directory.rules.map(\.version)
+        guard !directories.contains(where: { $0.directory.rules.lazy.map(\.version).elementsEqual(versions) }) else {
+            return
+        }
+        directories.append((time, directory))
+    }
+
+    /// One limit that a key has had.
+    struct Version {
+        var number: UInt64
+        var terms: BucketTerms
+        /// When the first node applied it.
+        var since: Int64
+    }
+
+    /// All limits that a ledger's key has had, also those that nobody has asked for, earliest first.
+    func versions(of ledger: Ledger) -> [Version] {
+        let asked = places(ofRecord: ledger.record!).map {
+            Version(number: ledgers[$0].version, terms: ledgers[$0].terms, since: 0)
+        }
+        guard ledger.rule != nil else { return asked }
+        var found: [Version] = []
+        for (since, directory) in directories {
+            guard let bucket = directory.bucket(of: ledger), !found.contains(where: { $0.number == bucket.ruleVersion })
+            else { continue }
+            found.append(Version(number: bucket.ruleVersion, terms: bucket.terms, since: since))
+        }
+        return found.sorted { $0.number < $1.number }
+    }
+
+    /// The keys whose callers have heard of more admissions than owners made.
+    var overstated: [String] {
+        placesByKey.compactMap { places in
+            let excess = places.reduce(Int128(0)) { sum, place in
+                let (ledger, terms) = (ledgers[place], ledgers[place].terms)
+                return sum + (ledger.heardFromOwners - ledger.spentByOwners) / Int128(terms.emissionInterval)
+                    * Int128(terms.unit)
+            }
+            return excess > 0 ? ledgers[places[0]].key : nil
+        }
     }
 
     /// The range of a bucket that was asked for.
@@ -30,5 +110,15 @@ struct Books {
     /// All ledgers, by their bucket's identity.
     var sorted: [(id: BucketID, ledger: Ledger)] {
         places.sorted { $0.key < $1.key }.map { ($0.key, ledgers[$0.value]) }
+    }
+}
+
+extension RuleDirectory {
+    /// The bucket that a ledger's key has under these rules; nil if they lack its rule, or if it has none.
+    fileprivate func bucket(of ledger: Ledger) -> RequestedBucket? {
+        guard let name = ledger.rule.map({ Array($0.utf8) }), let key = ledger.key.map({ Array($0.utf8) }) else {
+            return nil
+        }
+        return bucket(rule: name.span.bytes, key: key.span.bytes)
     }
 }

@@ -100,12 +100,28 @@ package struct Fault: Codable, Equatable, Sendable {
         case elected
     }
 
+    /// What a change of a rule alters besides the burst.
+    package struct Alteration: Codable, Equatable, Sendable {
+        /// The rule's index in the workload.
+        package var rule = 0
+        /// The rate, in thousandths of the original.
+        package var rate: Int64 = 1_000
+        package var togglesExact = false
+        /// The percentage for critical requests, and the maximum wait in nanoseconds; nil for the original.
+        package var reserve: Int?
+        package var delay: Int64?
+        /// Whether only the rule's first key gets the new burst and rate, as an override.
+        package var isOverride = false
+    }
+
     /// Nanoseconds after the cluster has formed.
     package var at: Int64
     package var kind: Kind
     package var target: Target
     package var duration: Int64
     package var amount: Int64
+    /// For `changeRule` and `replaceRule`; nil if only the burst of the first rule changes.
+    package var alteration: Alteration?
 
     package init(at: Int64, kind: Kind, target: Target = .node(0), duration: Int64 = 0, amount: Int64 = 0) {
         self.at = at

@@ -17,6 +17,10 @@ package struct Ledger {
     package var rule: String?
     package var version: UInt64 = 0
     package let range: RangeID?
+    /// The identity of the key's record at its owner, and of its bound.
+    var record: BucketID?
+    /// Whether the part for critical requests has changed, which makes no new version of a rule.
+    var hasChangedReserve = false
     /// How long after its decision an admission may be due, in nanoseconds.
     package var maximumWait: Int64 = 0
     /// Whether a caller has asked the owner for a charge, which may take the bucket into debt.
@@ -106,6 +110,33 @@ package struct Ledger {
         return (grants.reduce(0) { $0 + ($1.time >= from && $1.time < to ? $1.cost : 0) }, ideal)
     }
 
+    /// How long an ideal bucket that has made the same admissions needs to fill at `time`, in nanoseconds.
+    func idealLead(at time: Int64) -> Int64 {
+        var tat: Int64 = 0
+        for (at, span, _) in admitted.sorted(by: { ($0.time, $0.number) < ($1.time, $1.number) }) {
+            tat = max(tat, at) + span
+        }
+        return max(0, tat - time)
+    }
+
+    /// The most virtual time that was admitted within `window` nanoseconds, among the admissions since `start`.
+    func busiest(_ window: Int64, since start: Int64) -> Double {
+        let recent = admitted.filter { $0.time >= start && $0.span > 0 }.sorted { $0.time < $1.time }
+        var (first, sum, most) = (0, 0.0, 0.0)
+        for admission in recent {
+            sum += Double(admission.span)
+            while recent[first].time < admission.time - window {
+                sum -= Double(recent[first].span)
+                first += 1
+            }
+            most = max(most, sum)
+        }
+        return most
+    }
+
+    /// The number of requests that have got no decision from an owner or an allowance.
+    var undecided: Int { offered.count - grants.count - limited }
+
     /// Granted tokens as a fraction of what an ideal bucket would have granted.
     package func utilisation(from: Int64 = 0, to: Int64 = .max) -> Double {
         let (granted, ideal) = comparison(from: from, to: to)
@@ -135,4 +166,11 @@ package struct Ledger {
         }
         return longest
     }
+}
+
+extension BucketTerms {
+    /// The tokens that a span of virtual time is worth.
+    func worth(of span: Int64) -> Double { Double(span) / Double(emissionInterval) * Double(unit) }
+
+    func hasSameRate(as other: BucketTerms) -> Bool { emissionInterval == other.emissionInterval && unit == other.unit }
 }

@@ -16,6 +16,8 @@ package struct Marks: Sendable {
         case allowanceLost
         case repeatedReport
         case everybodyDown
+        /// The audit has compared keys with ideal buckets before and after a fault.
+        case audited
         /// A process ended after it had drained, or because it had waited too long for that.
         case cleanStop, lateStop
         /// A machine started with a wall clock that was far ahead.

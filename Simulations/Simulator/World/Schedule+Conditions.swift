@@ -32,6 +32,8 @@ extension Schedule {
         package var slotsPerSecond = 0
         /// How often a node is asked for a linearizable read, per second, until the faults end.
         package var readsPerSecond = 0
+        /// Whether the run has probes, and ends with the audit of the second promise.
+        package var isAudited = false
         /// Nodes that stay dead when the others have healed; never a majority.
         package var lost: [Int] = []
         /// Machines whose wall clocks leap ahead at each reboot; never a majority.

@@ -25,6 +25,9 @@ package struct Schedule: Codable, Equatable, Sendable {
         self.workload = workload
     }
 
+    /// The second promise is only for runs that the first one covers.
+    var hasAudit: Bool { conditions.isAudited && label == nil }
+
     /// Why the promise does not cover this schedule; nil if it does.
     package var label: String? {
         if conditions.drift > conditions.rho / 2 { return "clocks beyond rho / 2" }

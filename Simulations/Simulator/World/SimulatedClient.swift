@@ -32,7 +32,6 @@ package final class SimulatedClient {
 
     fileprivate struct Asked {
         var id: BucketID
-        var version: UInt64
         var key: String
         var question: Question
         var cost: Int64
@@ -205,7 +204,7 @@ extension SimulatedCluster {
     func carryOutForClients(of node: Int, _ there: SimulatedNode.Process) {
         for admission in there.outputs.clientAdmissions {
             trace.fold(UInt64(bitPattern: admission.time))
-            guard let book = books.place(of: admission.id) else { continue }
+            guard let book = books.openPlace(ofDecided: admission.id) else { continue }
             let number = books.nextAdmission()
             books.ledgers[book].spentByOwner(admission.time, at: time, number: number)
             if trace.keeps { decisionTimes.decided(admission.id, span: admission.time, resetAfter: nil, at: time) }
@@ -254,6 +253,7 @@ extension SimulatedCluster {
         for message in outputs.messages {
             guard let connection = process.connection else { continue }
             clients[i].messagesSent += 1
+            if case .report(let report) = message { for invariant in ofMessages { invariant.clientReported(report) } }
             deliver(to: connection.node, of: process, i) { runtime, now in
                 do throws(PeerViolation) { try runtime.receive(message, from: connection.id, now: now) } catch {
                     self.failures.append("node \(connection.node + 1) refused a message of client \(i): \(error)")
@@ -274,9 +274,11 @@ extension SimulatedCluster {
     ) -> Bool {
         let (name, bytes) = (Array(rule.utf8), Array(key.utf8))
         guard let process = clients[i].process, clients[i].pausedUntil <= time,
-            let bucket = process.directory?.bucket(rule: name.span.bytes, key: bytes.span.bytes)?.with(priority)
+            let directory = process.directory,
+            let bucket = directory.bucket(rule: name.span.bytes, key: bytes.span.bytes)?.with(priority)
         else { return false }
-        let book = books.openPlace(of: bucket)
+        let book = books.openPlace(of: bucket, key: key, in: directory)
+        let wait = min(wait, bucket.maximumWait)
         books.ledgers[book].offer(cost: cost, wait: wait, at: time)
         let now = clients[i].clock.reading(at: time)
         if let decision = process.store.decide(bucket, cost: cost, drift: parameters.drift, now: now) {
@@ -292,7 +294,7 @@ extension SimulatedCluster {
                 invariant.holderAdmitted(bucket, bucket.time(of: cost)!, by: nodes.count + i, self)
             }
             trace.note(
-                "admit", at: time, [("key", .text(key)), ("cost", .int(cost)), ("client", .int(Int64(i)))],
+                admission(of: key), at: time, [("key", .text(key)), ("cost", .int(cost)), ("client", .int(Int64(i)))],
                 details: [("at", .int(time)), ("version", .int(Int64(bucket.ruleVersion)))])
             return true
         }
@@ -301,7 +303,7 @@ extension SimulatedCluster {
         let number = nextConnection
         let question = Question(of: cost, from: bucket)
         process.asked[number] = SimulatedClient.Asked(
-            id: bucket.id, version: bucket.ruleVersion, key: key, question: question, cost: cost, priority: priority)
+            id: bucket.id, key: key, question: question, cost: cost, priority: priority)
         let pending = question.request(for: cost, from: bucket, key: bytes, maximumWait: wait, number: number)
         process.runtime.submit([pending], sink: 0, now: now)
         finishClient(i, process)
@@ -328,9 +330,9 @@ extension SimulatedCluster {
         }
         if decision.isAllowed {
             trace.note(
-                "admit", at: time, [("cost", .int(request.cost)), ("client", .int(Int64(i)))],
+                admission(of: request.key), at: time, [("cost", .int(request.cost)), ("client", .int(Int64(i)))],
                 details: [("key", .text(request.key))]
-                    + admissionFields(decision, request.id, version: request.version, cost: request.cost))
+                    + admissionFields(decision, request.id, cost: request.cost))
         }
     }
 

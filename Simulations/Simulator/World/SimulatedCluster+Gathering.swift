@@ -70,7 +70,7 @@ extension SimulatedCluster {
             let permit = Gathering.Permit(bucket: bucket, key: bytes, cost: cost)
             if case .reserve = use { permits.append(permit.forReservation) } else { permits.append(permit) }
         }
-        let places = permits.map { books.openPlace(of: $0.bucket) }
+        let places = zip(permits, demands).map { books.openPlace(of: $0.bucket, key: $1.key, in: caller.directory) }
         let now = clock(of: caller)
         let gathering = Gathering(permits, from: caller.store, drift: parameters.drift, now: now)
         let gatherer = Gatherer(gathering, use, at: caller, places: places)
@@ -124,7 +124,7 @@ extension SimulatedCluster {
             if let span = decided.span { hold(span, of: permit.bucket.id) }
             if trace.keeps {
                 gatherer.details[i] = admissionFields(
-                    decided.decision, permit.bucket.id, version: permit.bucket.ruleVersion, cost: permit.cost,
+                    decided.decision, permit.bucket.id, cost: permit.cost,
                     span: decided.span)
             }
         }
@@ -208,7 +208,7 @@ extension SimulatedCluster {
             request = question.request(for: cost, from: known.bucket, key: known.bytes, maximumWait: 0, number: 0)
             for invariant in ofAdmissions {
                 invariant.tokensComeBack(to: known.bucket.id)
-                invariant.callerGivesBack(request.time!, to: known.bucket.id)
+                invariant.callerGivesBack(request.time!, to: known.bucket.id, self)
             }
         } else {
             let charge = process.store.charge(

@@ -24,6 +24,11 @@ extension SimulatedCluster {
         }
     }
 
+    /// What a range's axis reads at its owner; nil if it has none.
+    func axis(of range: RangeID) -> Int64? {
+        owner(of: range).flatMap { nodes[$0].process!.runtime.axis(of: range, now: nodes[$0].clock(at: time))?.ns }
+    }
+
     /// How many ranges each living node serves.
     package var servedCounts: [Int] { living.map { nodes[$0].process!.vitals.served.nonzeroBitCount } }
 
@@ -65,11 +70,9 @@ extension SimulatedCluster {
                     "seed \(seed): \(id) (\(ledger.terms.unit) per \(ledger.terms.emissionInterval) ns, \(ledger.terms.tolerance) ns) "
                         + "admitted \(Double(excess) / Double(ledger.terms.emissionInterval)) tokens too many")
             }
-            if ledger.heardFromOwners > ledger.spentByOwners {
-                found.append("seed \(seed): \(id): callers heard of more admissions than owners made")
-            }
         }
         return found
+            + books.overstated.map { "seed \(seed): callers of \($0) heard of more admissions than owners made" }
     }
 
     /// A human-readable description of a key's state at each living node.

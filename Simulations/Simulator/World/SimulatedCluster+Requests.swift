@@ -8,7 +8,6 @@ extension SimulatedCluster {
     /// A request that waits for its decision.
     struct Asked {
         var bucket: BucketID
-        var version: UInt64
         var ledger: Int
         var key: String
         var node: Int
@@ -112,12 +111,7 @@ extension SimulatedCluster {
     private func known(
         _ bucket: RequestedBucket, _ key: String, bytes: [UInt8]? = nil, _ directory: RuleDirectory
     ) -> KnownKey {
-        let book = books.openPlace(of: bucket)
-        if books.ledgers[book].key == nil {
-            books.ledgers[book].key = key
-            books.ledgers[book].rule = bucket.ruleIndex < 0 ? nil : directory.ruleName(of: bucket)
-            books.ledgers[book].version = bucket.ruleVersion
-        }
+        let book = books.openPlace(of: bucket, key: key, in: directory)
         return KnownKey(directory: directory, bucket: bucket, ledger: book, key: key, bytes: bytes ?? Array(key.utf8))
     }
 
@@ -125,6 +119,7 @@ extension SimulatedCluster {
         // The process may have died while it was paused.
         guard let process = nodes[i].process else { return }
         let bucket = known.bucket.with(priority)
+        let wait = min(wait, bucket.maximumWait)
         books.ledgers[known.ledger].offer(cost: cost, wait: wait, at: time)
         let now = nodes[i].clock(at: time)
         if let decision = process.store.decide(bucket, cost: cost, drift: parameters.drift, now: now) {
@@ -147,10 +142,10 @@ extension SimulatedCluster {
         }
         let question = Question(of: cost, from: bucket)
         asked[number] = Asked(
-            bucket: bucket.id, version: bucket.ruleVersion, ledger: known.ledger, key: known.key, node: i,
+            bucket: bucket.id, ledger: known.ledger, key: known.key, node: i,
             question: question, cost: cost, priority: priority, incarnation: process.incarnation)
         let pending = question.request(
-            for: cost, from: bucket, key: known.bytes, maximumWait: min(wait, bucket.maximumWait), number: number)
+            for: cost, from: bucket, key: known.bytes, maximumWait: wait, number: number)
         act(i) { runtime, now in runtime.submit([pending], sink: i, now: now) }
     }
 
@@ -175,8 +170,7 @@ extension SimulatedCluster {
             if decision.dueIn > 0 { marks.reach(.delayed) }
             trace.note(
                 admission(of: request.key), at: time, node: i, [key, ("cost", .int(request.cost))],
-                details: admissionFields(decision, request.bucket, version: request.version, cost: request.cost)
-                    + owedFields(request.key, ledger: request.ledger))
+                details: admissionFields(decision, request.bucket, cost: request.cost))
         case .limited: trace.note("refuse", at: time, node: i, [key])
         case .unavailable:
             marks.reach(.denied)
@@ -189,8 +183,9 @@ extension SimulatedCluster {
     static let owedPrefix = "owed-"
 
     /// What the trace calls an admission. Readers add up only those called `admit`.
-    private func admission(of key: String) -> StaticString {
-        key.hasPrefix(SimulatedCluster.owedPrefix) ? "admit-owed" : "admit"
+    func admission(of key: String) -> StaticString {
+        key.hasPrefix(SimulatedCluster.owedPrefix)
+            ? "admit-owed" : key.hasPrefix(Probes.prefix) ? "admit-probe" : "admit"
     }
 
     /// The ledgers of all buckets that were asked for, by identity.

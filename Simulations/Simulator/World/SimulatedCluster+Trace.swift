@@ -17,6 +17,7 @@ extension SimulatedCluster {
             }
         case .tookOver(let ranges):
             marks.reach(.takeover)
+            for range in ranges { takeovers[range.index] += 1 }
             trace.note("takeover", at: time, node: i, [("ranges", .int(Int64(ranges.count)))])
         case .lost(let ranges):
             trace.note("lost", at: time, node: i, [("ranges", .int(Int64(ranges.count)))])
@@ -41,15 +42,26 @@ extension SimulatedCluster {
     }
 
     /// The trace's fields for an admission that a caller hears of now: the time when it was decided or is due, if that
-    /// is known, and the version of the rule.
-    func admissionFields(
-        _ decision: Decision, _ id: BucketID, version: UInt64, cost: Int64, span: HeldSpan? = nil
-    ) -> [(String, Trace.Value)] {
-        let version = ("version", Trace.Value.int(Int64(version)))
-        if decision.isIsolated { return [("at", .int(time)), version, ("isolated", .bool(true))] }
-        let at = books.place(of: id).flatMap { books.ledgers[$0].terms.time(of: cost, for: .critical) }
-            .flatMap { decisionTimes.heard(id, span: $0, resetAfter: decision.resetAfter, end: span?.end) }
-        return (at.map { [("at", .int($0))] } ?? []) + [version]
+    /// is known, and the version of the rule. That may be a later one than the request has named.
+    func admissionFields(_ decision: Decision, _ id: BucketID, cost: Int64, span: HeldSpan? = nil) -> [(
+        String, Trace.Value
+    )] {
+        guard let asked = books.place(of: id) else { return [] }
+        func limit(_ place: Int) -> [(String, Trace.Value)] {
+            [("version", .int(Int64(books.ledgers[place].version)))]
+                + owedFields(books.ledgers[place].key!, ledger: place)
+        }
+        if decision.isIsolated { return [("at", .int(time))] + limit(asked) + [("isolated", .bool(true))] }
+        let later = books.places(ofRecord: books.ledgers[asked].record!)
+            .filter { books.ledgers[$0].version > books.ledgers[asked].version }
+        for place in [asked] + later {
+            guard let time = books.ledgers[place].terms.time(of: cost, for: .critical),
+                let at = decisionTimes.heard(
+                    books.ids[place], span: time, resetAfter: decision.resetAfter, end: span?.end)
+            else { continue }
+            return [("at", .int(at))] + limit(place)
+        }
+        return limit(asked)
     }
 
     /// The identity and the limit of an owed key's bucket; nothing for other keys. The header cannot list these

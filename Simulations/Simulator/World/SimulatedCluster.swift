@@ -109,6 +109,8 @@ package final class SimulatedCluster {
     @exclusivity(unchecked) package internal(set) var slotCallers = SlotCallers()
     var nextIncarnation: UInt64 = 1
     var loads = 0
+    /// How many tenures of each range have begun.
+    var takeovers = [Int](repeating: 0, count: RangeID.count)
     /// When members were last asked to leave.
     var lastRemoval = -Int64.max / 2
     let genesis: Genesis
@@ -304,16 +306,20 @@ package final class SimulatedCluster {
     private func record(_ admission: Owner.Admission, of i: Int, _ process: SimulatedNode.Process) {
         // If a request waits for its turn, it is due after its decision.
         let due = nodes[i].trueTime(of: admission.at - nodes[i].clock(at: time))
+        let book = books.openPlace(ofDecided: admission.id)
         if admission.purpose == .giveBack {
-            if let book = books.place(of: admission.id) {
+            if let book {
                 let number = books.nextAdmission()
                 books.ledgers[book].returned(-admission.time, at: time, number: number)
             }
             trace.fold(UInt64(bitPattern: admission.time))
-            for invariant in ofAdmissions { invariant.ownerTookBack(admission, self) }
+            for invariant in ofAdmissions {
+                invariant.tokensComeBack(to: admission.id)
+                invariant.ownerTookBack(admission, self)
+            }
             return
         }
-        if let book = books.place(of: admission.id) {
+        if let book {
             let number = books.nextAdmission()
             books.ledgers[book].spentByOwner(admission.time, at: time + due, number: number)
             if trace.keeps {
@@ -343,6 +349,7 @@ package final class SimulatedCluster {
                 .saved(snapshot, node: i, incarnation: process.incarnation),
                 at: time + draws.within(0...20_000_000, .snapshot, i))
         }
+        if let directory = process.outputs.directory { books.note(directory, at: time) }
         if process.outputs.savesAxes { saveAxes(of: i, process) }
         for id in process.outputs.returnedTo { for invariant in ofAdmissions { invariant.tokensComeBack(to: id) } }
         for loan in process.outputs.lentAllowances {

@@ -1,0 +1,233 @@
+import ClusterState
+import Holders
+import LimiterCore
+import NodeRuntime
+
+/// The second promise: nobody within the limit is refused (docs/internals/proof.md).
+///
+/// The audit looks at keys as a caller does, with a request that costs nothing. It compares the time until a bucket is
+/// full with that of an ideal bucket which has made the same admissions. The difference is the key's *loss*.
+///
+/// It has three parts, after the run has healed and its load has ended:
+/// 1. The losses from the run's faults, however those overlapped, are within the sum of what each may cost.
+/// 2. Without a fault, busy keys have lost nothing three seconds after their last request.
+/// 3. One more fault, alone, costs new, quiet and busy keys no more than the promise says.
+///
+/// A loss below zero means that usage was forgotten, which is always a violation.
+final class Audit {
+    /// What a fault may cost a quiet key, in nanoseconds of its refill.
+    private static let faultCost: Double = 6e9
+    private static let second: Int64 = 1_000_000_000
+
+    private let schedule: Schedule
+    private let cluster: SimulatedCluster
+    private let probes: Probes
+    private var violations: [Invariant.Violation] = []
+    /// When the run's faults began, and the axes and the numbers of tenures at that time.
+    private let start: (time: Int64, axes: [Int64?], takeovers: [Int])
+
+    /// Starts the probes that are used during the run's faults. The cluster must be formed.
+    init(_ schedule: Schedule, _ cluster: SimulatedCluster) {
+        self.schedule = schedule
+        self.cluster = cluster
+        probes = Probes(cluster: cluster)
+        start = (cluster.time, RangeID.all.map(cluster.axis), cluster.takeovers)
+        // Slow keys stay, and would take the last places of a small budget from the workload.
+        guard cluster.options.keyMemory == nil else { return }
+        probes.use(Probes.keys("early"), times: 2, during: schedule.faultTime)
+        let tide = cluster.draws.within(0...max(0, schedule.faultTime - Audit.second), .probes)
+        cluster.after(tide) { [probes] _ in probes.use(Probes.keys("tide"), times: 40, during: Audit.second) }
+        probes.useWithChangingLimits(Audit.changingKey, times: 20, during: schedule.faultTime)
+    }
+
+    private static let changingKey = "\(Probes.prefix)changing"
+
+    /// Runs the cluster through the audit, and returns the violations.
+    func run() -> [Invariant.Violation] {
+        cluster.trace.note("phase", at: cluster.time, [("what", .text("audit"))])
+        cluster.keepsDecisions = true
+        judgeRun()
+        let calm = cluster.time
+        let (quiet, busy) = (Probes.keys("once") + Probes.keys("rested"), Probes.keys("busy"))
+        probes.use(Probes.keys("once"), times: 1, during: Audit.second)
+        probes.use(Probes.keys("rested"), times: cluster.draws.within(10...150, .probes), during: Audit.second)
+        cluster.run(for: 4 * Audit.second)
+        let rested = judge(quiet, "without a fault", since: calm) { Audit.expiring($1) }
+        cluster.run(until: calm + 5 * Audit.second)
+        let began = cluster.time
+        probes.use(busy, times: cluster.draws.within(10...150, .probes), during: 3 * Audit.second / 2)
+        probes.useWithChangingLimits(Audit.changingKey, times: 6, during: 3 * Audit.second / 2)
+        cluster.run(for: 3 * Audit.second / 2)
+        let fault = drawFault()
+        let cost = suffer(fault)
+        judge(quiet + Probes.keys("new"), "after \(fault.text)", since: calm) { key, _ in cost + rested[key, default: 0]
+        }
+        cluster.run(for: 3 * Audit.second)
+        let isClean = fault.kind == .stop || fault.kind == .stopEverybody
+        judge(busy, "after \(fault.text)", since: calm) { _, ledger in
+            let traffic = isClean || ledger.terms.isExact ? 0 : ledger.busiest(2 * Audit.second, since: began)
+            return cost + traffic + Audit.expiring(ledger)
+        }
+        judgeChangingKey()
+        cluster.marks.reach(.audited)
+        return violations
+    }
+
+    // MARK: - The run's own faults
+
+    private func judgeRun() {
+        // Tokens that come back may have expired, and an ideal bucket does not know that.
+        let loads = schedule.conditions.gatheringsPerSecond > 0 ? [] : schedule.workload.loads
+        let keys = loads.flatMap { load in
+            (0..<min(4, load.keys)).map { Probes.Key(rule: load.rule, name: load.key($0)) }
+        }
+        let isCalm = schedule.faults.isEmpty && schedule.profile == Profile.calm.rawValue
+        judge(keys + Probes.keys("early") + Probes.keys("tide"), "in the run", since: start.time) { _, ledger in
+            guard !isCalm, let range = ledger.range else { return Audit.expiring(ledger) }
+            let faults = schedule.faults.count + cluster.takeovers[range.index] - start.takeovers[range.index]
+            let each = Audit.faultCost + Double(cluster.parameters.margin) + ledger.busiest(2 * Audit.second, since: 0)
+            // If faults overlap, the axis may stand still. The last part of the audit judges outages.
+            let moved = (cluster.axis(of: range) ?? 0) - (start.axes[range.index] ?? 0)
+            return Double(faults) * each + Double(max(0, cluster.time - start.time - moved)) + Audit.expiring(ledger)
+        }
+    }
+
+    // MARK: - One fault
+
+    private func drawFault() -> Fault {
+        var kinds: [Fault.Kind] = [
+            .stop, .stopEverybody, .crash, .crash, .crashEverybody, .crashEverybody, .pause, .isolate,
+        ]
+        if !cluster.clients.isEmpty { kinds += [.clientCrash, .clientPause] }
+        let kind = kinds[cluster.draws.below(kinds.count, .probes)]
+        let node = cluster.living[cluster.draws.below(cluster.living.count, .probes)]
+        // An outage must last longer than a fault may cost, or nobody would notice if it earned nothing.
+        let isOutage = kind == .stopEverybody || kind == .crashEverybody
+        let duration = cluster.draws.within(Audit.second / 10...(isOutage ? 30 : 3) * Audit.second, .probes)
+        let amount = cluster.draws.within(0...(kind == .stop || kind == .stopEverybody ? 1 : 3), .probes)
+        return Fault(at: 0, kind: kind, target: .node(node), duration: duration, amount: amount)
+    }
+
+    /// Runs until the fault is over and all ranges are served. Returns what it may cost a quiet key.
+    private func suffer(_ fault: Fault) -> Double {
+        let (living, starts) = (cluster.living, cluster.nodes.map(\.starts))
+        cluster.inject(fault)
+        let stopping =
+            fault.kind == .stopEverybody
+            ? living : fault.kind == .stop ? living.filter { .node($0) == fault.target } : []
+        if stopping.isEmpty, fault.kind != .crashEverybody { cluster.run(for: fault.duration) }
+        let isOver = cluster.run(atMost: fault.duration + 10 * Audit.second + cluster.parameters.margin) { cluster in
+            cluster.living == living && stopping.allSatisfy { cluster.nodes[$0].starts > starts[$0] }
+                && cluster.isServedOnce
+        }
+        if !isOver { violated("ranges are not served after \(fault.text): \(cluster.servedCounts)") }
+        guard !stopping.isEmpty else { return Audit.faultCost }
+        return fault.amount == 1 ? Double(SavedAxes.wallTolerance) : 0
+    }
+
+    // MARK: - Losses
+
+    /// What may expire unused, because allowances that end soon are not returned.
+    private static func expiring(_ ledger: Ledger) -> Double {
+        ledger.terms.emissionInterval <= Loans.longLife && ledger.admitted.count > 2 ? Double(Loans.longLife) : 0
+    }
+
+    /// What clocks and delays may add to a loss since `time`: drift, the margin, and the age of a new owner's stamp.
+    private func blur(since time: Int64) -> Double {
+        let drift = 2 * Double(cluster.parameters.rho) / 1e9 * Double(cluster.time - time)
+        return drift
+            + Double(cluster.parameters.margin + Audit.second / 10 + 10 * cluster.options.timeToSync.upperBound)
+    }
+
+    /// Checks that each key has lost at most what is `allowed`, besides its requests in flight. Returns the losses.
+    @discardableResult
+    private func judge(
+        _ keys: [Probes.Key], _ when: String, since time: Int64, allowed: (Probes.Key, Ledger) -> Double
+    ) -> [Probes.Key: Double] {
+        var losses: [Probes.Key: Double] = [:]
+        let looks = look(at: keys.count) { cluster.known($1, rule: keys[$0].rule, key: keys[$0].name) }
+        for (key, look) in zip(keys, looks) {
+            guard let look else {
+                violated("nobody answers a look at \(key.name) \(when)")
+                continue
+            }
+            let ledger = cluster.books.ledgers[look.ledger]
+            // ``CarriedTokens`` judges the keys whose rules have changed.
+            guard cluster.books.versions(of: ledger).count == 1 else { continue }
+            let loss = Double(look.lead - ledger.idealLead(at: look.asked))
+            let largest = ledger.offered.reduce(0) { max($0, $1.cost) }
+            let inFlight = Double(look.undecided) * Double(largest) / ledger.terms.worth(of: 1)
+            let most = allowed(key, ledger) + inFlight + blur(since: time)
+            if loss > most { violated("\(key.name) has lost \(loss / 1e9) s \(when), and may lose \(most / 1e9) s") }
+            let drift = Double(cluster.parameters.rho) / 1e9 * Double(cluster.time - start.time) + 1_000
+            let gain = Double(ledger.idealLead(at: look.answered) - look.lead)
+            if gain > drift { violated("\(gain / 1e9) s of the usage of \(key.name) are forgotten \(when)") }
+            losses[key] = max(0, loss)
+        }
+        return losses
+    }
+
+    /// Whatever limits the callers of a key have brought, it has used what they were granted, and no more than they
+    /// asked for.
+    private func judgeChangingKey() {
+        let limit = Probes.callersLimits[0]
+        guard let look = look(at: 1, { cluster.known($1, limit: limit, key: Audit.changingKey) })[0] else {
+            return violated("nobody answers a look at \(Audit.changingKey)")
+        }
+        let ledger = cluster.books.ledgers[look.ledger]
+        let ledgers = cluster.books.places(ofRecord: ledger.record!).map { cluster.books.ledgers[$0] }
+        let granted = ledgers.reduce(0) { $0 + $1.grants.reduce(0) { $0 + $1.cost } }
+        let asked = ledgers.reduce(0) { $0 + $1.offered.reduce(0) { $0 + $1.cost } }
+        let used = ledger.terms.worth(of: look.lead).rounded()
+        guard used < Double(granted) || used > Double(asked) else { return }
+        violated("\(Audit.changingKey) has used \(used) tokens, after \(granted) of \(asked) were granted")
+    }
+
+    // MARK: - Looks
+
+    private struct Look {
+        var ledger: Int
+        /// The key's requests that had no decision before the first look.
+        var undecided: Int
+        /// How long the bucket needs to fill, at some moment between the two times.
+        var lead: Int64 = 0
+        var asked: Int64
+        var answered: Int64 = 0
+    }
+
+    /// Looks at `count` keys at random nodes, again and again for up to ten seconds. `find` returns a key at a node.
+    private func look(at count: Int, _ find: (_ key: Int, _ node: Int) -> SimulatedCluster.KnownKey?) -> [Look?] {
+        var looks = [Look?](repeating: nil, count: count)
+        var pending: [Int: (number: UInt64, look: Look)] = [:]
+        let end = cluster.time + 10 * Audit.second
+        while cluster.time < end, looks.contains(where: { $0 == nil }) {
+            for key in looks.indices where looks[key] == nil && pending[key] == nil {
+                let node = cluster.draws.below(cluster.nodes.count, .probes)
+                guard let known = find(key, node) else { continue }
+                let undecided = cluster.books.ledgers[known.ledger].undecided - failedLooks[known.ledger, default: 0]
+                let look = Look(ledger: known.ledger, undecided: undecided, asked: cluster.time)
+                pending[key] = cluster.request(node, known, cost: 0).map { ($0, look) }
+            }
+            cluster.run(for: 10_000_000)
+            let decisions = cluster.takeDecisions()
+            for (key, var asking) in pending {
+                guard let decision = decisions[asking.number] else { continue }
+                pending[key] = nil
+                guard decision.outcome != .unavailable, !decision.isIsolated else {
+                    failedLooks[asking.look.ledger, default: 0] += 1
+                    continue
+                }
+                (asking.look.lead, asking.look.answered) = (decision.resetAfter, cluster.time)
+                looks[key] = asking.look
+            }
+        }
+        return looks
+    }
+
+    /// The looks that got no decision, by ledger. They are not requests in flight.
+    private var failedLooks: [Int: Int] = [:]
+
+    private func violated(_ what: String) {
+        violations.append(Invariant.Violation(time: cluster.time, invariant: "Audit", what: what))
+    }
+}

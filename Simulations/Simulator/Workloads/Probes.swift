@@ -1,0 +1,71 @@
+import LimiterCore
+
+/// The keys by which the ``Audit`` measures the second promise, and their traffic.
+struct Probes {
+    /// The prefix of their rules and keys.
+    static let prefix = "probe-"
+
+    private static let second: Int64 = 1_000_000_000
+    private static let day = 86_400 * second
+
+    /// Limits from a second to a month. A token takes less than the slack in some, and more in others.
+    static let rules: [Workload.RuleTerms] = [
+        .init("probe-second", 100, burst: 100),
+        .init("probe-minute", 600, per: 60 * second, burst: 600),
+        .init("probe-hour", 3_600, per: 3_600 * second, burst: 3_600),
+        .init("probe-exact", 3_600, per: 3_600 * second, burst: 3_600, isExact: true),
+        .init("probe-day", 500_000, per: day, burst: 500_000),
+        .init("probe-once", 1, per: day, burst: 1),
+        .init("probe-month", 10_000, per: 30 * day, burst: 10_000),
+    ]
+
+    /// The limits that callers bring for one key. No token comes back during a run, and none has slack.
+    static let callersLimits: [Limit] = [(1, 1_000), (4, 3_000), (9, 2_000)].compactMap {
+        try? Limit(tokens: $0, per: 30 * day, burst: $1)
+    }
+
+    /// A key under a rule.
+    struct Key: Hashable {
+        var rule: String
+        var name: String
+    }
+
+    let cluster: SimulatedCluster
+
+    /// One key of this name for each rule.
+    static func keys(_ name: String) -> [Key] { rules.map { Key(rule: $0.name, name: "\($0.name)-\(name)") } }
+
+    private func within(_ range: ClosedRange<Int64>) -> Int64 { cluster.draws.within(range, .probes) }
+
+    /// Asks for each key `count` times, at random nodes and embedded clients, in the next `duration` nanoseconds.
+    func use(_ keys: [Key], times count: Int64, during duration: Int64) {
+        // Few callers share a key, so that each gets allowances.
+        let (nodes, clients) = (cluster.nodes.count, min(2, cluster.clients.count))
+        for key in keys {
+            for _ in 0..<count {
+                let caller = Int(within(0...Int64(nodes + clients - 1)))
+                cluster.after(within(0...duration)) { cluster in
+                    guard caller >= nodes else {
+                        _ = cluster.request(caller, rule: key.rule, key: key.name)
+                        return
+                    }
+                    cluster.clientRequest(caller - nodes, rule: key.rule, key: key.name)
+                }
+            }
+        }
+    }
+
+    /// Asks for a key `count` times in the next `duration` nanoseconds, with any of ``callersLimits``.
+    func useWithChangingLimits(_ key: String, times count: Int, during duration: Int64) {
+        for _ in 0..<count {
+            let node = Int(within(0...Int64(cluster.nodes.count - 1)))
+            let limit = Probes.callersLimits[Int(within(0...Int64(Probes.callersLimits.count - 1)))]
+            cluster.after(within(0...duration)) { cluster in
+                guard let known = cluster.known(node, limit: limit, key: key) else { return }
+                // When a rate is in force again, so is its virtual time.
+                for invariant in cluster.ofAdmissions { invariant.tokensComeBack(to: known.bucket.id) }
+                cluster.request(node, known, cost: 1)
+            }
+        }
+    }
+}
