@@ -22,7 +22,7 @@ extension SystemTests {
         ) throws {
             let folder = try TemporaryFolder()
             let token = try TokenTests.newToken("prometheus", "read", "decide", "rules:")
-            let arguments = ["--tokens", try folder.write("tokens", token.line)]
+            let arguments = ["--tokens", try folder.write("tokens", token.line), "--key-memory", "8MiB"]
             var failure: (any Error)?
             try ClusterHarness.run(
                 nodes: 3, with: arguments,
@@ -142,6 +142,10 @@ extension SystemTests {
                     while connections.count < 165 { connections.append(try Socket(port: cluster.nodes[0].respPort)) }
                 }
                 connections = []
+                try wait(for: ["MillraceKeyBudgetNearlyUsed", "MillraceNoRoomForKeys"]) {
+                    asked += 1
+                    _ = try client.ask(all: numberedKeys("flood-\(asked)", 500).map { Throttle.oncePerDay.command($0) })
+                }
 
                 // The first node remains alone.
                 cluster.kill(cluster.nodes[1])

@@ -52,7 +52,7 @@ extension SystemTests {
         func looksAfterFailover() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
                 let key = try #require(try cluster.keys("slow")[1])
-                // Both buckets have 5 tokens. One regains a token every hour, and the other every 10 s.
+                // The key has 5 tokens under both limits. It regains one every hour, and later one every 10 s.
                 let (hourly, quick) = (["4", "1", "3600"], ["4", "1", "10"])
                 let client = try cluster.nodes[1].client()
                 for limit in [hourly, quick] {

@@ -95,6 +95,28 @@ tests:
               runbook: runbook.md#millracebudgetnearlyused
   - interval: 15s
     input_series:
+      - {series: 'millrace_key_budget_used_ratio{instance="a"}', values: '0.8x20'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: MillraceKeyBudgetNearlyUsed
+        exp_alerts:
+          - exp_labels: {instance: a, severity: warning}
+            exp_annotations:
+              summary: "a key range of a uses 80% of its room for keys"
+              runbook: runbook.md#millracekeybudgetnearlyused
+  - interval: 15s
+    input_series:
+      - {series: 'millrace_owner_no_room_total{instance="a"}', values: '0 0 1x20'}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: MillraceNoRoomForKeys
+        exp_alerts:
+          - exp_labels: {instance: a, severity: critical}
+            exp_annotations:
+              summary: "a refuses new keys for lack of room"
+              runbook: runbook.md#millracenoroomforkeys
+  - interval: 15s
+    input_series:
       - {series: 'millrace_clock_bracket_seconds{instance="a"}', values: '0.2x40'}
     alert_rule_test:
       - eval_time: 6m
@@ -140,6 +162,8 @@ tests:
       - {series: 'millrace_miss_duration_seconds_bucket{instance="a", le="+Inf"}', values: '0+10x100'}
       - {series: 'millrace_log_last_sync_seconds{instance="a"}', values: '0.002x100'}
       - {series: 'millrace_budget_used_ratio{instance="a", budget="memory"}', values: '0.1x100'}
+      - {series: 'millrace_key_budget_used_ratio{instance="a"}', values: '0.5x100'}
+      - {series: 'millrace_owner_no_room_total{instance="a"}', values: '3x100'}
       - {series: 'millrace_clock_bracket_seconds{instance="a"}', values: '0.001x100'}
       - {series: 'millrace_peer_violations_total{instance="a"}', values: '0x100'}
     alert_rule_test:
@@ -151,6 +175,8 @@ tests:
       - {eval_time: 22m, alertname: MillraceSlowDecisions, exp_alerts: []}
       - {eval_time: 22m, alertname: MillraceSlowDisk, exp_alerts: []}
       - {eval_time: 22m, alertname: MillraceBudgetNearlyUsed, exp_alerts: []}
+      - {eval_time: 22m, alertname: MillraceKeyBudgetNearlyUsed, exp_alerts: []}
+      - {eval_time: 22m, alertname: MillraceNoRoomForKeys, exp_alerts: []}
       - {eval_time: 22m, alertname: MillraceWideClocks, exp_alerts: []}
       - {eval_time: 22m, alertname: MillracePeerViolations, exp_alerts: []}
       - {eval_time: 22m, alertname: MillraceRuleRefusesMost, exp_alerts: []}

@@ -61,6 +61,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its {{ $labels.budget }}"
           runbook: runbook.md#millracebudgetnearlyused
+      - alert: MillraceKeyBudgetNearlyUsed
+        expr: millrace_key_budget_used_ratio > 0.75
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "a key range of {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its room for keys"
+          runbook: runbook.md#millracekeybudgetnearlyused
+      - alert: MillraceNoRoomForKeys
+        expr: increase(millrace_owner_no_room_total[5m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses new keys for lack of room"
+          runbook: runbook.md#millracenoroomforkeys
       - alert: MillraceWideClocks
         expr: millrace_clock_bracket_seconds > 0.1
         for: 5m

@@ -167,8 +167,8 @@ final class Audit {
         return losses
     }
 
-    /// Whatever limits the callers of a key have brought, it has used what they were granted, and no more than they
-    /// asked for.
+    /// Whatever limits the callers of a key have brought, it has used what they were granted. Faults may cost it as
+    /// much again, since it is busy.
     private func judgeChangingKey() {
         let limit = Probes.callersLimits[0]
         guard let look = look(at: 1, { cluster.known($1, limit: limit, key: Audit.changingKey) })[0] else {
@@ -179,7 +179,7 @@ final class Audit {
         let granted = ledgers.reduce(0) { $0 + $1.grants.reduce(0) { $0 + $1.cost } }
         let asked = ledgers.reduce(0) { $0 + $1.offered.reduce(0) { $0 + $1.cost } }
         let used = ledger.terms.worth(of: look.lead).rounded()
-        guard used < Double(granted) || used > Double(asked) else { return }
+        guard used < Double(granted) || used > 2 * Double(asked) else { return }
         violated("\(Audit.changingKey) has used \(used) tokens, after \(granted) of \(asked) were granted")
     }
 

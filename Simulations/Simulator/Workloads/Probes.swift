@@ -20,8 +20,9 @@ struct Probes {
     ]
 
     /// The limits that callers bring for one key. No token comes back during a run, and none has slack.
-    static let callersLimits: [Limit] = [(1, 1_000), (4, 3_000), (9, 2_000)].compactMap {
-        try? Limit(tokens: $0, per: 30 * day, burst: $1)
+    static let callersLimits: [Limit] = [(1, 1_000), (4, 3_000), (9, 2_000)].map {
+        guard let limit = try? Limit(tokens: $0, per: day, burst: $1) else { preconditionFailure("not a limit") }
+        return limit
     }
 
     /// A key under a rule.

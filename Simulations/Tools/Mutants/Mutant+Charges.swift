@@ -1,7 +1,7 @@
 extension Mutant {
     private static let charge = "Sources/Core/LimiterCore/Requests/Charge.swift"
     private static let requests = "Sources/Cluster/Holders/Holder+Requests.swift"
-    private static let buckets = "Sources/Cluster/Owners/Tenure.swift"
+    private static let records = "Sources/Cluster/Owners/Tenure+Records.swift"
     private static let grants = "Sources/Cluster/Owners/Tenure+Granting.swift"
     private static let returns = "Sources/Cluster/Owners/Tenure+Returns.swift"
 
@@ -26,8 +26,8 @@ extension Mutant {
             "charges.takeover-forgives",
             "A new owner starts a bucket with a debt of one second at most.",
             .insert(
-                "if known == nil { bucket.tat = min(bucket.tat, axis + terms.tolerance + 1_000_000_000) }",
-                before: "guard known == nil else { return bucket }", in: buckets)),
+                "if known?.isEstimate == true { bucket.tat = min(bucket.tat, bucket.terms.emptyTat(at: axis) + 1_000_000_000) }",
+                before: "passSlack(of: &bucket, log: log)", in: records)),
         Mutant(
             "charges.confirmed-when-isolated",
             "A node that cannot reach the owner says that the bucket was charged.",

@@ -1,7 +1,6 @@
 extension Mutant {
     private static let anchors = "Sources/Cluster/Owners/Anchors.swift"
     private static let assigner = "Sources/Cluster/Owners/Assigner.swift"
-    private static let bounds = "Sources/Cluster/ClusterState/BoundTable.swift"
     private static let conversations = "Sources/Cluster/Owners/Conversations.swift"
     private static let answers = "Sources/Cluster/Holders/Holder+Answers.swift"
     private static let holderOwners = "Sources/Cluster/Holders/Holder+Owners.swift"
@@ -9,14 +8,13 @@ extension Mutant {
     private static let holderTime = "Sources/Cluster/Holders/Holder+Time.swift"
     private static let owner = "Sources/Cluster/Owners/Owner.swift"
     private static let ownerLog = "Sources/Cluster/Owners/Owner+Log.swift"
-    private static let predecessors = "Sources/Cluster/Owners/Tenure+Predecessors.swift"
+    private static let records = "Sources/Cluster/Owners/Tenure+Records.swift"
     private static let range = "Sources/Cluster/ClusterState/RangeState.swift"
     private static let returned = "Sources/Cluster/Owners/ReturnedSpans.swift"
     private static let tenureReturns = "Sources/Cluster/Owners/Tenure+Returns.swift"
     private static let reports = "Sources/Cluster/Holders/Holder+Reports.swift"
     private static let runtime = "Sources/Cluster/NodeRuntime/NodeRuntime.swift"
     private static let serving = "Sources/Cluster/Owners/Owner+Serving.swift"
-    private static let state = "Sources/Cluster/ClusterState/ReplicatedState.swift"
     private static let image = "Sources/Cluster/ClusterState/StateImage.swift"
     private static let tenure = "Sources/Cluster/Owners/Tenure.swift"
     private static let granting = "Sources/Cluster/Owners/Tenure+Granting.swift"
@@ -37,17 +35,9 @@ extension Mutant {
             "A cover of another epoch counts: a dead owner's cover uses up the new owner's tokens (section 3).",
             .expression("cover.epoch == epoch", becomes: "true", in: range)),
         Mutant(
-            "coordination.bounds-fall",
-            "Bounds are overwritten, and not merged by `max`: an older cover that arrives late lowers them (section 3).",
-            .expression("max(table[at], time.ns)", becomes: "time.ns", in: bounds)),
-        Mutant(
             "coordination.releases-by-first-chunk",
             "A release of several chunks is complete with the first one that arrives (section 3).",
             .expression("partial.received.count == partial.count", becomes: "true", in: range)),
-        Mutant(
-            "coordination.forgetting-bounds-refills",
-            "A full table of bounds forgets one without raising the floor of its class (section 3).",
-            .remove("floors[kind] = max(floors[kind], bound.time)", in: bounds)),
         Mutant(
             "coordination.snapshot-forgets-horizon",
             "Snapshots do not contain the horizon (section 3).",
@@ -60,18 +50,23 @@ extension Mutant {
         Mutant(
             "coordination.takeover-forgets-slack",
             "A new owner does not add the slack to the floor (section 3).",
+            .expression("parameters.slack(of: named.terms)", becomes: "0", in: records),
             .expression(
-                "max(log.bounds.bound(id), log.floor + slack)", becomes: "max(log.bounds.bound(id), log.floor)",
-                in: tenure)),
+                "log.floor + parameters.slack(of: bucket.terms) + parameters.margin",
+                becomes: "log.floor + parameters.margin", in: records)),
         Mutant(
             "coordination.takeover-forgets-bound",
             "A new owner ignores the bounds of earlier tenures (section 3).",
-            .expression(
-                "max(log.bounds.bound(id), log.floor + slack)", becomes: "log.floor + slack", in: tenure)),
+            .insert("return nil", before: "guard !isLegacy, let bound = log.bounds[id]", in: records)),
         Mutant(
             "coordination.takeover-forgets-margin",
             "A new owner adds no margin for the drift of a zombie's clock (section 3).",
-            .expression("handedOut + parameters.margin", becomes: "handedOut", in: tenure)),
+            .expression("parameters.margin", becomes: "0", within: "tat: bound.time + parameters.margin,", in: records),
+            .expression(
+                "parameters.margin", becomes: "0", within: "log.wideFloor + wide) + parameters.margin", in: records),
+            .expression(
+                "log.floor + parameters.slack(of: bucket.terms) + parameters.margin",
+                becomes: "log.floor + parameters.slack(of: bucket.terms)", in: records)),
         Mutant(
             "coordination.ignores-incarnation",
             "A restarted process goes on in the epoch of the process before it (section 3).",
@@ -102,13 +97,7 @@ extension Mutant {
         Mutant(
             "coordination.release-forgets-slack",
             "A release names only the buckets with bounds, and not those that were granted slack (section 3).",
-            .insert(
-                "if !bounds.contains(where: { $0.id == id }) { return }",
-                before: "if record.tat > axis { tats.append(", in: tenure)),
-        Mutant(
-            "coordination.release-forgets-floors",
-            "A release does not hand over the floors of the forgotten buckets (section 3).",
-            .expression("k == count - 1", becomes: "false", in: ownerLog)),
+            .insert("if record.proposed <= axis { return true }", before: "guard record.tat > axis else {", in: tenure)),
     ]
 
     // MARK: - The axis
@@ -189,8 +178,8 @@ extension Mutant {
             "coordination.grants-on-proposed-bound",
             "An owner hands out up to a bound that it has proposed, but not yet applied (section 3).",
             .insert(
-                "return max(bucket.record.proposed, log.bounds.bound(bucket.id))",
-                before: "return max(log.bounds.bound(bucket.id), min(axis, log.horizon) + slack)", in: granting)),
+                "return max(bucket.record.proposed, min(axis, log.horizon) + parameters.slack(of: bucket.terms))",
+                before: "let bound = bucket.record.loweredAt", in: granting)),
         Mutant(
             "coordination.saves-beyond-burst",
             "An idle bucket saves up more than its burst (section 2).",
@@ -206,12 +195,11 @@ extension Mutant {
         Mutant(
             "coordination.lends-without-spending",
             "An allowance does not move the bucket's `tat`, so that the same span is handed out again (section 3).",
-            .remove(
-                "bucket.tat = start + time", in: granting)),
+            .expression("allowance.end", becomes: "start", in: granting)),
         Mutant(
             "coordination.own-keys-are-free",
             "An owner that admits a request without a report does not store the bucket's new `tat` (decision 24).",
-            .remove("tenures[range].update(bucket)", in: "Sources/Cluster/Owners/Owner+OwnKeys.swift")),
+            .remove("tenures[range].update(bucket, axis: axis)", in: "Sources/Cluster/Owners/Owner+OwnKeys.swift")),
         Mutant(
             "coordination.takes-spans-back",
             "An owner takes back spans that a holder may still spend (section 3).",
@@ -219,30 +207,6 @@ extension Mutant {
                 "bucket.tat = bucket.tat - item.want / 2",
                 before: "let before = tenures[range].shownTat(of: bucket, axis: axis)",
                 in: serving)),
-        Mutant(
-            "coordination.forgetting-refills",
-            "A full table of buckets forgets one without raising the floor of its class (section 3).",
-            .remove("floors[id.toleranceClass] = max(floors[id.toleranceClass], tat)", in: tenure)),
-        Mutant(
-            "coordination.start-ignores-floors",
-            "A bucket without a record starts full, whatever the floor of its class says (section 3).",
-            .expression(
-                "floors[id.toleranceClass]", becomes: "AxisTime.never",
-                within: "max(handedOut + parameters.margin, floors[id.toleranceClass])", in: tenure)),
-        Mutant(
-            "coordination.forgets-predecessors",
-            "A new version of a rule starts with full buckets (section 2).",
-            .insert("return", before: "guard bucket.record.carriedOver == .never", in: predecessors)),
-        Mutant(
-            "coordination.forgets-older-versions",
-            "A new version of a rule takes over only what was used under the last three (section 7).",
-            .expression(
-                "versions[(at + 1)...]", becomes: "versions[(at + 1)...].prefix(3)",
-                in: "Sources/Core/LimiterCore/Rules/RuleDirectory+Predecessors.swift")),
-        Mutant(
-            "coordination.forgets-deleted-rules",
-            "A rule that is deleted and added again starts with full buckets (section 7).",
-            .expression("deleted.take(rule.name)", becomes: "nil", in: state)),
     ]
 
     // MARK: - Taking back
@@ -323,8 +287,8 @@ extension Mutant {
             "coordination.reserves-past-empty",
             "A bound covers a tenth of the burst, even past the point where its bucket is empty (section 3).",
             .expression(
-                "min(terms.tolerance / 10, terms.emptyTat(at: axis) + soon - end)", becomes: "terms.tolerance / 10",
-                in: granting)),
+                "terms.emptyTat(at: axis) + soon - end", becomes: "terms.tolerance",
+                in: "Sources/Cluster/Owners/Tenure+Bounds.swift")),
         Mutant(
             "coordination.never-proposes-again",
             "A cover that was lost with its leader is never proposed again (section 3).",

@@ -38,7 +38,9 @@ enum Hunt {
             ? [.raft, .elections, .disk, .elections, .raft, .elections, .all]
             : [.all, .takeovers, .split, .disk, .takeovers, .all, .clock, .takeovers, .lossy, .raft]
         let profile = profiles[Int((number - 1) % UInt64(profiles.count))]
-        return profile.schedule(seed: number, seconds: profile == .elections || profile == .takeovers ? 12 : 6)
+        var schedule = profile.schedule(seed: number, seconds: profile == .elections || profile == .takeovers ? 12 : 6)
+        if bug.hasPrefix("keys.") { schedule.conditions.isAudited = true }
+        return schedule
     }
 }
 

@@ -5,7 +5,8 @@ extension MillraceClient {
     public enum ChargeResult: Sendable {
         /// The bucket was charged. If it is in debt, it refuses requests for this long.
         case charged(debt: Duration)
-        /// Nothing was charged: the bucket's debt would be too large, or the cluster could not be asked.
+        /// Nothing was charged: the bucket's debt would be too large, there is no room for a new key, or the cluster
+        /// could not be asked.
         case refused(Decision)
     }
 

@@ -12,7 +12,7 @@ extension MillraceClient {
         public enum Outcome: Sendable, Equatable {
             /// The tokens were spent, so the request may proceed.
             case allowed
-            /// The bucket does not hold enough tokens now.
+            /// The bucket does not hold enough tokens now, or there is no room for a new key.
             case limited
             /// The cluster did not decide in time, so nobody knows whether the request is over its limit. The caller
             /// has to choose.
@@ -75,10 +75,14 @@ extension MillraceClient {
         public var isIsolated: Bool { core.isIsolated || outcome == .unavailable(.isolated) }
         /// Whether the request was over the limit and passed only because the rule has `shadow: true`.
         public var isShadowed: Bool { core.isShadowed }
+        /// Whether the key was refused because it is new, and its limit has used up its part of the cluster's memory
+        /// for keys. The outcome is then ``Outcome/limited``, unless the rule has `shadow: true`.
+        public var hasNoRoom: Bool { core.hasNoRoom }
 
         public var description: String {
             switch outcome {
             case .allowed: "allowed by '\(rule)', \(remaining) of \(limit) left"
+            case .limited where hasNoRoom: "'\(rule)' has no room for new keys, retry after \(retryAfter ?? .zero)"
             case .limited: "limited by '\(rule)', retry after \(retryAfter ?? .zero)"
             case .unavailable(let reason): "'\(rule)' could not be checked: \(reason)"
             }

@@ -3,7 +3,7 @@ public import LimiterCore
 /// The limit under which a key's usage is written down. It says what a nanosecond of the key's virtual time is worth,
 /// and whose part of the memory the key takes (design, section 2).
 public struct LimitTag: Hashable, Sendable, BitwiseCopyable {
-    /// ``KeyIdentity/rule``, or the tolerance if the caller supplied the limit.
+    /// ``KeyIdentity/rule`` with its highest bit set, or the tolerance if the caller supplied the limit.
     public var limit: UInt64
     public var emissionInterval: Int64
     public var unit: Int64
@@ -20,9 +20,16 @@ public struct LimitTag: Hashable, Sendable, BitwiseCopyable {
     /// The tag of a key of this rule. `rule` is 0 if the caller supplied the terms.
     public init(rule: UInt64, terms: BucketTerms) {
         self.init(
-            limit: rule == 0 ? UInt64(terms.tolerance) : rule, emissionInterval: terms.emissionInterval,
+            limit: rule == 0 ? UInt64(terms.tolerance) : LimitTag.limit(ofRule: rule),
+            emissionInterval: terms.emissionInterval,
             unit: terms.unit)
     }
+
+    /// The ``limit`` of all keys of a rule.
+    public static func limit(ofRule rule: UInt64) -> UInt64 { rule | 1 << 63 }
+
+    /// Whether the caller supplied the limit.
+    public var isOfCaller: Bool { limit != 0 && limit >> 63 == 0 }
 
     /// Whether virtual time is worth the same under both.
     public func hasSameRate(as other: LimitTag) -> Bool {
@@ -50,6 +57,9 @@ package struct LimitTags: Sendable {
     private var free: [UInt32] = []
     /// Most keys have the same tag as the one before, and need no look-up.
     private var last: UInt32 = 0
+
+    /// The number of keys whose callers supplied the limit.
+    package private(set) var keysOfCallers = 0
 
     package init() {}
 
@@ -79,12 +89,14 @@ package struct LimitTags: Sendable {
             indexes[tag] = last
         }
         entries[Int(last)].keys += 1
+        if tag.isOfCaller { keysOfCallers += 1 }
         return last
     }
 
     /// Counts a key less.
     package mutating func remove(_ index: UInt32) {
         entries[Int(index)].keys -= 1
+        if self[index].isOfCaller { keysOfCallers -= 1 }
         guard entries[Int(index)].keys == 0 else { return }
         indexes[self[index]] = nil
         free.append(index)

@@ -12,7 +12,9 @@ package struct Loans {
     }
 
     /// How long a holder keeps what is left after the last allowance, in nanoseconds.
-    package static let keepingTime: Int64 = 1_000_000_000
+    static let keepingTime: Int64 = 500_000_000
+    /// By when it is back with its owner, even if a node has lent it on to a client at the last moment.
+    package static let returningTime: Int64 = 2 * (keepingTime + 2 * lookInterval)
     /// An allowance that ends further than this ahead of the axis is *long*: it would not expire soon enough.
     package static let longLife: Int64 = 2_000_000_000
     /// How often it looks for loans that are due, in nanoseconds.

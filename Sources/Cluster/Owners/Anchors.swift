@@ -34,6 +34,9 @@ struct Anchors {
         changes += 1
     }
 
+    /// A range was given back. Its anchor counts for that epoch too, even if it was never covered.
+    mutating func released() { changes += 1 }
+
     /// Records the epoch and stamp from an adopted snapshot.
     mutating func restored(_ range: RangeID, epoch: UInt64, stamp: AxisTime, clock: ClockTime) {
         if let known = anchors[range.index], known.epoch == epoch, known.stamp == stamp { return }

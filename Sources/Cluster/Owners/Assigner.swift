@@ -53,6 +53,9 @@ public struct Assigner: Sendable {
     /// The nodes whose processes have just ended, and how many more ticks to remember that. After that, their silence
     /// marks them as dead.
     private var ended: [(node: NodeID, ticks: UInt64)] = []
+    /// Whether the nodes that are about to stop will leave no majority behind. Then the others could not give their
+    /// ranges back later, so they do it now.
+    private var isClosing = false
     private var settledSince: UInt64 = 0
     private var lastHandOver: UInt64 = 0
     private var soleOwner: SoleOwner
@@ -127,6 +130,8 @@ public struct Assigner: Sendable {
             members[voter] = Member(status: nil, lastHeard: tick, caughtUpAt: tick)
         }
         noteLeaving(wanted: state.members)
+        let stopping = voters.count { members[$0]?.drainsSince != nil && isAlive($0) }
+        isClosing = stopping > 0 && voters.count(where: isAlive) - stopping <= voters.count / 2
         commits.append((tick, commit))
         while commits.count > 1, commits[1].tick + detection / 2 <= tick { commits.removeFirst() }
         guard state.genesis != nil else { return Plan() }
@@ -182,7 +187,7 @@ public struct Assigner: Sendable {
 
     private func isEligible(_ node: NodeID) -> Bool {
         guard let status = members[node]?.status else { return false }
-        return isAlive(node) && !status.isDraining && !status.isMeasuring && !leaving.contains(node)
+        return !isClosing && isAlive(node) && !status.isDraining && !status.isMeasuring && !leaving.contains(node)
     }
 
     /// Whether a node has had no recent outage. A node that keeps dropping out would pause its keys each time.
@@ -220,10 +225,12 @@ public struct Assigner: Sendable {
         return plan
     }
 
-    /// Whether the log is about to learn how long an outage lasted, which takes a majority.
+    /// Whether the log is about to learn how long an outage lasted. That may take every node that is alive.
     private var awaitsOutage: Bool {
-        voters.contains { members[$0]?.status?.isMeasuring == true && isAlive($0) }
-            && voters.count { members[$0]?.status?.isMeasuring == false } <= voters.count / 2
+        guard members.entries.contains(where: { $0.value.status?.isMeasuring == true && isAlive($0.key) }) else {
+            return false
+        }
+        return !members.entries.contains { $0.value.status?.served ?? 0 != 0 && isAlive($0.key) }
     }
 
     private mutating func followMisses() {
@@ -312,7 +319,9 @@ public struct Assigner: Sendable {
     private func askDraining(state: borrowing ReplicatedState, into plan: inout Plan) {
         for member in members.entries {
             let node = member.key
-            guard let status = member.value.status, status.isDraining || leaving.contains(node) else { continue }
+            guard let status = member.value.status, isClosing || status.isDraining || leaving.contains(node) else {
+                continue
+            }
             for range in RangeMask(status.served) where state.owner(of: range)?.node == node {
                 plan.handOvers.append((node, range, state.epoch(of: range)))
             }
@@ -324,11 +333,13 @@ public struct Assigner: Sendable {
     private func stoppable(state: borrowing ReplicatedState) -> [Tenant] {
         let draining = members.entries.filter { $0.value.drainsSince != nil && isAlive($0.key) }
         guard !draining.isEmpty else { return [] }
-        let tenants = draining.map { Tenant(node: $0.key, incarnation: $0.value.status!.incarnation) }
-        guard draining.allSatisfy({ $0.value.status!.served == 0 && tick >= $0.value.drainsSince! + detection / 4 }),
-            !RangeID.all.contains(where: { state.owner(of: $0).map(tenants.contains) ?? false })
-        else { return [] }
-        return tenants
+        guard draining.allSatisfy({ tick >= $0.value.drainsSince! + detection / 4 }) else { return [] }
+        for member in isClosing ? members.entries.filter({ isAlive($0.key) }) : draining {
+            guard let status = member.value.status, status.served == 0 else { return [] }
+            let tenant = Tenant(node: member.key, incarnation: status.incarnation)
+            if RangeID.all.contains(where: { state.owner(of: $0) == tenant }) { return [] }
+        }
+        return draining.map { Tenant(node: $0.key, incarnation: $0.value.status!.incarnation) }
     }
 
     /// When all ranges have been served for a while, asks for a few of those that another node should have.

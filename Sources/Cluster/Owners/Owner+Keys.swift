@@ -23,12 +23,13 @@ extension Owner {
 
     /// Opens a bucket; nil if its holder has not named the key.
     mutating func open(
-        _ named: NamedBucket, in range: RangeID, changesRate: Bool, state: borrowing ReplicatedState, axis: AxisTime
+        _ named: NamedBucket, in range: RangeID, to intent: Tenure.Intent, state: borrowing ReplicatedState,
+        axis: AxisTime
     ) -> Tenure.Opening? {
         guard let id = tenures[range].recordID(of: named) else { return nil }
         let proposed = tenures[range].proposedBounds
         let opening = tenures[range].open(
-            named, id: id, changesRate: changesRate, budget: state.maximumKeys / RangeID.count, log: state[range],
+            named, id: id, to: intent, budget: state.maximumKeys / RangeID.count, log: state[range],
             axis: axis)
         if tenures[range].proposedBounds > proposed { deferredRanges |= range.bit }
         return opening
@@ -39,7 +40,7 @@ extension Owner {
         let group = waiter.group
         switch opening {
         case .noRoom(let tat)? where group.time == 0 || group.purpose == .giveBack,
-            .otherRate(let tat)? where group.time == 0:
+            .otherRate(let tat)? where group.time == 0, .absent(let tat)?:
             give(Verdict(looking: group, at: tenures[range].axis(at: now), tat: tat), to: waiter.conversation)
         case .noRoom?:
             count { $0.refusedKeys += UInt64(group.count) }

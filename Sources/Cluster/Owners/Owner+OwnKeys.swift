@@ -14,7 +14,7 @@ extension Owner {
         let (range, named) = (requested.range, NamedBucket(id: requested.id, key: key, terms: requested.terms))
         guard tenures[range].phase == .serving, isCurrent(named, in: range, state: state) else { return nil }
         let axis = tenures[range].axis(at: now)
-        guard case .open(var bucket)? = open(named, in: range, changesRate: false, state: state, axis: axis),
+        guard case .open(var bucket)? = open(named, in: range, to: .change, state: state, axis: axis),
             bucket.record.contention == 0, !bucket.record.mayFall
         else { return nil }
         let ruling = tenures[range].admit(group, to: &bucket, closed: 0, log: state[range], axis: axis)

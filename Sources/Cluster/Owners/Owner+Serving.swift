@@ -65,8 +65,8 @@ extension Owner {
         func waiter(_ group: WaitingGroup) -> Tenure.Waiter {
             Tenure.Waiter(conversation: conversation, bucket: named, group: group, since: now)
         }
-        let changesRate = item.waiting.contains { $0.time > 0 }
-        let opening = open(named, in: range, changesRate: changesRate, state: state, axis: axis)
+        let intent: Tenure.Intent = item.waiting.contains { $0.time > 0 } ? .change : item.want > 0 ? .borrow : .look
+        let opening = open(named, in: range, to: intent, state: state, axis: axis)
         guard case .open(var bucket)? = opening else {
             for group in item.waiting { turnAway(waiter(group), opening, in: range, now: now) }
             return nil
@@ -315,7 +315,7 @@ extension Owner {
         guard isCurrent(waiter.bucket, in: range, state: state) else {
             return dismiss(waiter, .notOwner, in: range, now: now)
         }
-        let opening = open(waiter.bucket, in: range, changesRate: true, state: state, axis: axis)
+        let opening = open(waiter.bucket, in: range, to: .change, state: state, axis: axis)
         guard case .open(var bucket)? = opening else { return turnAway(waiter, opening, in: range, now: now) }
         _ = decide(waiter, in: range, &bucket, closed: 0, state: state, now: now)
         tenures[range].update(bucket, axis: axis)

@@ -218,7 +218,9 @@ public struct Owner: ~Copyable {
             case .stamped(let range):
                 let stamp = Stamp(range: range, epoch: state.epoch(of: range), axis: state.stamp(of: range))
                 anchors.measured(stamp, clock: now, drift: drift)
-            case .released(let range): end(range)
+            case .released(let range):
+                anchors.released()
+                end(range)
             case .done(let request, _):
                 guard request.incarnation == tenant.incarnation else { continue }
                 batchApplied(request.number, state: state, now: now)

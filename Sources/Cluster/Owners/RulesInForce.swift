@@ -3,7 +3,7 @@ import LimiterCore
 
 /// The rules as an owner needs them. It knows keys only by their identities.
 struct RulesInForce: Sendable {
-    /// By ``KeyIdentity/rule``.
+    /// By ``LimitTag/limit``.
     private var rules: [UInt64: (version: UInt64, terms: BucketTerms)] = [:]
     private var overrides: [BucketID: BucketTerms] = [:]
     private var overridden = [[BucketID]](repeating: [], count: RangeID.count)
@@ -12,7 +12,7 @@ struct RulesInForce: Sendable {
 
     init(_ directory: RuleDirectory) {
         for (index, (versioned, hash)) in zip(directory.rules, directory.ruleHashes).enumerated() {
-            rules[hash] = (versioned.version, directory.terms(ofRule: index))
+            rules[LimitTag.limit(ofRule: hash)] = (versioned.version, directory.terms(ofRule: index))
             let name = Array(versioned.rule.name.utf8)
             for override in versioned.rule.overrides {
                 let key = Array(override.key.utf8)
@@ -27,7 +27,8 @@ struct RulesInForce: Sendable {
     /// Whether a request was made by the version of its rule that is in force after the entry `applied`. A rule that
     /// was deleted decides the requests that it has left behind.
     func isCurrent(_ key: KeyIdentity, applied: UInt64) -> Bool {
-        key.rule == 0 || rules[key.rule].map { $0.version == key.version } ?? (key.version <= applied)
+        key.rule == 0
+            || rules[LimitTag.limit(ofRule: key.rule)].map { $0.version == key.version } ?? (key.version <= applied)
     }
 
     /// Whether keys with this tag may have another rate now.
@@ -38,5 +39,5 @@ struct RulesInForce: Sendable {
     func overriddenKeys(in range: RangeID) -> [BucketID] { overridden[range.index] }
 
     /// The terms of a key; nil if there is no such rule.
-    func terms(of key: BucketID, rule: UInt64) -> BucketTerms? { rules[rule].map { overrides[key] ?? $0.terms } }
+    func terms(of key: BucketID, limit: UInt64) -> BucketTerms? { rules[limit].map { overrides[key] ?? $0.terms } }
 }

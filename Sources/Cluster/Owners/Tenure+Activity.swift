@@ -32,7 +32,7 @@ struct Activity: BitwiseCopyable, Sendable {
     }
 
     /// Whether holders have allowances that they would have returned by now, if they were going to.
-    func awaitsReturns(at axis: AxisTime) -> Bool { lent > 0 && axis - lentAt < Loans.keepingTime / 10 * 13 }
+    func awaitsReturns(at axis: AxisTime) -> Bool { lent > 0 && axis - lentAt < Loans.returningTime }
 }
 
 extension Tenure {

@@ -107,7 +107,7 @@ extension Tenure {
             guard mayLendLong(bucket, axis: axis) else { return .tooLittle }
             let at = watch(bucket.id, at: axis)
             (activities[at].lent, activities[at].lentAt) = ((Amount(activities[at].lent) + time).value, axis)
-            (bucket.record.mayFall, bucket.record.hearsOfSpending) = (true, true)
+            bucket.record.mayFall = true
         }
         (bucket.tat, bucket.record.isEstimate) = (allowance.end, true)
         wasUsed = true
@@ -117,7 +117,7 @@ extension Tenure {
     /// A long allowance must be able to come back, so there is none while the range is about to move. Returned time
     /// would be lost in a crash, so requests use it up first if there is much of it.
     private func mayLendLong(_ bucket: OwnedBucket, axis: AxisTime) -> Bool {
-        guard axis - wantedAt > Loans.keepingTime, canWatch(bucket.id) else { return false }
+        guard axis - wantedAt > Loans.returningTime, canWatch(bucket.id) else { return false }
         let gaps = bucket.tat - shownTat(of: bucket, axis: axis)
         return gaps <= max(Holder.minimumCredit, spending(of: bucket.id, at: axis) / 4)
     }

@@ -52,12 +52,12 @@ extension Tenure {
         var taken = 0
         while taken < steps, hasRoomForBounds, let id = outdated.popLast() {
             taken += 1
-            let (record, bound) = (buckets.find(id).map { buckets[$0] }, log.bounds[id])
-            guard let old = record.map({ tags[$0.tag] }) ?? bound?.tag, let terms = rules.terms(of: id, rule: old.limit)
-            else { continue }
+            guard let record = buckets.find(id).map({ buckets[$0] }) ?? load(id, log: log, axis: axis) else { continue }
+            let old = tags[record.tag]
+            guard let terms = rules.terms(of: id, limit: old.limit) else { continue }
             let tag = LimitTag(rule: old.limit, terms: terms)
             guard !tag.hasSameRate(as: old) else { continue }
-            var bucket = OwnedBucket(id: id, terms: terms, record: record ?? load(bound!, start: .never))
+            var bucket = OwnedBucket(id: id, terms: terms, record: record)
             convert(&bucket, to: tag, log: log, axis: axis)
         }
         return taken

@@ -9,34 +9,50 @@ extension Tenure {
         case open(OwnedBucket)
         /// The key is new, and its limit has used up its part of the budget. It would start at this `tat`.
         case noRoom(tat: AxisTime)
+        /// The key has no record, and a look needs none. It would start at this `tat`.
+        case absent(tat: AxisTime)
         /// The key is counted at another rate for now. Its usage would be this `tat` at the rate that was asked for.
         case otherRate(tat: AxisTime)
+    }
+
+    /// What a holder wants of a bucket.
+    enum Intent {
+        /// It only reads the bucket, or reports on it.
+        case look
+        case borrow
+        /// It takes or gives tokens, and so puts its rate in force.
+        case change
     }
 
     /// The identity of a bucket's record; nil if its holder does not know yet that records belong to keys.
     func recordID(of named: NamedBucket) -> BucketID? { isLegacy ? named.id : named.key?.id }
 
-    /// Returns a bucket, and creates its record if there is none. Only requests that take or give tokens put their rate
-    /// in force. `budget` is the maximum number of the range's live keys.
+    /// Returns a bucket, and creates its record if there is none. `budget` is the maximum number of the range's live
+    /// keys.
     mutating func open(
-        _ named: NamedBucket, id: BucketID, changesRate: Bool, budget: Int, log: borrowing RangeState, axis: AxisTime
+        _ named: NamedBucket, id: BucketID, to intent: Intent, budget: Int, log: borrowing RangeState, axis: AxisTime
     ) -> Opening {
         let tag = LimitTag(rule: named.key?.rule ?? 0, terms: named.terms)
-        guard let record = buckets.find(id).map({ buckets[$0] }) ?? add(named, id, tag, budget, log: log, axis: axis)
-        else { return .noRoom(tat: start(of: named, log: log)) }
+        let known = buckets.find(id).map { buckets[$0] } ?? load(id, log: log, axis: axis)
+        // Where a key starts depends on its limit. Anybody can look with numbers that the key has never had.
+        if known == nil, intent == .look, !isLegacy, tag.isOfCaller { return .absent(tat: start(of: named, log: log)) }
+        guard let record = known ?? add(named, id, tag, budget, log: log, axis: axis) else {
+            return .noRoom(tat: start(of: named, log: log))
+        }
         var bucket = OwnedBucket(id: id, terms: named.terms, record: record)
         if !isLegacy, !tags[record.tag].hasSameRate(as: tag) {
-            // Requests at the former rate may be waiting for the log. Two rates would displace each other for ever.
-            guard changesRate, !awaitsBound(bucket, log: log, axis: axis) else {
+            // Two rates whose requests wait for the log would displace each other for ever.
+            guard intent == .change, !(awaitsBound(bucket, log: log, axis: axis) && hasWaiters(id)) else {
                 return .otherRate(tat: convertedTat(of: bucket, to: tag, axis: axis))
             }
             convert(&bucket, to: tag, log: log, axis: axis)
         }
+        passSlack(of: &bucket, log: log)
         if !named.predecessors.isEmpty { carryOver(from: named.predecessors, to: &bucket, log: log, axis: axis) }
         return .open(bucket)
     }
 
-    /// Stores a bucket that was changed after ``open(_:id:changesRate:budget:log:axis:)``.
+    /// Stores a bucket that was changed after ``open(_:id:to:budget:log:axis:)``.
     mutating func update(_ bucket: OwnedBucket, axis: AxisTime) {
         guard let at = buckets.find(bucket.id) else { preconditionFailure("bucket \(bucket.id) was never opened") }
         let before = buckets[at].tat
@@ -44,14 +60,13 @@ extension Tenure {
         noteActivity(of: bucket, from: before, axis: axis)
     }
 
-    /// Creates a record; nil if there is no room. A key with a bound is live, and always gets one.
+    private func hasWaiters(_ id: BucketID) -> Bool { waiting.contains { $0.hasAsked && $0.bucket.key?.id == id } }
+
+    /// Creates the record of a key without a bound; nil if there is no room.
     private mutating func add(
         _ named: NamedBucket, _ id: BucketID, _ tag: LimitTag, _ budget: Int, log: borrowing RangeState, axis: AxisTime
     ) -> BucketRecord? {
         if buckets.count >= sweepsAtCount { sweepAll(log: log, axis: axis) }
-        if !isLegacy, let bound = log.bounds[id], bound.time + parameters.margin > axis {
-            return load(bound, start: bound.tag.hasSameRate(as: tag) ? slackStart(named.terms, log: log) : .never)
-        }
         var record = BucketRecord(tat: start(of: named, log: log))
         // A legacy bucket has its bound under the holder's identity.
         func isLive(_ id: BucketID) -> Bool { log.bounds[id].map { $0.time > axis } ?? false }
@@ -64,9 +79,11 @@ extension Tenure {
         return record
     }
 
-    /// Creates the record of a key from its bound, which includes what was carried over.
-    mutating func load(_ bound: Bound, start: AxisTime) -> BucketRecord {
-        var record = BucketRecord(tat: max(start, bound.time + parameters.margin), proposed: bound.time)
+    /// Creates the record of a key from its bound, which includes what was carried over; nil if it has none. Such a key
+    /// is live, so it needs no room.
+    mutating func load(_ id: BucketID, log: borrowing RangeState, axis: AxisTime) -> BucketRecord? {
+        guard !isLegacy, let bound = log.bounds[id], bound.time + parameters.margin > axis else { return nil }
+        var record = BucketRecord(tat: bound.time + parameters.margin, proposed: bound.time)
         (record.tag, record.isEstimate, record.carriedOver) = (tags.add(bound.tag), true, AxisTime(ns: 0))
         _ = buckets.insert(bound.id, record)
         return record
@@ -77,13 +94,15 @@ extension Tenure {
         // Only legacy tenures write bounds under the holder's identity. Most tables have none, and need no look-up.
         let hasLegacy = log.bounds.tags.keys(of: .none) > 0
         let bound = hasLegacy ? log.bounds.bound(named.id) : log.bounds.floors[named.id.toleranceClass]
-        return max(slackStart(named.terms, log: log), bound + parameters.margin)
+        let wide = parameters.wideSlack(tolerance: named.terms.tolerance, exact: named.terms.isExact)
+        return max(bound, log.floor + parameters.slack(of: named.terms), log.wideFloor + wide) + parameters.margin
     }
 
-    /// Beyond everything that earlier tenures could hand out without a bound.
-    func slackStart(_ terms: BucketTerms, log: borrowing RangeState) -> AxisTime {
-        let wide = parameters.wideSlack(tolerance: terms.tolerance, exact: terms.isExact)
-        return max(log.floor + parameters.slack(of: terms), log.wideFloor + wide) + parameters.margin
+    /// Moves a bucket beyond what earlier tenures could hand out without a bound under its terms. Its record may have
+    /// begun with other ones.
+    func passSlack(of bucket: inout OwnedBucket, log: borrowing RangeState) {
+        let start = log.floor + parameters.slack(of: bucket.terms) + parameters.margin
+        if bucket.tat < start { (bucket.tat, bucket.record.isEstimate) = (start, true) }
     }
 
     // MARK: The budget
@@ -103,7 +122,10 @@ extension Tenure {
     private func hasRoom(for tag: LimitTag, _ budget: Int, log: borrowing RangeState) -> Bool {
         let free = budget - liveKeys(log: log)
         guard free < budget / 2 else { return free > 0 }
-        return max(tags.keys(of: tag), log.bounds.tags.keys(of: tag)) < Tenure.keysPerFreePlace * free
+        // Each key of a flood may bring other numbers. Rules must still find room.
+        let ofCallers = tag.isOfCaller ? max(tags.keysOfCallers, log.bounds.tags.keysOfCallers) : 0
+        let own = max(tags.keys(of: tag), log.bounds.tags.keys(of: tag))
+        return max(own, ofCallers / Tenure.keysPerFreePlace) < Tenure.keysPerFreePlace * free
     }
 
     private mutating func makeRoom(

@@ -103,7 +103,9 @@ package struct RateLimitCheck: Sendable {
     /// The largest charge that still fits, after one was refused because the debt would be too large. Envoy ignores the
     /// answer to a charge, so the largest responses would be free otherwise.
     package mutating func smallerCharge(_ index: Int, after decision: Decision) -> PendingRequest? {
-        guard decision.outcome == .limited, var (request, wasRefused) = charges[index] else { return nil }
+        guard decision.outcome == .limited, !decision.hasNoRoom, var (request, wasRefused) = charges[index] else {
+            return nil
+        }
         let terms = request.bucket.terms
         let fitting = terms.tokens(in: terms.tolerance + terms.maximumDebt - decision.resetAfter)
         // Other calls may use the room first. Halving ends that race.

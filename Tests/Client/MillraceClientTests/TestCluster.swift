@@ -91,7 +91,9 @@ final class TestCluster {
     }
 
     private func stop() async {
-        for i in nodes.indices { await stopNode(i) }
+        // One by one, the last node would wait in vain for a majority.
+        for (services, _) in running { await services.triggerGracefulShutdown() }
+        for (_, task) in running { _ = await task.result }
         try? await group.shutdownGracefully()
         try? FileManager.default.removeItem(at: folder)
     }

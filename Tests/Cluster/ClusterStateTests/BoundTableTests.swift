@@ -112,7 +112,7 @@ struct BoundTableTests {
             bounds: [Bound(id: id(5), time: time(80)), Bound(id: id(6), time: time(10))], floors: floors, axis: time(20)
         )
         #expect(table.floors == floors)
-        #expect(table.sorted(after: .never) == [Bound(id: id(5), time: time(80))])
+        #expect(table.all().sorted { $0.id < $1.id } == [Bound(id: id(5), time: time(80))])
     }
 
     @Test(
@@ -152,10 +152,10 @@ struct BoundTableTests {
         for bound in bounds { a.raise(bound.id, to: bound.time, axis: time(0)) }
         // Insert the same bounds in another order, with additional ones in between, so that the slots differ.
         for bound in bounds.reversed() { b.raise(bound.id, to: bound.time, axis: time(0)) }
-        b.replace(bounds: b.sorted(after: .never).reversed(), floors: b.floors, axis: .never)
+        b.replace(bounds: b.all().sorted { $0.id < $1.id }.reversed(), floors: b.floors, axis: .never)
         a.raise(id(7_777), to: time(9_000), axis: time(0))
         b.raise(id(7_777), to: time(9_000), axis: time(0))
-        #expect(a.sorted(after: .never) == b.sorted(after: .never))
+        #expect(a.all().sorted { $0.id < $1.id } == b.all().sorted { $0.id < $1.id })
         #expect(a.floors == b.floors)
         #expect(a.count == 16)
     }

@@ -18,7 +18,7 @@ struct ClusterParametersTests {
         #expect(parameters.refusal == nil && parameters.margin == 132_000_000_001)
     }
 
-    @Test("Slack is the whole tolerance up to 250 ms, then 250 ms or a tenth, and nothing for an exact rule")
+    @Test("The wide slack is the whole tolerance up to 250 ms, then 250 ms or a tenth, and nothing for an exact rule")
     func slack() {
         let parameters = ClusterParameters()
         let cases: [(tolerance: Int64, slack: Int64)] = [
@@ -27,9 +27,20 @@ struct ClusterParametersTests {
             (Limit.maximumTolerance, Limit.maximumTolerance / 10),
         ]
         for (tolerance, slack) in cases {
-            #expect(parameters.slack(tolerance: tolerance, exact: false) == slack)
-            #expect(parameters.slack(tolerance: tolerance, exact: true) == 0)
+            #expect(parameters.wideSlack(tolerance: tolerance, exact: false) == slack)
+            #expect(parameters.wideSlack(tolerance: tolerance, exact: true) == 0)
         }
+    }
+
+    @Test("Slack is at most five seconds, and nothing if a token takes longer")
+    func shortSlack() throws {
+        func slack(_ tokens: Int64, per seconds: Int64) throws -> Int64 {
+            ClusterParameters().slack(
+                of: BucketTerms(try Limit(tokens: tokens, per: seconds * 1_000_000_000, burst: tokens)))
+        }
+        #expect(try slack(100, per: 10) == 1_000_000_000)
+        #expect(try slack(720, per: 3_600) == 5_000_000_000)
+        #expect(try slack(719, per: 3_600) == 0)
     }
 
     @Test("Slack never exceeds the tolerance, whatever the log says")
@@ -37,7 +48,7 @@ struct ClusterParametersTests {
         var parameters = ClusterParameters()
         parameters.minimumSlack = .max
         #expect(parameters.refusal == nil)
-        #expect(parameters.slack(tolerance: 5_000_000_000, exact: false) == 5_000_000_000)
+        #expect(parameters.wideSlack(tolerance: 5_000_000_000, exact: false) == 5_000_000_000)
     }
 
     @Test("Each limit, at its edges and one past them")

@@ -26,6 +26,8 @@ struct CommandWriter {
 
     private var epochs = [UInt64](repeating: 0, count: RangeID.count)
     private var clocks = [Int64](repeating: 1_000_000_000, count: RangeID.count)
+    private var proposedBounds = [UInt64](repeating: 0, count: RangeID.count)
+    private var isUpgraded = false
     private var request: UInt64 = 0
     private var chunks: [ReleaseChunk] = []
 
@@ -45,7 +47,7 @@ struct CommandWriter {
         }
         let range = generator.pick(CommandWriter.ranges)
         let epoch = generator.chance(oneIn: 10) ? epochs[range.index] + 1 : epochs[range.index]
-        switch generator.below(25) {
+        switch generator.below(27) {
         case 0: return CommandWriter.genesis
         case 20:
             request += 1
@@ -53,7 +55,15 @@ struct CommandWriter {
             return .members(
                 [generator.pick([.add(member), .move(member), .remove(member.node)])],
                 RequestID(incarnation: 7, number: request))
-        case 21: return .upgrade(to: .newest)
+        case 21:
+            isUpgraded = true
+            return .upgrade(to: .newest)
+        case 25: return .budget(keys: generator.below(1 << 20))
+        case 26:
+            let stamp = Stamp(range: range, epoch: epoch, axis: AxisTime(ns: clocks[range.index] + 5_000_000_000))
+            return .outage(
+                [stamp], by: generator.member().node, isCertain: generator.chance(oneIn: 3),
+                RequestID(incarnation: 7, number: 0))
         case 22...24:
             request += 1
             return .slots(
@@ -61,7 +71,7 @@ struct CommandWriter {
                 RequestID(incarnation: 7, number: request))
         case 1: return rules()
         case 2, 3:
-            if epoch == epochs[range.index] { epochs[range.index] = index }
+            if epoch == epochs[range.index] { (epochs[range.index], proposedBounds[range.index]) = (index, 0) }
             return .assign([
                 Assignment(
                     range: range, replaces: epoch, node: NodeID(1 + UInt32(generator.below(3))),
@@ -91,7 +101,11 @@ struct CommandWriter {
             covers.append(
                 Cover(
                     range: range, epoch: generator.chance(oneIn: 10) ? 1 : epochs[range.index], stamp: stamp,
-                    horizon: stamp + 750_000_000, bounds: bounds(after: stamp)))
+                    horizon: stamp + 750_000_000, bounds: bounds(after: stamp),
+                    firstBound: isUpgraded ? proposedBounds[range.index] : 0))
+            if covers.last!.epoch == epochs[range.index] {
+                proposedBounds[range.index] += UInt64(covers.last!.bounds.count)
+            }
         }
         return .covers(covers, RequestID(incarnation: 7, number: request))
     }
@@ -101,7 +115,9 @@ struct CommandWriter {
         for _ in 0..<generator.below(8) {
             bounds[generator.pick(CommandWriter.ids)] = stamp + generator.within(-1_000_000_000...30_000_000_000)
         }
-        return bounds.map { Bound(id: $0.key, time: $0.value) }.sorted { $0.id < $1.id }
+        return bounds.sorted { $0.key < $1.key }.map {
+            Bound(id: $0.key, time: $0.value, tag: isUpgraded ? generator.tag() : .none)
+        }
     }
 
     private mutating func floors(_ stamp: AxisTime) -> [AxisTime] {
@@ -178,7 +194,14 @@ extension SplitMix64 {
 
     /// A random command with any numbers that the types allow. Times are those that an axis can reach.
     mutating func command() -> Command {
-        switch below(8) {
+        switch below(10) {
+        case 9: return .budget(keys: Int(number() as UInt32))
+        case 8:
+            return .outage(
+                list(upTo: 4) {
+                    Stamp(range: $0.range(), epoch: $0.number(), axis: AxisTime(ns: $0.within(0...1 << 60)))
+                },
+                by: member().node, isCertain: chance(oneIn: 2), RequestID(incarnation: number(), number: number()))
         case 7:
             return .slots(
                 list(upTo: 4) { $0.slotOperation(at: 30) }, RequestID(incarnation: number(), number: number()))
@@ -209,7 +232,8 @@ extension SplitMix64 {
             return .covers(
                 list(upTo: 4) {
                     Cover(
-                        range: $0.range(), epoch: $0.number(), stamp: $0.axis(), horizon: $0.axis(), bounds: $0.bounds()
+                        range: $0.range(), epoch: $0.number(), stamp: $0.axis(), horizon: $0.axis(),
+                        bounds: $0.bounds(), firstBound: $0.number()
                     )
                 }, RequestID(incarnation: number(), number: number()))
         case 4:
@@ -236,6 +260,8 @@ extension SplitMix64 {
     private mutating func range() -> RangeID { RangeID(below(RangeID.count)) }
     private mutating func axis() -> AxisTime { AxisTime(ns: number() >> 2) }
     private mutating func bounds() -> [Bound] {
-        list(upTo: 5) { Bound(id: BucketID(high: $0.next(), low: $0.number()), time: $0.axis()) }
+        list(upTo: 5) { Bound(id: BucketID(high: $0.next(), low: $0.number()), time: $0.axis(), tag: $0.tag()) }
     }
+
+    mutating func tag() -> LimitTag { LimitTag(limit: UInt64(below(2)), emissionInterval: within(1...2), unit: 1) }
 }

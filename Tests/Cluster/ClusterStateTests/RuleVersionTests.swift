@@ -24,7 +24,7 @@ struct RuleVersionTests {
         ] {
             var changed = rule()
             change(&changed)
-            let after = before.changed(to: changed, version: 9, axis: axis, format: .newest)
+            let after = before.changed(to: changed, version: 9, axis: axis, format: .misses)
             #expect(after == VersionedRule(rule: changed, version: 5))
         }
     }
@@ -39,7 +39,7 @@ struct RuleVersionTests {
             try Rule(name: "api", limit: limit(10)).overriding([override]),
         ] {
             #expect(
-                before.changed(to: changed, version: 9, axis: axis, format: .newest)
+                before.changed(to: changed, version: 9, axis: axis, format: .misses)
                     == VersionedRule(rule: changed, version: 9, previous: [earlier]))
         }
     }
@@ -54,22 +54,22 @@ struct RuleVersionTests {
 
     @Test("Earlier versions are remembered, newest first, and going back makes a new version too")
     func history() {
-        let versioned = swinging(in: .newest)
+        let versioned = swinging(in: .misses)
         #expect(versioned.version == 6)
         #expect(versioned.previous.map(\.version) == [5, 4, 3, 2, 1])
         #expect(versioned.previous.map(\.limit.burst) == [10, 20, 10, 20, 10])
         // The memory survives a change that keeps the version.
         var shadowed = rule(burst: 20)
         shadowed.shadow = true
-        let after = versioned.changed(to: shadowed, version: 7, axis: refilled, format: .newest)
+        let after = versioned.changed(to: shadowed, version: 7, axis: refilled, format: .misses)
         #expect(after.previous == versioned.previous)
     }
 
     @Test("A version is forgotten with the first change after its buckets have refilled")
     func forgotten() {
-        let versioned = swinging(in: .newest)
+        let versioned = swinging(in: .misses)
         func next(_ axis: AxisTime) -> [UInt64] {
-            versioned.changed(to: rule(burst: 5), version: 7, axis: axis, format: .newest).previous.map(\.version)
+            versioned.changed(to: rule(burst: 5), version: 7, axis: axis, format: .misses).previous.map(\.version)
         }
         #expect(next(refilled - 1) == [6, 5, 4, 3, 2, 1])
         // Twenty tokens take twice as long.
@@ -85,7 +85,7 @@ struct RuleVersionTests {
         _ = change(&state, [.put(rule("b")), .delete("api")], at: 7)
         // A node that starts from a snapshot in between comes to the same state.
         var restored = try ReplicatedState(snapshot: state.snapshot())
-        #expect(state.apply(.upgrade(to: .newest), at: 8) == restored.apply(.upgrade(to: .newest), at: 8))
+        #expect(state.apply(.upgrade(to: .misses), at: 8) == restored.apply(.upgrade(to: .misses), at: 8))
         #expect(state.snapshot() == restored.snapshot())
         _ = change(&state, [.put(rule(burst: 9))], at: 9)
         #expect(state.rules[0].previous.map(\.version) == [6, 5, 4, 3])
@@ -95,7 +95,7 @@ struct RuleVersionTests {
     @Test("A rule can change 32 times before its buckets have refilled; the next change says when it is possible")
     func maximumPrevious() throws {
         var state = ReplicatedState()
-        _ = state.apply(.upgrade(to: .newest), at: 1)
+        _ = state.apply(.upgrade(to: .misses), at: 1)
         _ = state.apply(.assign([Assignment(range: RangeID(7), replaces: 0, node: NodeID(1), incarnation: 1)]), at: 2)
         cover(&state, axis: 1, at: 3)
         let first: LogIndex = 10

@@ -46,6 +46,7 @@ import Testing
         cluster.run(for: second + 20 * millisecond)
 
         let before = try fullAt(keys, asking: caller, cluster)
+        let crashedAt = cluster.time
         cluster.crash(victim, parts: 3)
         #expect(cluster.run(atMost: second) { $0.isServedOnce })
         let after = try fullAt(keys, asking: caller, cluster)
@@ -53,7 +54,9 @@ import Testing
         let parameters = cluster.parameters
         var largestShare = 0.0
         for (i, key) in keys.enumerated() {
-            let slack = max(key.limit.tolerance / 10, 250 * millisecond)
+            // A slow bucket that is busy may also lose what it has spent.
+            let spent = key.limit.tolerance > 50 * second ? before[i] - crashedAt : 0
+            let slack = min(max(key.limit.tolerance / 10, 250 * millisecond), 5 * second) + spent
             let allowed = slack + parameters.horizon + parameters.margin
             let cost = after[i] - before[i]
             // The measurement may be off by a few milliseconds.

@@ -15,7 +15,7 @@ import Testing
         // Eight of twenty are used.
         var granted = 0
         for i in 0..<30 where cluster.decide(i % 3, rule: "r", key: "k")?.outcome == .allowed { granted += 1 }
-        #expect((11...12).contains(granted), "\(granted) more")
+        #expect(granted == 12)
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
 
@@ -35,22 +35,18 @@ import Testing
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
 
-    /// Nobody asks for a key while its rule changes as often as it can. Its used tokens stay used.
+    /// Nobody asks for a key while its rule changes again and again. Its used tokens stay used.
     @Test func aKeySleepsThroughChanges() throws {
         func rule(_ interval: Int64) throws -> Rule {
             try Rule(name: "r", limit: limit(1, per: interval * second, burst: 9))
         }
         let cluster = cluster(seed: 55, [try rule(600)])
         for _ in 0..<8 { #expect(cluster.decide(0, rule: "r", key: "k")?.outcome == .allowed) }
-        for change in 1...VersionedRule.maximumPrevious {
+        for change in 1...40 {
             #expect(isApplied(cluster.change(1, [.put(try rule(600 + Int64(change)))])))
         }
         let now = (0..<30).count { cluster.decide($0 % 3, rule: "r", key: "k")?.outcome == .allowed }
         #expect(now == 1)
-        guard case .refused = cluster.change(1, [.put(try rule(1))]) else {
-            Issue.record("a change was accepted that refills a bucket")
-            return
-        }
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
 

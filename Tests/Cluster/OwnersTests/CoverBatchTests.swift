@@ -175,7 +175,7 @@ struct CoverBatchTests {
             for command in proposals { world.apply(command) }
             return covers(proposals).count
         }
-        world.apply(.upgrade(to: .newest))
+        world.apply(.upgrade(to: .misses))
         for change in 0...Int64(VersionedRule.maximumPrevious) {
             #expect(coversAfter(seconds: 61) == 0)
             let rule = try Rule(name: "r", limit: Limit(tokens: 1, per: 1_000_000_000, burst: 10 + change))

@@ -47,6 +47,15 @@ import Testing
         #expect(book.takeSteps().messages.map(\.order) == [.allowAll] && book.isEmpty)
     }
 
+    @Test func aKeyWithoutRoomAsksAgainOnlyAfterAPause() throws {
+        var book = QuotaBook()
+        book.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
+        var refusal = Decision(outcome: .limited, limit: 60, retryAfter: 10_000_000_000)
+        refusal.hasNoRoom = true
+        book.decided(try #require(book.takeSteps().requests.first).number, refusal, at: now)
+        #expect(book.takeSteps().requests.isEmpty)
+    }
+
     @Test func aStreamThatEndsTakesItsSubscriptionsAlong() throws {
         var book = QuotaBook()
         for user in ["a", "b"] {

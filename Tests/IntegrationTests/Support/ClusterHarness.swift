@@ -58,6 +58,12 @@ final class ClusterHarness {
             (try get("/v1/cluster").json["ranges"] as? [[String: Any]] ?? []).map { $0["owner"] as? Int }
         }
 
+        /// The value of a metric without labels.
+        func metric(_ name: String) throws -> Double {
+            let line = try get("/metrics").body.split(separator: "\n").first { $0.hasPrefix(name + " ") }
+            return try #require(line.flatMap { Double($0.dropFirst(name.count + 1)) }, "\(name)")
+        }
+
         /// The node's whole log output.
         var logText: String { Binary.text(of: log) }
 
@@ -69,7 +75,8 @@ final class ClusterHarness {
     let nodes: [Node]
     private let binary: String
     private let network: TestNetwork?
-    private var probes: Int64 = 0
+    /// The ranges of the `CL.THROTTLE` keys that were looked up.
+    private var ranges: [String: Int] = [:]
 
     private init(nodes founders: Int, spares: Int, in network: TestNetwork?) throws {
         let count = founders + spares
@@ -167,6 +174,21 @@ final class ClusterHarness {
         return node.process?.wait(upTo: seconds)
     }
 
+    /// Sends a signal to all nodes at once, and waits until they have ended.
+    func endAll(with signal: Int32) {
+        for node in nodes { node.process?.send(signal) }
+        for node in nodes {
+            let end = node.process?.wait(upTo: 30)
+            #expect(end == (signal == SIGKILL ? .signalled(signal) : .exited(0)), "\(node.logTail)")
+        }
+    }
+
+    /// Starts the nodes that are not running, and waits until the cluster is whole.
+    func startAll() throws {
+        for node in nodes where !node.isRunning { try start(node) }
+        try waitUntilWhole()
+    }
+
     /// The processes that ended by themselves, with the end of their log output.
     var fallen: [String] {
         nodes.filter { !$0.isRunning }.map { "node \($0.id): \($0.process?.ended as Any)\n\($0.logTail)" }
@@ -204,31 +226,26 @@ final class ClusterHarness {
         return found
     }
 
-    /// The node that owns the range of a `CL.THROTTLE` key.
-    ///
-    /// The owner decides the first request for a bucket and writes it to its decision log. The range depends only on
-    /// the key. So a request with a limit that nobody else uses shows the owner.
+    /// The node that owns the range of a `CL.THROTTLE` key. Call it first while the key's node is not under load.
     func owner(ofKey key: String, askedAt node: Node) throws -> Node {
-        probes += 1
-        // The bucket regains a token every 2 minutes. The burst distinguishes this request from others.
-        let burst = 10_000 + probes
-        // On a busy machine, the record may appear later.
-        let client = try node.client()
-        var reply = try client.ask("CL.THROTTLE", key, "\(burst - 1)", "1", "120")
-        _ = try eventually(within: 20) {
-            if reply.integers?.first != 0 { reply = try client.ask("CL.THROTTLE", key, "\(burst - 1)", "1", "120") }
-            return reply.integers?.first == 0
-        }
-        guard reply.integers?.first == 0 else { throw HarnessError("a probe for the owner of \(key) got \(reply)") }
         var owner: Node?
-        _ = try eventually(within: 5) {
-            owner = try nodes.first { node in
-                try DecisionLogReader.all(node.decisionLogs).contains { $0.tolerance == burst * 120_000_000_000 }
-            }
+        _ = try eventually(within: 20) {
+            guard let range = try range(ofKey: key, askedAt: node) else { return false }
+            let id: Int? = try node.owners()[range]
+            owner = nodes.first { $0.id == id }
             return owner != nil
         }
-        guard let owner else { throw HarnessError("nobody noted the probe for \(key)") }
+        guard let owner else { throw HarnessError("node \(node.id) knows no owner of \(key)") }
         return owner
+    }
+
+    /// A look puts the key on the node's list of keys, and changes neither its usage nor its rate.
+    private func range(ofKey key: String, askedAt node: Node) throws -> Int? {
+        if let known = ranges[key] { return known }
+        _ = try node.client().ask("CL.THROTTLE", key, "0", "1", "1", "0")
+        let listed = try node.get("/v1/keys?top=1000").json["keys"] as? [[String: Any]] ?? []
+        ranges[key] = listed.first { $0["key"] as? String == key }?["range"] as? Int
+        return ranges[key]
     }
 
     /// A key for each node that the node owns. It tries `name-0`, `name-1` and so on.
@@ -241,6 +258,14 @@ final class ClusterHarness {
         }
         guard found.count == nodes.count else { throw HarnessError("no key of \(name) for some node: \(found)") }
         return found
+    }
+
+    /// Applies a rules file in JSON, and waits until all running nodes have it.
+    func apply(_ rules: String) throws {
+        let answer = try HTTPCall.send("PUT /v1/rules", port: nodes[0].httpPort, body: rules)
+        guard answer.status == 200 else { throw HarnessError("\(rules) was not applied: \(answer)") }
+        // This call waits for all changes so far.
+        for node in nodes.dropFirst() where node.isRunning { _ = try node.get("/v1/rules") }
     }
 
     /// All admissions of all processes so far.

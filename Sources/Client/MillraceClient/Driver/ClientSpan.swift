@@ -37,6 +37,7 @@ struct ClientSpan {
 
     func end(_ decision: Decision) {
         if decision.isIsolated { span.attributes["millrace.isolated"] = true }
+        if decision.hasNoRoom { span.attributes["millrace.no_room"] = true }
         switch decision.outcome {
         case .allowed: end(outcome: decision.isShadowed ? "shadowed" : "allowed")
         case .limited: end(outcome: "limited")

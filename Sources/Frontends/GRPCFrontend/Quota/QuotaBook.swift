@@ -146,8 +146,10 @@ struct QuotaBook {
         buckets[id]?.purchase = nil
         switch decision.outcome {
         case .allowed: tell(buckets[id]?.division.bought(resetAfter: decision.resetAfter, at: now) ?? [])
-        case .limited: buckets[id]?.division.refused(resetAfter: decision.resetAfter, at: now)
-        case .unavailable: buckets[id]?.division.refused(resetAfter: nil, at: now)
+        case .limited where !decision.hasNoRoom:
+            buckets[id]?.division.refused(resetAfter: decision.resetAfter, at: now)
+        // A smaller purchase would not help, so the next one waits.
+        case .limited, .unavailable: buckets[id]?.division.refused(resetAfter: nil, at: now)
         }
         proceed(with: id, at: now)
     }

@@ -151,9 +151,11 @@ struct GubernatorRoutes: Sendable {
                         json.field("status", decision.isAllowed ? "UNDER_LIMIT" : "OVER_LIMIT")
                         json.field("limit", String(limit))
                         json.field("remaining", String(decision.remaining))
-                        json.field(
-                            "reset_time", String(now + DecisionAnswer.ceiling(decision.resetAfter, 1_000_000)))
+                        // Callers try again at this time.
+                        let wait: Int64 = decision.hasNoRoom ? decision.retryAfter : decision.resetAfter
+                        json.field("reset_time", String(now + DecisionAnswer.ceiling(wait, 1_000_000)))
                         json.field("error", "")
+                        json.field("metadata", raw: decision.hasNoRoom ? #"{"noRoom":"true"}"# : "{}")
                     case .failed(let message):
                         // Gubernator says UNDER_LIMIT here, so callers that read only the status would pass.
                         json.field("status", "OVER_LIMIT")
@@ -161,8 +163,8 @@ struct GubernatorRoutes: Sendable {
                         json.field("remaining", "0")
                         json.field("reset_time", "0")
                         json.field("error", message)
+                        json.field("metadata", raw: "{}")
                     }
-                    json.field("metadata", raw: "{}")
                 }
             }
         }

@@ -63,6 +63,7 @@ struct DecisionAnswer {
         if let reservation { body.add(#","id":"#, quoted: reservation) }
         if decision.isShadowed { body.add(#","shadow":true"#) }
         if decision.isIsolated { body.add(#","isolated":true"#) }
+        if decision.hasNoRoom { body.add(#","noRoom":true"#) }
         body.add("}")
         return body
     }

@@ -173,8 +173,12 @@ extension OpenAPI {
         ("allowed", flag), ("limit", count), ("remaining", count), ("retryAfterMs", count), ("resetAfterMs", count),
     ]
 
+    private static let noRoom: String =
+        "{\"type\": \"boolean\", \"description\": \"The key is new, and its limit has no room for more keys\"}"
+
     private static let details = [
         ("waitedMs", count), ("rule", string), ("id", string), ("shadow", flag), ("isolated", flag),
+        ("noRoom", noRoom),
     ]
 
     private static let answerSchemas: String = """

@@ -17,7 +17,9 @@ extension SplitMix64 {
         case 13: .coordination(.report(report()))
         case 14: .coordination(.answer(answer()))
         case 15: .coordination(.verdicts(conversation: number(), verdicts()))
-        case 16: .coordination(.handOver(range: range(), epoch: number()))
+        case 16:
+            .coordination(
+                chance(oneIn: 2) ? .handOver(range: range(), epoch: number()) : .mayStop(incarnation: number()))
         case 19...22:
             .raft(Message(from: node(), to: node(), disk: number(), term: number(), body: rareBody(ofKind: kind)))
         case 18:
@@ -111,6 +113,8 @@ extension SplitMix64 {
                 RuleDirectory.Predecessor(
                     id: generator.id(), emissionInterval: generator.number(), unit: generator.number())
             }
+        let rule: UInt64 = chance(oneIn: 2) ? 0 : number()
+        item.key = chance(oneIn: 2) ? nil : KeyIdentity(id: id(), rule: rule, version: rule == 0 ? 0 : number())
         item.used = number()
         item.refused = number()
         item.want = number()

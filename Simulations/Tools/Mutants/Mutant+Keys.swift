@@ -1,0 +1,116 @@
+extension Mutant {
+    private static let activity = "Sources/Cluster/Owners/Tenure+Activity.swift"
+    private static let bounds = "Sources/Cluster/Owners/Tenure+Bounds.swift"
+    private static let granting = "Sources/Cluster/Owners/Tenure+Granting.swift"
+    private static let outages = "Sources/Cluster/NodeRuntime/NodeRuntime+Outages.swift"
+    private static let ownerLog = "Sources/Cluster/Owners/Owner+Log.swift"
+    private static let parameters = "Sources/Cluster/ClusterState/ClusterParameters.swift"
+    private static let range = "Sources/Cluster/ClusterState/RangeState.swift"
+    private static let rates = "Sources/Cluster/Owners/Tenure+Rates.swift"
+    private static let records = "Sources/Cluster/Owners/Tenure+Records.swift"
+    private static let savedAxes = "Sources/Cluster/NodeRuntime/SavedAxes.swift"
+    private static let stopping = "Sources/Cluster/NodeRuntime/NodeRuntime+Stopping.swift"
+    private static let usage = "Sources/Cluster/Holders/Holder+Usage.swift"
+
+    /// Bugs in the rules that keep the second promise, and in those that keep the first one beside it. The rules are in
+    /// docs/internals/proof.md.
+    static let keys: [Mutant] = fallingBounds + changingRates + measuredOutages + losses
+
+    // MARK: - Bounds that fall
+
+    private static let fallingBounds: [Mutant] = [
+        Mutant(
+            "keys.bounds-in-any-order",
+            "The log takes the bounds of a cover although earlier ones are missing.",
+            .expression("cover.firstBound == appliedBounds", becomes: "cover.firstBound >= appliedBounds", in: range)),
+        Mutant(
+            "keys.bounds-twice",
+            "The log takes the bounds of a repeated cover again, which undoes later ones.",
+            .insert(
+                "if cover.firstBound < appliedBounds { for bound in cover.bounds { bounds.set(bound, axis: stamp - margin) } }",
+                before: "for bound in cover.bounds { bounds.prefetch(bound.id) }", in: range)),
+        Mutant(
+            "keys.uses-falling-bound",
+            "An owner hands out what a bound covers although it has proposed to lower it.",
+            .expression("bucket.record.loweredAt <= log.appliedBounds", becomes: "true", in: granting)),
+        Mutant(
+            "keys.lowers-too-far",
+            "A lowered bound is a second below the key's `tat`.",
+            .expression(
+                "record.tat", becomes: "record.tat - 1_000_000_000", within: "append(record.tat, of: id, &record)",
+                in: bounds)),
+    ]
+
+    // MARK: - Rates that change
+
+    private static let changingRates: [Mutant] = [
+        Mutant(
+            "keys.conversion-keeps-bound",
+            "A key gets another rate, but its bound stays in the old rate's virtual time.",
+            .remove("lowerBound(of: bucket.id, &bucket.record)", in: rates)),
+        Mutant(
+            "keys.conversion-refills",
+            "A key is full when it gets another rate.",
+            .insert("return axis", before: "let (old, used) =", in: rates)),
+        Mutant(
+            "keys.conversion-forgets-slack",
+            "A key that is opened with other terms does not pass the slack of earlier tenures.",
+            .remove("passSlack(of: &bucket, log: log)", in: records)),
+    ]
+
+    // MARK: - Outages
+
+    private static let measuredOutages: [Mutant] = [
+        Mutant(
+            "keys.outage-of-any-epoch",
+            "A reading of an earlier tenure's axis moves the stamp of a later one.",
+            .expression("measured.epoch == epoch", becomes: "true", in: range)),
+        Mutant(
+            "keys.one-wall-clock",
+            "After a reboot, one wall clock is enough to move the stamp.",
+            .expression("members.all.count / 2", becomes: "0", in: range)),
+        Mutant(
+            "keys.reboot-is-certain",
+            "What a wall clock has measured across a reboot counts as certain.",
+            .expression("isSameBoot", becomes: "true", within: "SavedAxes.maximumOutage), isSameBoot)", in: savedAxes)),
+        Mutant(
+            "keys.outage-earns-nothing",
+            "A new process ignores the axes that the last one has stored.",
+            .insert("return", before: "guard saved.cluster == cluster", in: outages)),
+    ]
+
+    // MARK: - What a key loses
+
+    private static let losses: [Mutant] = [
+        Mutant(
+            "keys.wide-slack",
+            "The slack is a tenth of the burst, however long that takes to refill.",
+            .expression(
+                "ClusterParameters.quietTime(emissionInterval: terms.emissionInterval)", becomes: "terms.tolerance",
+                in: parameters)),
+        Mutant(
+            "keys.wide-look-ahead",
+            "A bound looks ahead by a tenth of the burst, whatever its key has spent.",
+            .expression("max(quiet, spending(of: bucket.id, at: axis) / 4)", becomes: "terms.tolerance", in: bounds)),
+        Mutant(
+            "keys.never-lowers",
+            "The bound of a key that has gone quiet stays where it is.",
+            .remove("lowerBound(of: id, &record)", in: activity)),
+        Mutant(
+            "keys.never-returns",
+            "A holder keeps the rest of a long allowance.",
+            .expression("true", becomes: "false", within: "returnsRest: true", in: usage)),
+        Mutant(
+            "keys.release-skips-returns",
+            "An owner gives a range back while holders have long allowances of it.",
+            .expression("tenures[range].awaitsReturns(at: axis)", becomes: "false", in: ownerLog)),
+        Mutant(
+            "keys.stops-at-once",
+            "A process that stops does not wait until its ranges are given back.",
+            .insert("return true", before: "guard let drainsSince, owner.held == 0", in: stopping)),
+        Mutant(
+            "keys.flood-takes-all",
+            "One limit may fill the whole budget for keys.",
+            .insert("return free > 0", before: "guard free < budget / 2", in: records)),
+    ]
+}

@@ -1,0 +1,43 @@
+import Basics
+import ClusterState
+import LimiterCore
+import Testing
+
+@testable import NodeRuntime
+
+struct SavedAxesTests {
+    private let saved = SavedAxes(
+        cluster: 3, time: MachineTime(boot: 7, clock: ClockTime(ns: 100 * second), wall: 5_000 * second),
+        stamps: [Stamp(range: RangeID(2), epoch: 9, axis: AxisTime(ns: 4))])
+
+    private func seconds(boot: UInt64, clock: Int64, wall: Int64, _ refills: OutageRefill = .always) -> Int64? {
+        let now = MachineTime(boot: boot, clock: ClockTime(ns: clock * second), wall: wall * second)
+        let outage = saved.outage(until: now, refills: refills)
+        #expect(outage.map { $0.isCertain == (boot == 7) } ?? true)
+        return outage.map { $0.time / second }
+    }
+
+    @Test func theSameBootNeedsBothClocks() {
+        #expect(seconds(boot: 7, clock: 130, wall: 5_030) == 30)
+        #expect(seconds(boot: 7, clock: 130, wall: 900_000) == 30)
+        #expect(seconds(boot: 7, clock: 900_000, wall: 5_030) == 31)
+        #expect(seconds(boot: 7, clock: 130, wall: 5_030, .never) == nil)
+    }
+
+    @Test func aRebootLeavesOnlyTheWallClock() {
+        #expect(seconds(boot: 8, clock: 900_000, wall: 5_030) == 29)
+        #expect(seconds(boot: 0, clock: 5, wall: 0) == 0)
+        #expect(seconds(boot: 8, clock: 5, wall: 5_030, .sameBoot) == nil)
+    }
+
+    @Test func anyDamageIsNoticed() throws {
+        let bytes = saved.encoded
+        #expect(try SavedAxes(decoding: bytes) == saved)
+        for i in bytes.indices {
+            var damaged = bytes
+            damaged[i] ^= 1
+            #expect(throws: DecodingFailure.self) { try SavedAxes(decoding: damaged) }
+            #expect(throws: DecodingFailure.self) { try SavedAxes(decoding: Array(bytes.prefix(i))) }
+        }
+    }
+}

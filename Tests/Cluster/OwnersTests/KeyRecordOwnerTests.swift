@@ -1,0 +1,154 @@
+import Basics
+import Holders
+import LimiterCore
+import Testing
+
+@testable import ClusterState
+@testable import Owners
+
+/// An owner whose proposals reach the log only when a test says so.
+struct KeyRecordOwnerTests {
+    private static let second: Int64 = 1_000_000_000
+
+    private final class Bench {
+        var state = ReplicatedState()
+        var owner = Owner(tenant: Tenant(node: NodeID(1), incarnation: 7))
+        var now = ClockTime(ns: 0)
+        let bucket: RequestedBucket
+        let key: KeyIdentity
+        private var number: UInt64 = 0
+        private(set) var admitted: Int64 = 0
+
+        init(_ format: Format) throws {
+            let directory = RuleDirectory(rules: [], hash: KeyedHash(secret: (1, 2)), drift: .standard)
+            let name = Array("k".utf8)
+            bucket = directory.bucket(
+                limit: try Limit(tokens: 1, per: 100 * second, burst: 1_000), key: name.span.bytes)
+            key = directory.identity(of: bucket, key: name.span.bytes)
+            commit([.genesis(Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters()))])
+            commit([.upgrade(to: format)])
+            assign()
+        }
+
+        /// The tokens that the log covers.
+        var covered: Int64 { state.bound(of: key.id, in: bucket.range).ns / (100 * second) }
+
+        func assign() {
+            let epoch = state.epoch(of: bucket.range)
+            commit([.assign([Assignment(range: bucket.range, replaces: epoch, node: NodeID(1), incarnation: 7)])])
+            commit(proposals())
+        }
+
+        func commit(_ commands: [Command]) {
+            for command in commands {
+                owner.applied(state.apply(command, at: state.applied + 1), state: state, now: now)
+            }
+        }
+
+        func proposals(after milliseconds: Int64 = 0) -> [Command] {
+            now = now + milliseconds * 1_000_000
+            let (messages, proposals) = owner.flush(state: state, now: now, isTick: milliseconds > 0)
+            for case .verdicts(_, let batch) in messages.map(\.message) { count(batch) }
+            return proposals
+        }
+
+        private var seen: UInt64 = 0
+        private func count(_ batch: VerdictBatch) {
+            for (i, verdict) in batch.verdicts.enumerated() where batch.first + UInt64(i) > seen {
+                admitted += Int64(verdict.admitted)
+                seen = batch.first + UInt64(i)
+            }
+        }
+
+        /// Returns the tokens that are used, as far as the answer says.
+        @discardableResult
+        func ask(_ count: UInt32) -> Int64? {
+            number += 1
+            var item = ReportItem(range: bucket.range, id: bucket.id, terms: bucket.terms)
+            item.key = key
+            if count > 0 {
+                item.waiting = [
+                    WaitingGroup(firstTicket: number << 16, count: count, time: 100 * second, maximumWait: 0)
+                ]
+            }
+            let report = Report(conversation: 1, number: number, verdictsSeen: seen, items: [item])
+            let answer = owner.receive(report, from: NodeID(2), state: state, now: now)!
+            self.count(answer.verdicts)
+            return answer.items.first.map { ($0.tat - answer.readings[0].axis + second) / (100 * second) }
+        }
+
+        func spend(_ count: UInt32) {
+            ask(count)
+            for _ in 0..<3 { commit(proposals()) }
+        }
+
+        /// The proposals that have bounds, in the next three seconds. It stops at the first.
+        func nextBounds() -> [Command] {
+            for _ in 0..<60 {
+                let next = proposals(after: 50)
+                for case .covers(let covers, _) in next where covers.contains(where: { !$0.bounds.isEmpty }) {
+                    return next
+                }
+                commit(next)
+            }
+            return []
+        }
+    }
+
+    @Test func aBoundIsNotUsedWhileItsLoweringIsOnItsWay() throws {
+        let bench = try Bench(.keys)
+        for _ in 0..<3 { bench.spend(40) }
+        bench.commit(bench.nextBounds().filter { _ in bench.covered <= 120 })
+        #expect(bench.admitted == 120 && bench.covered > 120)
+        let lowering = bench.nextBounds()
+        bench.ask(1)
+        let raise = bench.proposals()
+        #expect(bench.admitted == 120)
+        // The raise overtakes the lowering, and does not count.
+        bench.commit(raise + lowering)
+        _ = bench.proposals()
+        #expect(bench.admitted == 120 && bench.covered == 120)
+        bench.commit(bench.nextBounds() + lowering)
+        _ = bench.proposals()
+        #expect(bench.admitted == 121 && bench.covered == 121)
+    }
+
+    @Test func requestsThatArriveTogetherNeedOneRound() throws {
+        let bench = try Bench(.keys)
+        for _ in 0..<50 { bench.ask(1) }
+        bench.commit(bench.proposals())
+        _ = bench.proposals()
+        #expect(bench.admitted == 50 && bench.covered == 50)
+    }
+
+    @Test func theBoundOfRequestsThatTimedOutFallsAgain() throws {
+        let bench = try Bench(.keys)
+        bench.spend(1)
+        bench.ask(30)
+        let late = bench.proposals()
+        _ = bench.proposals(after: 1_100)
+        bench.commit(late)
+        #expect(bench.covered == 31)
+        bench.commit(bench.nextBounds())
+        #expect(bench.admitted == 1 && bench.covered == 1)
+    }
+
+    @Test func anUpgradeKeepsTheUsageAndCostsNothing() throws {
+        let bench = try Bench(.misses)
+        bench.spend(300)
+        bench.commit([.upgrade(to: .keys)])
+        bench.commit(bench.proposals(after: 10))
+        #expect(bench.state.owner(of: bench.bucket.range) == nil)
+        bench.assign()
+        #expect(bench.ask(0) == 300)
+        bench.spend(1)
+        #expect(bench.covered == 301)
+    }
+
+    @Test func aLegacyTenureThatCrashedMayHaveUsedATenthOfTheBurst() throws {
+        let bench = try Bench(.misses)
+        bench.commit([.upgrade(to: .keys)])
+        bench.assign()
+        #expect(bench.ask(0) == 100)
+    }
+}
