@@ -20,8 +20,10 @@ struct Probes {
     ]
 
     /// The limits that callers bring for one key. No token comes back during a run, and none has slack.
-    static let callersLimits: [Limit] = [(1, 1_000), (4, 3_000), (9, 2_000)].map {
-        guard let limit = try? Limit(tokens: $0, per: day, burst: $1) else { preconditionFailure("not a limit") }
+    static let callersLimits: [Limit] = [daily(1, burst: 1_000), daily(4, burst: 3_000), daily(9, burst: 2_000)]
+
+    private static func daily(_ tokens: Int64, burst: Int64) -> Limit {
+        guard let limit = try? Limit(tokens: tokens, per: day, burst: burst) else { preconditionFailure("not a limit") }
         return limit
     }
 

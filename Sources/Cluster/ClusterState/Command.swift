@@ -46,6 +46,7 @@ public enum RuleChange: Hashable, Sendable {
     /// The first format that has this kind of change.
     var firstFormat: Format {
         switch self {
+        case .put(let rule) where rule.keySource != .address: .keys
         case .put(let rule): rule.tries != nil ? .trials : rule.concurrency != nil ? .slots : .fixedMembers
         case .delete, .rollBack: .fixedMembers
         case .putDomain, .deleteDomain: .members

@@ -155,8 +155,8 @@ extension Owner {
         for range in releases.keys { releases[range]!.proposedAt = ClockTime(ns: -Owner.maximumProposalTimeout) }
     }
 
-    /// Repeats proposals that may have been lost with their leader. The log takes the bounds of a cover only once, so proposing it
-    /// twice is harmless.
+    /// Repeats proposals that may have been lost with their leader. The log takes the bounds of a cover only once, so
+    /// proposing it twice is harmless.
     private mutating func repeatLostProposals(state: borrowing ReplicatedState, now: ClockTime) {
         let timeout = min(max(Owner.proposalTimeout, 4 * commitTime), Owner.maximumProposalTimeout)
         for i in inFlight.indices where now - inFlight[i].proposedAt > timeout {

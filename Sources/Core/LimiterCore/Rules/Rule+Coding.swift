@@ -36,18 +36,19 @@ extension ByteWriter {
         write(rule.maximumWait)
         write(rule.onIsolation.rawValue)
         write(rule.exact)
-        write(UInt8(rule.tries != nil ? 2 : rule.shadow ? 1 : 0))
+        write(UInt8(rule.tries != nil ? 2 : rule.shadow ? 1 : 0) | (rule.keySource == .address ? 0 : 0x80))
         // An earlier version refuses a reserve above 99 %, so it does not misread what follows.
         write(UInt8(rule.reserveForCritical) | (rule.concurrency == nil ? 0 : 0x80))
         write(rule.overrides)
         if let concurrency = rule.concurrency { write(concurrency) }
         if let tries = rule.tries { write(tries) }
+        if case .header(let name) = rule.keySource { write(name) }
     }
 
     /// Writes a rule with its newest earlier versions, as embedded clients get it.
     package mutating func write(_ rule: VersionedRule) {
         write(rule.version)
-        write(rule.rule)
+        write(rule.rule.withoutKeySource)
         write(each: rule.recent) { $0.write($1) }
     }
 
@@ -106,17 +107,20 @@ extension ByteReader {
         guard let isolation = OnIsolation(rawValue: try read(UInt8.self)) else {
             throw DecodingFailure("rule '\(name)' has an unknown onIsolation")
         }
-        let (exact, kind, reserve) = (try readBool(), try read(UInt8.self), try read(UInt8.self))
+        let (exact, flags, reserve) = (try readBool(), try read(UInt8.self), try read(UInt8.self))
+        let kind = flags & 0x7F
         guard kind <= 2 else { throw DecodingFailure("rule '\(name)' is of an unknown kind \(kind)") }
         let overrides = try readOverrides()
         let concurrency = reserve & 0x80 != 0 ? try readConcurrency() : nil
         let tries = kind == 2 ? try readString(limit: Rule.maximumNameLength) : nil
+        let source: KeySource =
+            flags & 0x80 != 0 ? .header(try readString(limit: KeySource.maximumHeaderLength)) : .address
         do {
             return try Rule(
                 name: name, limit: limit, onLimit: wait == 0 ? .reject : .delay(wait), onIsolation: isolation,
                 exact: exact, shadow: kind != 0
-            ).reserving(percentForCritical: Int(reserve & 0x7F)).overriding(overrides).limiting(to: concurrency).trying(
-                beside: tries)
+            ).reserving(percentForCritical: Int(reserve & 0x7F)).overriding(overrides).limiting(to: concurrency)
+                .trying(beside: tries).keyed(by: source)
         } catch {
             throw DecodingFailure("\(error)")
         }

@@ -48,6 +48,8 @@ public struct Rule: Hashable, Sendable {
     /// The active rule that this trial rule runs alongside; nil if this is not a trial. A trial counts the same
     /// requests and refuses none.
     public private(set) var tries: String?
+    /// Where the key comes from when a reverse proxy asks. All other callers name the key.
+    public private(set) var keySource: KeySource = .address
     /// Limits for individual keys, sorted by key.
     public private(set) var overrides: [Override] = []
 
@@ -137,6 +139,16 @@ public struct Rule: Hashable, Sendable {
         return try changed { ($0.tries, $0.shadow) = (other, true) }
     }
 
+    /// The same rule, with another source for the keys of a reverse proxy's visitors.
+    public func keyed(by source: KeySource) throws(RuleError) -> Rule {
+        if case .header(let header) = source, !KeySource.isHeaderName(header) {
+            throw RuleError(
+                "rule '\(name)': '\(header.prefix(80))' is not the name of a header: write only the name, such as "
+                    + "X-Api-Key")
+        }
+        return try changed { $0.keySource = source }
+    }
+
     /// Returns a changed copy. Throws if its parts contradict each other.
     private func changed(_ change: (inout Rule) -> Void) throws(RuleError) -> Rule {
         var rule = self
@@ -179,6 +191,13 @@ public struct Rule: Hashable, Sendable {
     public var withoutOverrides: Rule {
         var rule = self
         rule.overrides = []
+        return rule
+    }
+
+    /// The rule as embedded clients get it. They serve no proxies, and those of earlier releases know no source of keys.
+    var withoutKeySource: Rule {
+        var rule = self
+        rule.keySource = .address
         return rule
     }
 
