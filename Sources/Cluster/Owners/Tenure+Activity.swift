@@ -57,10 +57,9 @@ extension Tenure {
     /// Counts what a bucket has handed out since its `tat` was `before`, and watches it if its bound must fall later.
     mutating func noteActivity(of bucket: OwnedBucket, from before: AxisTime, axis: AxisTime) {
         guard max(bucket.tat, bucket.record.proposed) - axis > Loans.longLife else { return }
-        let quiet = ClusterParameters.quietTime(emissionInterval: bucket.terms.emissionInterval)
         // The first request of a key says nothing of its traffic, and most keys never get a second one.
         let isSpending = before > axis && bucket.tat > before && bucket.terms.isSlow && canWatch(bucket.id)
-        let isTooHigh = !bucket.isAwaited && bucket.record.proposed - max(bucket.tat, axis) > quiet
+        let isTooHigh = !bucket.isAwaited && bucket.record.isCoveredTooFar(spending: 0, axis: axis)
         guard let at = isSpending || isTooHigh ? watch(bucket.id, at: axis) : activities.find(bucket.id) else { return }
         if !bucket.terms.isExact { activities[at].add(bucket.tat - max(before, axis), at: axis) }
     }
@@ -77,8 +76,7 @@ extension Tenure {
             let isOver = spending == 0 && !activity.awaitsReturns(at: axis)
             if let at = buckets.find(id) {
                 var record = buckets[at]
-                let quiet = ClusterParameters.quietTime(emissionInterval: tags[record.tag].emissionInterval)
-                if !isLegacy, record.proposed - max(record.tat, axis) > quiet + spending / 2 {
+                if !isLegacy, record.isCoveredTooFar(spending: spending, axis: axis) {
                     guard hasRoomForBounds else { continue }
                     lowerBound(of: id, &record)
                 }
@@ -94,6 +92,13 @@ extension Tenure {
         var awaits = false
         activities.forEach { _, activity in awaits = awaits || activity.awaitsReturns(at: axis) }
         return awaits
+    }
+}
+
+extension BucketRecord {
+    /// Whether its bound is further ahead than a crash may cost a key with this spending.
+    fileprivate func isCoveredTooFar(spending: Int64, axis: AxisTime) -> Bool {
+        proposed - max(tat, axis) > ClusterParameters.quietTime + spending / 2
     }
 }
 

@@ -89,7 +89,8 @@ extension Tenure {
     private func lookAhead(_ bucket: OwnedBucket, from end: AxisTime, axis: AxisTime, commitTime: Int64) -> Int64 {
         let terms = bucket.terms
         let quiet = ClusterParameters.quietTime(emissionInterval: terms.emissionInterval)
-        let soon = min(quiet, max(250_000_000, 2 * commitTime))
+        // The span of a full bucket begins at the axis, which moves on while the request waits for the log.
+        let soon = min(ClusterParameters.quietTime, max(250_000_000, 2 * commitTime))
         let ahead =
             terms.isExact
             ? min(terms.tolerance / 50, quiet / 2)
