@@ -27,6 +27,8 @@ extension RESPServer {
         public var shutdownTime: TimeAmount
         /// The version that `HELLO` and `INFO` show.
         public var version = "0.1.0"
+        /// What the node knows of its cluster until the first call of ``RESPServer/update(_:)``.
+        public var topology = Topology.alone
         /// Called first for each new connection, for example to add TLS.
         public var prepareConnection: (@Sendable (any Channel) throws -> Void)?
 

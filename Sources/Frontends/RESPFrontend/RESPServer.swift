@@ -27,6 +27,7 @@ public final class RESPServer: Service {
     private let mailboxes: [ConnectionMailbox]
     private let gate: Gate
     private let totals = SharedCounts()
+    private let sentinel: SharedSentinelView
     private let port = ListeningPort<RESPServerError>()
     private let logger: Logger
 
@@ -38,12 +39,20 @@ public final class RESPServer: Service {
         self.options = options
         self.group = group
         self.logger = logger
+        sentinel = SharedSentinelView(options.topology)
         mailboxes = group.makeIterator().map { ConnectionMailbox(eventLoop: $0, handler: handler) }
         gate = Gate(options: options, path: path, totals: totals, mailboxes: mailboxes, slots: handler, logger: logger)
     }
 
     /// The current values of all counters.
     public var statistics: RESPStatistics { totals.snapshot }
+
+    /// Tells the server what the node knows of its cluster, so that it can answer as a Sentinel.
+    ///
+    /// Call it from one thread, about every 100 ms or more often, also if nothing has changed. That is cheap.
+    public func update(_ topology: Topology) {
+        _ = sentinel.update(topology, now: Int64(clamping: NIODeadline.now().uptimeNanoseconds))
+    }
 
     // MARK: Running
 
