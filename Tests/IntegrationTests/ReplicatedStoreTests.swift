@@ -36,6 +36,15 @@ extension SystemTests {
                 let answers = try reader.ask(Dictionary(uniqueKeysWithValues: keys.map { ($0, "get \($0)") }))
                 for (place, key) in keys.enumerated() { #expect(answers[key] == "\(round * place)", "\(key)") }
             }
+
+            // A node that has lost its folder does not make a majority with one other node.
+            for id in [2, 3] { cluster.kill(id) }
+            try cluster.emptyFolder(of: 3)
+            try cluster.start(3)
+            let late = try StoreClient(ports: cluster.ports)
+            #expect(throws: StoreClient.NoAnswer.self) { try late.ask(["key-1-1": "get key-1-1"], attempts: 12) }
+            try cluster.start(2)
+            #expect(try late.ask(["key-1-1": "get key-1-1"]) == ["key-1-1": "1"])
         }
     }
 }
@@ -66,6 +75,8 @@ private final class StoreCluster {
         #expect(process.ended == .signalled(SIGKILL), "\(Binary.text(of: folder.file("\(id).log")))")
     }
 
+    func emptyFolder(of id: Int) throws { try FileManager.default.removeItem(atPath: folder.file("\(id)")) }
+
     func destroy() {
         for id in 1...3 { kill(id) }
     }
@@ -88,9 +99,9 @@ private struct StoreClient {
     }
 
     /// Sends the commands, given by key, and returns the values that were answered.
-    func ask(_ commands: [String: String]) throws -> [String: String] {
+    func ask(_ commands: [String: String], attempts: Int = 600) throws -> [String: String] {
         var answers: [String: String] = [:]
-        for attempt in 0..<600 {
+        for attempt in 0..<attempts {
             let open = commands.filter { answers[$0.key] == nil }
             if open.isEmpty { return answers }
             send(open.values.sorted(), to: attempt)

@@ -55,7 +55,7 @@ public struct Message: Codable, Equatable, Sendable {
         case unmatched(match: LogIndex)
         /// "This disk has acknowledged entry `index` of `term` to me in this term." Answers a follower that lacks the
         /// entry. If the disk is an older copy of itself, the node has forgotten promises, and must become another
-        /// member.
+        /// member. If its disk has no number, it answers with ``unmatched(match:)``.
         case forgotten(index: LogIndex, term: Term, disk: UInt64)
         /// "You have not been a member since this entry." Refuses a candidate. `term` is that of the sender's last
         /// committed entry.

@@ -56,6 +56,9 @@ public struct Write: Equatable, Sendable {
     /// Messages to send once this write and all earlier ones are durable.
     public var messagesAfterSync: [Message]
 
+    /// The number of parts: the hard state, the snapshot and each entry. A crash can come between any two of them.
+    public var parts: Int { (snapshot == nil ? 0 : 1) + (hardState == nil ? 0 : 1) + entries.count }
+
     /// A write with these parts. By default it must be synced.
     public init(
         number: UInt64, snapshot: Snapshot? = nil, hardState: HardState? = nil, entries: [Entry] = [],

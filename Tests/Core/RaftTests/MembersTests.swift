@@ -153,6 +153,22 @@ struct MembersTests {
         #expect(cluster[2].membership.wanted == nil)
     }
 
+    @Test("A node that joins makes no snapshot before it knows the members")
+    func earlySnapshot() throws {
+        var cluster = Cluster(size: 3, spares: 1)
+        try cluster.campaign(1)
+        _ = try cluster.propose(1, [1])
+        _ = try cluster.change(1, voters: [1, 2, 3, 4])
+        try cluster.tick(1, 20)
+        // Entry 3 is the first one that names the members.
+        #expect(cluster[4].membership(at: 2).isUnknown)
+        #expect(cluster[4].compact(through: 2, state: [1]) == nil)
+        #expect(cluster[4].snapshot == nil)
+        let snapshot = cluster[4].compact(through: 3, state: [1])
+        #expect(snapshot?.members == cluster[1].membership(at: 3))
+        #expect(snapshot?.members.learners == [NodeID(4)])
+    }
+
     @Test("Members survive their encoding, and impossible ones are refused")
     func encoding() throws {
         let nodes = (1...4).map { NodeID($0) }

@@ -157,6 +157,38 @@ struct ReplicationTests {
         #expect(node.status.peers[1].next == 4)
     }
 
+    @Test("A rejection that its acknowledgement has overtaken does not lower the match", arguments: [false, true])
+    func overtakenRejection(tellsDisksApart: Bool) throws {
+        var cluster = Cluster(size: 3, tellsDisksApart: tellsDisksApart)
+        try cluster.campaign(1)
+        try cluster.tick(1, 4)
+        let disk = cluster[2].disk
+        let appends = try [1, 2].map { (value: UInt8) in
+            _ = cluster[1].propose([value])
+            return try #require(cluster[1].drain().first { $0.to == NodeID(2) && !$0.entries.isEmpty })
+        }
+        try cluster[2].step(appends[1])
+        let rejection = try #require(cluster[2].drain().first { $0.isRejection })
+        try cluster[2].step(appends[0])
+        for acknowledgement in cluster[2].drain() { try cluster[1].step(acknowledgement) }
+        let match = cluster[1].lastIndex - 1
+        #expect(cluster[1].status.peers[0].match == match)
+        cluster[1].unreachable(NodeID(2))
+        try cluster[1].step(rejection)
+        #expect(cluster[1].status.peers[0].match == match)
+        // Nor does what the follower answers to the leader's question. Then it gets the second entry.
+        for message in cluster[1].drain() where message.to == NodeID(2) { try cluster[2].step(message) }
+        for message in cluster[2].drain() { try cluster[1].step(message) }
+        #expect(cluster[1].status.peers[0].match == match)
+        for _ in 0..<10 {
+            cluster[1].tick()
+            for message in cluster[1].drain() where message.to == NodeID(2) { try cluster[2].step(message) }
+            for message in cluster[2].drain() { try cluster[1].step(message) }
+        }
+        #expect(cluster[1].status.peers[0].match == match + 1)
+        #expect(cluster[2].disk == disk)
+    }
+
     @Test("A lost append is noticed when nothing was acknowledged between two answered heartbeats")
     func lostAppend() throws {
         var cluster = Cluster(size: 3)

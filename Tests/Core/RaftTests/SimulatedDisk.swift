@@ -35,10 +35,7 @@ struct SimulatedDisk {
     }
 
     /// The driver's own snapshot, which keeps the entries after it.
-    mutating func save(_ snapshot: Snapshot) {
-        durable.snapshot = snapshot
-        durable.entries.removeAll { $0.index <= snapshot.index }
-    }
+    mutating func save(_ snapshot: Snapshot) { durable.save(snapshot) }
 
     func term(at index: LogIndex) -> Term? {
         if let snapshot = durable.snapshot, snapshot.index == index { return snapshot.term }

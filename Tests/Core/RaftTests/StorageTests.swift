@@ -204,6 +204,23 @@ struct StorageTests {
         }
     }
 
+    @Test("A state in memory keeps the entries after a snapshot only if it is the node's own")
+    func snapshotsInMemory() {
+        func snapshot(_ index: LogIndex) -> Snapshot {
+            Snapshot(index: index, term: 1, members: Membership(voters: Self.voters), data: [])
+        }
+        var state: PersistedState = .log([1, 1, 1, 1, 1])
+        state.save(snapshot(2))
+        state.save(snapshot(1))
+        #expect(state.snapshot == snapshot(2) && state.entries.map(\.index) == [3, 4, 5])
+        var write = Write(number: 1, snapshot: snapshot(3))
+        write.entriesKeptAfterSnapshot = true
+        state.apply(write)
+        #expect(state.snapshot == snapshot(3) && state.entries.map(\.index) == [4, 5])
+        state.apply(Write(number: 2, snapshot: snapshot(4)))
+        #expect(state.snapshot == snapshot(4) && state.entries.isEmpty)
+    }
+
     @Test("After a restart, the node returns all committed entries after the snapshot again")
     func restart() throws {
         let snapshot = Snapshot(index: 2, term: 1, members: Membership(voters: [NodeID(1), NodeID(2)]), data: [1])

@@ -59,9 +59,11 @@ final class StoreNode: ChannelInboundHandler {
         configuration.maximumBytesPerAppend = 8 << 10
         configuration.maximumProposalBytes = 4 << 10
         configuration.maximumSnapshotChunk = 8 << 10
+        // With `newDisk`, the others notice if this node has lost its folder, and do not count on it until it has
+        // caught up.
         raft = RaftNode(
             id: NodeID(UInt32(id)), voters: peers.indices.map { NodeID(UInt32($0 + 1)) }, configuration: configuration,
-            restored: restored, seed: .random(in: 0 ... .max))
+            restored: restored, newDisk: .random(in: 1 ... .max), seed: .random(in: 0 ... .max))
         self.log = log
         self.peers = peers
         self.channel = channel
@@ -156,8 +158,10 @@ final class StoreNode: ChannelInboundHandler {
 
     private func send(_ messages: [Message]) {
         for message in messages {
-            guard let bytes = try? JSONEncoder().encode(message) else { continue }
-            send(bytes, to: peers[Int(message.to.rawValue) - 1])
+            // Raft also answers nodes that are no members, and this program has no address for those.
+            let place = Int(message.to.rawValue) - 1
+            guard peers.indices.contains(place), let bytes = try? JSONEncoder().encode(message) else { continue }
+            send(bytes, to: peers[place])
         }
     }
 

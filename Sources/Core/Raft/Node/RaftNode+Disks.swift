@@ -6,21 +6,20 @@ extension RaftNode {
         peer.disk == 0 && !mayChangeMembers && !Member(id: id).includes(ownMember)
     }
 
-    /// The leader's side. Returns false if it cannot ask: the entry was compacted, disks have no numbers, or membership
-    /// changes are disabled.
-    mutating func askWhetherForgotten(_ position: Int) -> Bool {
+    /// The leader's side: asks a follower whether it still has the last entry that it acknowledged.
+    mutating func askWhetherForgotten(_ position: Int) {
         let follower = progress[position]
-        guard mayChangeMembers, follower.member.disk != 0, let term = log.term(at: follower.match) else { return false }
+        // If the entry was compacted, the follower gets a snapshot, whatever it has.
+        guard let term = log.term(at: follower.match) else { return }
         send(.forgotten(index: follower.match, term: term, disk: follower.member.disk), to: follower.member.id)
-        return true
     }
 
-    /// The follower's side. The leader may be wrong, because it was misled by a repeated message. This node's own log
-    /// says who is right: nothing removes an acknowledged entry within a term.
-    mutating func handleForgotten(entry: (index: LogIndex, term: Term), on disk: UInt64) {
-        guard disk != 0, disk == self.disk, entry.index > log.baseIndex, log.term(at: entry.index) != entry.term else {
-            return
-        }
+    /// The follower's side. The leader may be wrong, because it was misled by a late or repeated message. This node's
+    /// own log says who is right: nothing removes an acknowledged entry within a term.
+    mutating func handleForgotten(_ peer: NodeID, entry: (index: LogIndex, term: Term), on disk: UInt64) {
+        guard disk == self.disk, entry.index > log.baseIndex, log.term(at: entry.index) != entry.term else { return }
+        // Without a number for its disk, this node cannot become another member. It can only ask for the entries.
+        guard disk != 0 else { return send(.unmatched(match: max(matchedIndex, commitIndex)), to: peer) }
         // The old disk may also have voted, in this term or a later one, and nobody can say for whom. So its number is
         // retired, and this node continues as a member that has promised nothing.
         self.disk = Member.number(generator.next() | 1, beganEmpty: true)

@@ -142,10 +142,11 @@ extension RaftNode {
             // Ignore a late or repeated rejection, which is not about the current probe.
             guard previousIndex == progress[position].next - 1 else { return }
             if previousIndex <= progress[position].match {
-                // The follower lacks an entry that it had acknowledged, so it has restarted from an older disk.
-                if askWhetherForgotten(position) { return }
-                // The leader never asks for entries before the acknowledged ones. If it did not forget the
-                // acknowledgement, the same append would be sent and rejected for ever.
+                // Either the acknowledgement has overtaken this rejection, or the follower has restarted from an older
+                // disk. Only the follower can tell.
+                if mayChangeMembers { return askWhetherForgotten(position) }
+                // An older version cannot be asked. The leader never sends entries before the acknowledged ones. If it
+                // did not forget the acknowledgement, the same append could be sent and rejected for ever.
                 progress[position].forgetMatch(beyond: 0)
             }
             let hinted = min(hint.index, previousIndex - 1)

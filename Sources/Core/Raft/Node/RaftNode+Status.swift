@@ -31,8 +31,11 @@ extension RaftNode {
     /// The latest membership in this node's log, committed or not.
     public var membership: Membership { log.memberships.latest.members }
 
-    /// The members after the entry at `index`.
-    package func membership(at index: LogIndex) -> Membership { log.memberships.record(at: index).members }
+    /// The members after the entry at `index`. With ``commitIndex``, these are the committed members.
+    ///
+    /// For an entry that was compacted away, these are the oldest members that the log still knows. A node that has
+    /// joined a cluster does not know the members before the first entry that names them (``Membership/isUnknown``).
+    public func membership(at index: LogIndex) -> Membership { log.memberships.record(at: index).members }
 
     /// The nodes that vote, in ascending order.
     public var voters: [NodeID] { membership.voters.map(\.id) }

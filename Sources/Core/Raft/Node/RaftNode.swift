@@ -242,7 +242,7 @@ public struct RaftNode: Sendable {
             try follow(message.from)
             standForLeader()
         case .forgotten(let index, let entryTerm, let disk):
-            handleForgotten(entry: (index, entryTerm), on: disk)
+            handleForgotten(message.from, entry: (index, entryTerm), on: disk)
         case .removed(let index, let term):
             handleRemoved(since: index, committedTerm: term)
         case .read(let read):
@@ -297,13 +297,16 @@ public struct RaftNode: Sendable {
     /// the size of `state` and in the number of entries kept.
     ///
     /// - Parameter index: at most ``appliedIndex``.
-    /// - Returns: the snapshot to persist, or nil if a newer one is there already.
+    /// - Returns: the snapshot to persist. Nil if a newer one is there already, or if this node has joined the cluster
+    ///   and has not yet applied an entry that names the members. Try again after later entries.
     @discardableResult
     public mutating func compact(through index: LogIndex, state: [UInt8]) -> Snapshot? {
         precondition(index <= appliedIndex, "only applied entries can be compacted, \(index) is not yet")
         // A snapshot may have arrived from the leader while the state machine wrote this one.
         guard index > log.snapshotIndex, let term = log.term(at: index) else { return nil }
-        let members = log.memberships.record(at: index).members
+        let members = membership(at: index)
+        // A snapshot must name the members, because other nodes may get it in place of their log.
+        guard !members.isUnknown else { return nil }
         let snapshot = Snapshot(index: index, term: term, members: members, data: state)
         log.compact(to: snapshot, retainedBytes: configuration.maximumRetainedBytes)
         return snapshot
