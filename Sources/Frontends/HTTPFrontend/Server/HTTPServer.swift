@@ -42,6 +42,8 @@ public final class HTTPServer: Service {
         public var hasLegacyHeaders = true
         /// The DNS names under which the page is shown, besides ``host`` and `localhost`.
         public var names: [String] = []
+        /// The reverse proxies that may tell `/v1/check` a visitor's address.
+        public var trustedProxies = TrustedProxies.loopback
 
         public init(
             host: String = "127.0.0.1", port: Int = 8080, access: PortAccess = .open,
