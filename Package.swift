@@ -106,7 +106,7 @@ let sources: [Target] = [
     library(
         "Sources/Frontends/HTTPFrontend", "AccessTokens", "AdminAPI", "EnvoyRateLimit", "Observations", "RuleFiles",
         "Slots", httpTypes, hummingbirdCore, lifecycle, logging, nioHTTP1, nioHTTPTypes, nioPosix,
-        embed: ["Page/page.html", "Page/page.css", "Page/page.js"]),
+        embed: ["Page/page.html", "Page/page.css", "Page/page.js", "OpenAPI/openapi.json"]),
     library("Sources/Frontends/RESPFrontend", "AccessTokens", "FrontendBudget", "Slots", lifecycle, logging, nioPosix),
 
     library(
