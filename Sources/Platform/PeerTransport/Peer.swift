@@ -41,6 +41,8 @@ final class Peer {
     /// Datagrams to and from the peer; nil if this node uses none.
     var datagrams: DatagramLane?
 
+    /// Whether it has introduced itself on its latest connection; nil until an introduction or a pulse has come.
+    var hasIntroducedItself: Bool?
     /// Whether the delegate was told that there is a direct connection.
     var isToldConnected = false
 
@@ -83,6 +85,7 @@ final class Peer {
         misfit = nil
         refusesConnections = false
         isToldEnded = false
+        hasIntroducedItself = nil
         statistics.connects += 1
         timer?.cancel()
         timer = nil

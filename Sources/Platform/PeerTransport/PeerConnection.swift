@@ -98,6 +98,14 @@ final class PeerConnection: ChannelInboundHandler {
         write(.datagrams, offer.encoded())
     }
 
+    /// Tells the peer about this node.
+    func send(introduction: [UInt8]) {
+        guard case .established(let peer) = state, let context else { return }
+        var frame: ByteBuffer = ByteBuffer()
+        frame.append(relayFrom: PeerTransport.introducer, to: peer.id, introduction)
+        context.writeAndFlush(wrapOutboundOut(frame), promise: nil)
+    }
+
     /// Sends the reason, and then closes the connection.
     func refuse(_ refusal: Refusal) {
         guard isOpen, let context else { return }

@@ -144,6 +144,7 @@ extension PeerTransport {
         logger.info(
             "connected to node \(peer.id)",
             metadata: ["remote": "\(connection.remoteAddress)", "dialler": "\(identity.dialler)"])
+        introduce(to: peer)
         offerDatagrams(to: peer)
         tell(peer, isConnected: true)
     }

@@ -6,6 +6,7 @@ extension PeerTransport {
     func heard(_ peer: Peer) { routes.heard(peer.id, at: loop.now) }
 
     func received(_ pulse: Pulse, from peer: Peer) {
+        if peer.hasIntroducedItself == nil { received(introduction: nil, from: peer) }
         routes.received(pulse, from: peer.id)
         reviewRoutes()
         guard case .number(let cluster)? = peer.hello?.cluster, cluster != pulse.cluster else { return }
@@ -22,6 +23,7 @@ extension PeerTransport {
     /// message for another node must come directly from its origin, so it is relayed at most once.
     func relay(_ body: ArraySlice<UInt8>, from sender: Peer) throws(ProtocolViolation) {
         let relay = try RelayHeader(body)
+        if relay.origin == Self.introducer { return received(introduction: relay.message, from: sender) }
         let me = configuration.node
         guard relay.origin != me else {
             throw ProtocolViolation("node \(sender.id) relays a message that claims to be from node \(relay.origin)")

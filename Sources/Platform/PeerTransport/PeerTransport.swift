@@ -77,6 +77,8 @@ public final class PeerTransport {
     var complaints: [Complaint: NIODeadline] = [:]
     /// Whether peers may run the previous version. Then nothing is relayed to a peer whose version is unknown.
     public var mayHaveOldPeers = false
+    /// What this node tells its peers about itself; nil for nothing.
+    var introduction: [UInt8]?
     var fatalsTold: Set<PeerTransportError.Code> = []
 
     /// The size of a read, in bytes. It is large so that a burst of small messages takes few system calls.

@@ -22,6 +22,9 @@ public protocol PeerTransportDelegate: AnyObject {
     /// There is a new direct connection to `peer`. Earlier messages to it may be lost.
     func peerConnected(_ peer: NodeID)
 
+    /// `peer` has introduced itself (``PeerTransport/introduce(with:)``). Nil if a new connection began without that.
+    func peerIntroduced(_ peer: NodeID, with introduction: ArraySlice<UInt8>?)
+
     /// The direct connection to `peer` is gone. If a new connection replaces it, ``peerConnected(_:)`` follows at once,
     /// because messages may have been lost in between.
     func peerDisconnected(_ peer: NodeID)
@@ -45,6 +48,7 @@ public protocol PeerTransportDelegate: AnyObject {
 }
 
 extension PeerTransportDelegate {
+    public func peerIntroduced(_ peer: NodeID, with introduction: ArraySlice<UInt8>?) {}
     public func processEnded(of peer: NodeID) {}
     public func clientConnected(_ client: UInt64) {}
     public func received(_ message: ArraySlice<UInt8>, fromClient client: UInt64) throws {

@@ -7,7 +7,7 @@ package import Basics
 ///     kind     UInt8    ``Kind``
 ///     body              hello, refusal: see ``Hello`` and ``Refusal``
 ///                       message: the message
-///                       relay: origin UInt32, destination UInt32, the message
+///                       relay: origin UInt32, destination UInt32, the message; from node 0, the sender's introduction
 ///                       probe: nothing
 ///                       pulse: see ``Pulse``
 ///

@@ -1,6 +1,8 @@
 import Logging
 import NIOCore
 import ServiceLifecycle
+import Synchronization
+import SystemTime
 
 /// A node's part in its cluster, as a service: it joins, and hands its key ranges over when it is shut down.
 struct ClusterPart: Service {
@@ -22,7 +24,18 @@ struct ClusterPart: Service {
             // The task was cancelled. Another part of the node has failed, or nobody is left to take the ranges.
             return
         }
+        await letCallersLeave()
         if node.options.handsOver { await handOver() }
+    }
+
+    /// Reports that the node is not ready, and goes on deciding until load balancers have noticed.
+    private func letCallersLeave() async {
+        let delay: Duration = node.stopping.withLock { $0.begin(at: SystemClock.now()) }
+        node.driver.announce { $0.stopBegan() }
+        guard delay > .zero else { return }
+        node.logger.info("stopping: not ready any more, but still answering", metadata: ["for": "\(delay)"])
+        // A cancelled task only stops sooner.
+        try? await Task.sleep(for: delay)
     }
 
     private func handOver() async {

@@ -2,10 +2,12 @@ import AccessTokens
 import Basics
 import GRPCFrontend
 import HTTPFrontend
+import LimiterCore
 import NIOCore
 import PeerSecurity
 import RESPFrontend
 import ServiceLifecycle
+import Synchronization
 
 /// The ports for applications and operators: RESP, HTTP and gRPC. Each is open only if the options have an address for
 /// it.
@@ -31,6 +33,7 @@ final class FrontEnds: Service {
                 access: node.access(password: node.options.token, setting: "--token"), budget: node.budget,
                 shutdownSeconds: FrontEnds.closingSeconds)
             configuration.prepareConnection = node.tls?.prepare
+            configuration.trustedProxies = node.options.trustedProxies
             configuration.names = node.options.httpNames
             return HTTPServer(
                 configuration, path: node.path, handler: handler, control: node, group: group, logger: node.logger)
@@ -41,7 +44,11 @@ final class FrontEnds: Service {
                 access: node.access(password: node.options.respPassword, setting: "--resp-password"),
                 budget: node.budget, shutdownTime: .seconds(Int64(FrontEnds.closingSeconds)))
             options.prepareConnection = node.tls?.prepare
-            return RESPServer(options, path: node.path, handler: handler, group: group, logger: node.logger)
+            options.version = Node.version
+            options.topology = handler.roster.withLock { $0.topology(leader: nil) { _ in false } }
+            let server = RESPServer(options, path: node.path, handler: handler, group: group, logger: node.logger)
+            handler.topologyReceiver.set { [weak server] topology in server?.update(topology) }
+            return server
         }
         grpc = node.options.grpc.map { address in
             var options = GRPCServer.Options(
@@ -66,7 +73,11 @@ final class FrontEnds: Service {
                     }
                     try await self.open(resp)
                 }
-                tasks.addTask { if (try? await resp.listeningPort()) != nil { self.node.respIsOpen.reach() } }
+                tasks.addTask {
+                    guard let port: Int = try? await resp.listeningPort() else { return }
+                    self.handler.announce { $0.respOpened(port: port) }
+                    self.node.respIsOpen.reach()
+                }
             }
             // A node without any port also runs until it is shut down.
             tasks.addTask { try await gracefulShutdown() }

@@ -14,7 +14,7 @@ import WriteAheadLog
 
 /// The HTTP front end's access to the node, except for decisions.
 extension Node: NodeControl {
-    public var isReady: Readiness { notReadyReason.map { .notReady($0) } ?? .ready }
+    public var isReady: Readiness { answerHealthCheck().map { .notReady($0) } ?? .ready }
 
     public func submit(_ request: SlotRequest, reply: @escaping @Sendable (SlotAnswer) -> Void) {
         driver.submit(request, reply: reply)
@@ -136,7 +136,4 @@ extension Node: NodeControl {
     public func record(_ request: RecordingRequest) async -> [RecordingDesk.Part] {
         (try? await driver.record(request)) ?? []
     }
-
-    /// The program's version.
-    public static let version = "0.1.0"
 }

@@ -12,6 +12,7 @@ import PeerTransport
 import Raft
 import RuleFiles
 public import ServiceLifecycle
+import Synchronization
 import SystemTime
 import WriteAheadLog
 
@@ -27,6 +28,8 @@ public final class Node: Service {
     let logger: Logger
     /// Reached when Redis clients can connect.
     let respIsOpen = Milestone()
+    /// Whether a clean stop has begun, and how long the node goes on answering then.
+    let stopping: Mutex<StopDelay>
     /// What all ports for applications share.
     let budget: FrontendBudget
     /// The node's certificate; nil without TLS.
@@ -101,9 +104,10 @@ public final class Node: Service {
         }
         runtimeGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         driver = NodeDriver(
-            runtime: runtime, loop: runtimeGroup.next(), wal: wal, axesFile: axesFile, decisionLog: decisionLog,
-            logger: logger, onFatal: onFatal)
+            runtime: runtime, loop: runtimeGroup.next(), wal: wal, axesFile: axesFile, facts: options.facts,
+            decisionLog: decisionLog, logger: logger, onFatal: onFatal)
         self.options = options
+        stopping = Mutex(StopDelay(chosen: options.stopDelay))
         let limits = ConnectionLimits(files: options.maximumFiles)
         budget = FrontendBudget(maximumConnections: limits.applications, maximumRefusals: limits.refusals)
         self.wal = wal
@@ -216,8 +220,15 @@ public final class Node: Service {
 
     /// Why the node cannot serve requests now, for an operator; nil if it is ready.
     var notReadyReason: String? {
+        if stopping.withLock({ $0.hasBegun }) { return "the node is stopping" }
         if let reason = driver.readiness { return reason }
         return options.resp == nil || respIsOpen.isReached ? nil : "the port for Redis clients is about to open"
+    }
+
+    /// ``notReadyReason``, for a load balancer, which will need time to notice a stop.
+    func answerHealthCheck() -> String? {
+        stopping.withLock { $0.healthWasChecked(at: SystemClock.now()) }
+        return notReadyReason
     }
 
     /// Waits until the node can decide and Redis clients can connect. Returns false if the node ends or the task is

@@ -10,6 +10,7 @@ import NodeRuntime
 import Observations
 import PeerTransport
 import Quotas
+import RESPFrontend
 import Raft
 import Slots
 import Synchronization
@@ -45,6 +46,9 @@ final class NodeDriver: @unchecked Sendable {
     /// Receives the demand of other nodes' data planes.
     let demandReceiver = Callback<(DemandNotice, NodeID)>()
     let quotaFigures = Mutex(QuotaFigures())
+    let roster: Mutex<Roster>
+    /// Receives the state of the cluster for Redis clients, at every tick.
+    let topologyReceiver: Callback<Topology> = Callback()
     /// Reached when the node can decide for the first time, by the current rules.
     let firstReady = Milestone()
     private let onFatal: @Sendable (StartFailure) -> Void
@@ -81,7 +85,7 @@ final class NodeDriver: @unchecked Sendable {
 
     init(
         runtime: consuming NodeRuntime<DecisionPath>, loop: any EventLoop, wal: WriteAheadLog, axesFile: AxesFile,
-        decisionLog: DecisionLog?, logger: Logger, onFatal: @escaping @Sendable (StartFailure) -> Void
+        facts: NodeFacts, decisionLog: DecisionLog?, logger: Logger, onFatal: @escaping @Sendable (StartFailure) -> Void
     ) {
         self.loop = loop
         path = runtime.store
@@ -90,6 +94,7 @@ final class NodeDriver: @unchecked Sendable {
         self.logger = logger
         self.decisionLog = decisionLog
         self.onFatal = onFatal
+        roster = Mutex(Roster(node: runtime.configuration.node, facts: facts))
         clusterAtStart = runtime.cluster
         membersAtStart = runtime.membersAtStart
         electorsAtStart = runtime.electors
@@ -113,6 +118,7 @@ final class NodeDriver: @unchecked Sendable {
         loop.preconditionInEventLoop()
         if searches { survey.names = [] }
         transport = PeerTransport(configuration: configuration, loop: loop, delegate: self, logger: logger)
+        transport.introduce(with: roster.withLock { $0.own.encoded })
         wal.start(
             onDurable: { [weak self] number in self?.durable(number) },
             onFatal: { [onFatal] error in
@@ -172,7 +178,7 @@ final class NodeDriver: @unchecked Sendable {
         changes = [:]
         slotCallers.stop()
         // Another thread reports to this loop when it has encoded the state, so the loop must still run then.
-        return .andAllComplete([transport.stop()] + (encoding.map { [$0] } ?? []), on: loop)
+        return .andAllComplete([transport?.stop(), encoding].compactMap { $0 }, on: loop)
     }
 
     // MARK: Events
@@ -201,6 +207,8 @@ final class NodeDriver: @unchecked Sendable {
             due -= 1
         } while due > 0 && ticker.isResting
         noteReadiness(now)
+        let leader: NodeID? = runtime.leader
+        topologyReceiver.call(roster.withLock { $0.topology(leader: leader, isConnected: transport.isConnected) })
         observer.tick(&runtime, log: wal, transport: transport, now: now)
         recorder.tick(transport, now: now)
     }
@@ -307,6 +315,7 @@ final class NodeDriver: @unchecked Sendable {
         transport.mayHaveOldPeers = runtime.mayHaveOldMembers
         if let peers = outputs.peers {
             transport.setPeers(Dictionary(uniqueKeysWithValues: peers.map { ($0.node, $0.address) }))
+            roster.withLock { $0.keep(peers.map(\.node)) }
         }
         // Write the decision log before answering. Then it has every answer, even if the process is killed in between.
         for admission in outputs.admissions { decisionLog?.note(admission) }
@@ -488,19 +497,21 @@ final class NodeDriver: @unchecked Sendable {
             .get()
     }
 
+    /// Runs `body` on the loop soon, unless the node is not running.
+    func withTransport(_ body: @escaping @Sendable (PeerTransport) -> Void) {
+        loop.execute { [self] in if !isStopped, let transport { body(transport) } }
+    }
+
     /// Sends a message to all other nodes that can read it.
     func sendToAll(_ message: [UInt8]) {
-        loop.execute { [self] in
-            guard !isStopped, let transport else { return }
+        withTransport { transport in
             transport.sendToAll(message)
             transport.flush()
         }
     }
 
     /// Disconnects the embedded clients whose tokens are no longer valid.
-    func checkClientsAgain() {
-        loop.execute { [self] in if !isStopped { transport.checkClientsAgain() } }
-    }
+    func checkClientsAgain() { withTransport { $0.checkClientsAgain() } }
 
     var logStatistics: LogStatistics { wal.statistics }
 
@@ -516,6 +527,13 @@ final class NodeDriver: @unchecked Sendable {
     /// What the nodes say of themselves, because somebody watches the cluster, and perhaps a key.
     func observe(following key: FollowedKey?) async throws -> [NodeObservation] {
         try await loop.submit { [self] in observer.look(following: key, runtime, now: SystemClock.now()) }.get()
+    }
+
+    /// Reads what the observer and the transport know, on the loop.
+    func withObserver<Value: Sendable>(
+        _ body: @escaping @Sendable (NodeObserver, PeerTransport, ClockTime) -> Value
+    ) async throws -> Value {
+        try await loop.submit { [self] in body(observer, transport, SystemClock.now()) }.get()
     }
 
     /// Collects the decisions of all nodes and clients since the last call, for a recording.
@@ -583,7 +601,15 @@ extension NodeDriver: PeerTransportDelegate {
 
     func peerConnected(_ peer: NodeID) {
         logger.info("connected", metadata: ["peer": "\(peer)"])
+        roster.withLock { $0.connected(peer, hasIntroducedItself: transport.hasIntroducedItself(peer)) }
         observer.note(.connection, "node \(runtime.configuration.node) is connected to node \(peer)")
+    }
+
+    func peerIntroduced(_ peer: NodeID, with introduction: ArraySlice<UInt8>?) {
+        roster.withLock { roster in
+            roster.introduced(peer, with: introduction)
+            roster.keep(transport.statistics.peers.keys)
+        }
     }
 
     func peerDisconnected(_ peer: NodeID) {
@@ -594,8 +620,7 @@ extension NodeDriver: PeerTransportDelegate {
 
     func processEnded(of peer: NodeID) {
         logger.info("its process has ended", metadata: ["peer": "\(peer)"])
-        observer.note(
-            .connection, "the process of node \(peer) has ended, as node \(runtime.configuration.node) sees it")
+        observer.note(.connection, "the process of node \(peer) has ended")
         runtime.processEnded(of: peer)
         finish(SystemClock.now())
     }

@@ -5,6 +5,9 @@ extension Address {
     public init(_ text: String) throws(StartFailure) {
         do { try self.init(parsing: text) } catch { throw StartFailure(.configuration, error.description) }
     }
+
+    /// Whether it stands for all addresses of this machine, like `0.0.0.0` and `::`.
+    var isWildcard: Bool { host.allSatisfy { "0.:".contains($0) } }
 }
 
 /// A member of the cluster and where it listens for the others.

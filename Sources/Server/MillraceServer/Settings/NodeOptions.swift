@@ -1,5 +1,6 @@
 public import Basics
 package import Discovery
+public import HTTPFrontend
 package import NodeRuntime
 import Owners
 public import PeerSecurity
@@ -21,7 +22,11 @@ public struct NodeOptions: Sendable {
     public var http: Address?
     /// The DNS names under which operators open the page.
     public var httpNames: [String] = []
+    /// The reverse proxies whose `X-Forwarded-For` is believed.
+    public var trustedProxies: TrustedProxies = .loopback
     public var resp: Address?
+    /// Where Redis clients reach this node, as Sentinel answers say; nil to derive it from ``resp``.
+    public var respAnnounce: Address?
     /// The address for Envoy's rate limit service.
     public var grpc: Address?
     /// The address for embedded clients.
@@ -61,6 +66,9 @@ public struct NodeOptions: Sendable {
     package var outageRefill: OutageRefill = .always
     /// Whether a stopping node first hands its ranges over. Otherwise a stop costs as much as a crash.
     public var handsOver = true
+    /// How long a stopping node goes on answering after it reports that it is not ready. Nil for two seconds if its
+    /// health has been checked lately, and otherwise none.
+    public var stopDelay: Duration? = .zero
 
     /// - Parameter address: where the others reach this node; nil to take it from `members`.
     public init(node: UInt32, members: [Member], address: Address? = nil, dataFolder: String) throws(StartFailure) {
@@ -85,6 +93,13 @@ public struct NodeOptions: Sendable {
     var founders: [UInt32] {
         guard let size else { return members.map(\.id) }
         return node <= size ? (0..<size).map { $0 + 1 } : []
+    }
+
+    /// What the node tells the others about itself. Nobody can dial a wildcard, but the host at which the other nodes
+    /// reach this one is one of the addresses that it stands for.
+    var facts: NodeFacts {
+        let listening: Address? = resp.map { $0.isWildcard ? Address(host: address.host, port: $0.port) : $0 }
+        return NodeFacts(version: Node.version, respAddress: respAnnounce ?? listening)
     }
 
     /// Throws if the options are invalid. Call this before anything is started.

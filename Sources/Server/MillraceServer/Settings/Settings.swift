@@ -2,6 +2,7 @@ import AccessTokens
 import Basics
 import Discovery
 import Foundation
+import HTTPFrontend
 import NodeRuntime
 import PeerSecurity
 public import Logging
@@ -15,7 +16,7 @@ public struct Settings: Sendable {
     /// The names of all settings.
     public static let names = [
         "node", "cluster", "size", "join", "address", "data", "http", "resp", "grpc", "clients", "rules",
-        "http-names", "resp-password",
+        "http-names", "trusted-proxies", "resp-announce", "resp-password",
         "token", "tokens",
         "secret-file", "tls-cert", "tls-key", "tls-ca", "insecure",
         "key-memory", "outage-refill", "timescale", "udp",
@@ -242,6 +243,12 @@ public struct Settings: Sendable {
         if let text = values["http"]?.value { options.http = try Address(text) }
         options.httpNames = try httpNames()
         if let text = values["resp"]?.value { options.resp = try Address(text) }
+        if let text = values["resp-announce"]?.value { options.respAnnounce = try Address(text) }
+        if let (text, source) = values["trusted-proxies"] {
+            do { options.trustedProxies = try TrustedProxies(parsing: text) } catch {
+                throw StartFailure(.configuration, "\(source): \(error)")
+            }
+        }
         if let text = values["grpc"]?.value { options.grpc = try Address(text) }
         if let text = values["clients"]?.value { options.clients = try Address(text) }
         options.rulesFile = values["rules"]?.value

@@ -49,8 +49,19 @@ struct Serve: AsyncParsableCommand {
     @Option(help: ArgumentHelp("The DNS names under which the page may be opened.", valueName: "name,…"))
     var httpNames: String?
 
+    @Option(
+        help: ArgumentHelp(
+            "The reverse proxies whose X-Forwarded-For tells a visitor's address; by default loopback.",
+            valueName: "cidr,…|none"))
+    var trustedProxies: String?
+
     @Option(help: ArgumentHelp("Where to answer Redis clients.", valueName: "host:port"))
     var resp: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "Where Redis clients reach this node, as Sentinel answers say; by default --resp.", valueName: "host:port"))
+    var respAnnounce: String?
 
     @Option(help: ArgumentHelp("Where to answer Envoy, as its rate limit service.", valueName: "host:port"))
     var grpc: String?
@@ -133,7 +144,9 @@ struct Serve: AsyncParsableCommand {
             "data": data,
             "http": http,
             "http-names": httpNames,
+            "trusted-proxies": trustedProxies,
             "resp": resp,
+            "resp-announce": respAnnounce,
             "grpc": grpc,
             "clients": clients,
             "rules": rules,

@@ -1,0 +1,16 @@
+import Basics
+import NIOCore
+import PeerTransport
+import Synchronization
+
+/// What the nodes say about themselves. Any thread may call these.
+extension NodeDriver {
+    /// The version that a node ran when this one last met it; nil if it never has.
+    func version(of node: NodeID) -> String? { roster.withLock { $0[node]?.version } }
+
+    /// Changes this node's own facts, and tells the other nodes.
+    func announce(_ change: (inout Roster) -> Void) {
+        roster.withLock { change(&$0) }
+        withTransport { [self] transport in transport.introduce(with: roster.withLock { $0.own.encoded }) }
+    }
+}

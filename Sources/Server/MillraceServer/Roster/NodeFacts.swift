@@ -1,0 +1,55 @@
+import Basics
+
+/// What a node tells the others about itself. It is not in the log, because it may change with each start.
+///
+///     version      counted UTF-8
+///     respAddress  counted UTF-8   `HOST:PORT`; empty without a Redis port
+///     phase        UInt8           ``Phase``
+///
+/// Later versions may add fields at the end.
+struct NodeFacts: Equatable, Sendable {
+    /// Whether Redis clients should use the node. A process goes through the phases in this order.
+    enum Phase: UInt8, Sendable {
+        case starting = 0
+        case serving = 1
+        case stopping = 2
+    }
+
+    var version: String
+    /// Where Redis clients reach the node; nil if they do not.
+    var respAddress: Address?
+    var phase: Phase = .starting
+
+    /// The facts of a node that tells none.
+    static let ofFirstVersion: NodeFacts = NodeFacts(version: "0.1.0", respAddress: nil)
+
+    private static let maximumVersionBytes: Int = 64
+    /// A host, its brackets, a colon and a port.
+    private static let maximumAddressBytes: Int = Address.maximumHostBytes + 8
+
+    var encoded: [UInt8] {
+        var writer: ByteWriter = ByteWriter()
+        writer.write(version)
+        writer.write(respAddress?.description ?? "")
+        writer.write(phase.rawValue)
+        return writer.bytes
+    }
+}
+
+extension NodeFacts {
+    /// Nil if the bytes are malformed. Terminals and replies show the texts, so they must be plain.
+    init?(decoding bytes: ArraySlice<UInt8>) {
+        var reader: ByteReader = ByteReader(slice: bytes)
+        guard let version: String = try? reader.readString(limit: Self.maximumVersionBytes),
+            let address: String = try? reader.readString(limit: Self.maximumAddressBytes),
+            let phase: UInt8 = try? reader.read(), !version.isEmpty, Self.isPlain(version), Self.isPlain(address)
+        else { return nil }
+        self.init(
+            version: version, respAddress: try? Address(parsing: address), phase: Phase(rawValue: phase) ?? .stopping)
+    }
+
+    /// Whether a text has only the characters of versions and addresses.
+    static func isPlain(_ text: String) -> Bool {
+        text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "+-._:%[]".contains($0)) }
+    }
+}

@@ -1,0 +1,54 @@
+import Basics
+import RESPFrontend
+
+/// What a node knows about the nodes of its cluster, besides what the log says.
+struct Roster: Equatable, Sendable {
+    let node: NodeID
+    private(set) var own: NodeFacts
+    /// What each peer said last. One that this process has never met is missing.
+    private var peers: [NodeID: NodeFacts] = [:]
+
+    init(node: NodeID, facts: NodeFacts) {
+        self.node = node
+        own = facts
+    }
+
+    subscript(node: NodeID) -> NodeFacts? { node == self.node ? own : peers[node] }
+
+    // MARK: Events
+
+    /// This node's Redis port has opened. The number counts only if the system was to choose it.
+    mutating func respOpened(port: Int) {
+        if own.respAddress?.port == 0 { own.respAddress?.port = port }
+        // A stop may have begun before.
+        if own.phase == .starting { own.phase = .serving }
+    }
+
+    mutating func stopBegan() { own.phase = .stopping }
+
+    /// A peer has a new connection, perhaps from a new process. It serves nobody until it says so.
+    mutating func connected(_ peer: NodeID, hasIntroducedItself: Bool) {
+        if !hasIntroducedItself { peers[peer]?.phase = .starting }
+    }
+
+    /// Records what a peer has said; nil if it has said nothing on a new connection.
+    mutating func introduced(_ peer: NodeID, with introduction: ArraySlice<UInt8>?) {
+        peers[peer] = introduction.map { NodeFacts(decoding: $0) } ?? NodeFacts.ofFirstVersion
+    }
+
+    /// Forgets all other peers than these.
+    mutating func keep(_ kept: some Collection<NodeID>) { peers = peers.filter { kept.contains($0.key) } }
+
+    // MARK: Answers
+
+    /// What the node needs to answer as a Sentinel.
+    func topology(leader: NodeID?, isConnected: (NodeID) -> Bool) -> Topology {
+        let others: [Topology.Node] = peers.sorted { $0.key < $1.key }.map { id, facts in
+            Topology.Node(id: id, address: facts.respAddress, isUp: facts.phase == .serving && isConnected(id))
+        }
+        // Whoever asks this node has found its port open.
+        return Topology(
+            own: Topology.Node(id: node, address: own.respAddress, isUp: own.phase != .stopping), others: others,
+            leader: leader)
+    }
+}
