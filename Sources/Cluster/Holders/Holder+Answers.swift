@@ -113,7 +113,7 @@ extension Holder {
                     }
                     let decision = decision(waiting.request, verdict, number: k, now: now)
                     if !decision.isAllowed, waiting.sink != Holder.clientSink {
-                        keys.noteRefusal(of: waiting.request.bucket.id, now: now)
+                        keys.update(waiting.request.bucket.id) { $0.hunger.noteRefusal(now: now) }
                     }
                     decide(
                         waiting, decision,
@@ -158,7 +158,7 @@ extension Holder {
             var decision = bucket.decision(allowed: false, cost: request.cost, tat: verdict.tat, at: verdict.axis)
             decision.retryAfter = max(0, (Amount(verdict.refusalTat - verdict.axis) + time - bucket.room).value)
             if verdict.hasNoRoom { (decision.hasNoRoom, decision.remaining) = (true, 0) }
-            keys.count(bucket.id, admitted: 0, refused: 1, refill: (decision.resetAfter, now))
+            keys.update(bucket.id) { $0.traffic.count(decision, cost: request.cost, now: now) }
             return decision
         }
         // A single gathered span may lie anywhere in the bucket. Then the other `tat` gives the bucket's state.
@@ -170,7 +170,7 @@ extension Holder {
             decision.dueIn = max(0, (Amount(tat - verdict.axis) - bucket.room).value)
         }
         let admitted = request.purpose == .giveBack ? 0 : request.cost
-        keys.count(bucket.id, admitted: admitted, refused: 0, refill: (decision.resetAfter, now))
+        keys.update(bucket.id) { $0.traffic.count(decision, cost: admitted, now: now) }
         return decision
     }
 }

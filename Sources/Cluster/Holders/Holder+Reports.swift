@@ -137,14 +137,18 @@ extension Holder {
     /// The virtual time that a key will be asked for in the next tenth of a second. Nil if that is less than two
     /// tokens, which are too few for an allowance.
     mutating func expectedSpending(of id: BucketID, _ terms: BucketTerms, now: ClockTime) -> Double? {
-        guard let demand = keys.demand(for: id, now: now) else { return nil }
+        let figures = keys.update(id) { entry in
+            entry.refresh(now: now)
+            return (entry.demand.level, entry.traffic.spending)
+        }
+        guard let (demand, spending) = figures else { return nil }
         // In a small bucket, the axis would overtake a long-lived allowance.
         let window = min(Holder.demandWindow, Double(terms.room(for: .normal) / role.allowanceDivisor))
         let wanted = min(demand * window, Double(terms.room(for: .normal)))
         guard wanted >= Double(2 * terms.emissionInterval) else { return nil }
         // Demand also counts refusals, and overrates a short burst. What is borrowed would be lost in a crash, so it is
         // at most a quarter of a second's real spending.
-        let spent = terms.isExact ? 0 : keys.spending(of: id) / Double(terms.unit) * Double(terms.emissionInterval)
+        let spent = terms.isExact ? 0 : spending / Double(terms.unit) * Double(terms.emissionInterval)
         let ahead = min(wanted, max(Double(Holder.minimumCredit), spent / 4))
         return ahead >= Double(2 * terms.emissionInterval) ? ahead : nil
     }
@@ -152,7 +156,7 @@ extension Holder {
     /// The allowance that a holder would like to have: what it expects to spend, less what it still has.
     private mutating func want(_ item: ReportItem, store: some AllowanceStore, scaled: Int64, now: ClockTime) -> Int64 {
         guard borrows, let ahead = expectedSpending(of: item.id, item.terms, now: now) else { return 0 }
-        guard item.terms.tolerance <= Loans.longLife || loans.hasRoom(for: item.id) else { return 0 }
+        guard item.terms.tolerance <= HeldSpan.longLife || loans.hasRoom(for: item.id) else { return 0 }
         // Returned tokens are for everybody, and must not come straight back as an allowance.
         if item.settlement?.spans.contains(where: { $0.used < $0.end - $0.start }) == true { return 0 }
         if let bucket = keys.bucket(item.id), directory?.isNeverLent(bucket) == true { return 0 }

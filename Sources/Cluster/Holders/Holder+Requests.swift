@@ -21,7 +21,7 @@ extension Holder {
         guard let time = request.time else {
             // Such a request comes from a trial rule whose burst is smaller than the active rule's.
             keys.ask(request.bucket, key: request.key, asked: 0, now: now)
-            keys.count(request.bucket.id, admitted: 0, refused: 1)
+            keys.update(request.bucket.id) { $0.traffic.count(admitted: 0, refused: 1) }
             decide(waiting(request, sink: sink, now: now), Decision(outcome: .limited, limit: request.bucket.burst))
             return nil
         }

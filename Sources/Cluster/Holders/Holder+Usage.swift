@@ -5,13 +5,13 @@ package import LimiterCore
 extension Holder {
     /// Records the total weight of a bucket's hungry clients.
     package mutating func weigh(_ id: BucketID, clients weight: Int64, now: ClockTime) {
-        keys.weigh(id, clients: UInt32(clamping: weight), now: now)
+        keys.update(id) { $0.hunger.weigh(clients: UInt32(clamping: weight), now: now) }
     }
 
     /// This holder's weight for a bucket, as its reports state it.
     func weight(of id: BucketID, now: ClockTime) -> UInt32 {
         switch role {
-        case .node: min(Report.maximumWeight, keys.weight(of: id, now: now))
+        case .node: min(Report.maximumWeight, keys[id]?.hunger.weight(now: now) ?? 1)
         case .client(let weight): weight
         }
     }
@@ -28,10 +28,10 @@ extension Holder {
         store.withTable(for: bucket.id) { $0.decisions.add(counted, for: bucket) }
         // The numbers come from a message. Each is capped at one whole bucket.
         let maximumTokens = bucket.room / interval
-        let spent = keys.hasDemand(for: bucket.id) ? min(maximumTokens, used / bucket.terms.unit) : 0
+        let spent = keys[bucket.id]?.demand.hasBegun == true ? min(maximumTokens, used / bucket.terms.unit) : 0
         let asked = (Amount(spent) + min(maximumTokens, refused)) * interval
         keys.ask(bucket, key: key, asked: asked.value, now: now)
-        keys.count(bucket.id, admitted: used, refused: refused)
+        keys.update(bucket.id) { $0.traffic.count(admitted: used, refused: refused) }
         guard let owner = owners[bucket.range.index] else { return }
         let i = conversation(with: owner, now: now)
         guard conversations[i].usage.count < Holder.maximumUsage else { return }
@@ -55,11 +55,14 @@ extension Holder {
             // A key that was replaced in the cache has no demand to report.
             guard let entry = keys[use.id], let owner = owners[entry.bucket.range.index] else { continue }
             let interval = entry.bucket.terms.emissionInterval
-            if use.refused > 0 { keys.noteRefusal(of: use.id, now: now) }
-            let spent = Amount(keys.hasDemand(for: use.id) ? use.used / entry.bucket.terms.unit : 0) * interval
+            let spent = Amount(entry.demand.hasBegun ? use.used / entry.bucket.terms.unit : 0) * interval
             // Refusals count as demand for one whole bucket at most.
             let refused = min((Amount(Int64(use.refused)) * interval).value, entry.bucket.room)
-            keys.count(use.id, admitted: use.used, refused: Int64(use.refused), asked: (spent + refused).value)
+            keys.update(use.id) { entry in
+                entry.demand.add((spent + refused).value)
+                entry.traffic.count(admitted: use.used, refused: Int64(use.refused))
+                if use.refused > 0 { entry.hunger.noteRefusal(now: now) }
+            }
             let i = conversation(with: owner, now: now)
             // If an owner stays silent for a long time, the rest is dropped: usage is for statistics only.
             if conversations[i].usage.count < Holder.maximumUsage { conversations[i].usage.append(use) }

@@ -206,17 +206,20 @@ public struct Holder: ~Copyable {
         _ count: Int, now: ClockTime, where matches: (RequestedBucket) -> Bool
     ) -> [(bucket: RequestedBucket, key: [UInt8], tokens: Int64, admittedPerSecond: Double, refusedPerSecond: Double)] {
         keys.top(count, now: now) { matches($0.bucket) }.map {
-            ($0.bucket, $0.key, $0.tokens(now: now), $0.admittedPerSecond, $0.refusedPerSecond)
+            (
+                $0.bucket, $0.key, $0.traffic.tokens(of: $0.bucket, now: now), $0.traffic.admittedPerSecond,
+                $0.traffic.refusedPerSecond
+            )
         }
     }
 
     /// The tokens of a key that were admitted and the requests that were refused in the last second.
     package mutating func rates(of id: BucketID, now: ClockTime) -> (admitted: Double, refused: Double) {
-        keys.refresh(id, now: now).map { ($0.admittedPerSecond, $0.refusedPerSecond) } ?? (0, 0)
+        keys.refresh(id, now: now).map { ($0.traffic.admittedPerSecond, $0.traffic.refusedPerSecond) } ?? (0, 0)
     }
 
     /// Calls `body` for each key that it remembers, with the tokens that the last verdict implies.
     package func forEachKey(now: ClockTime, _ body: (RequestedBucket, _ key: [UInt8], _ tokens: Int64) -> Void) {
-        keys.forEachEntry { body($0.bucket, $0.key, $0.tokens(now: now)) }
+        keys.forEachEntry { body($0.bucket, $0.key, $0.traffic.tokens(of: $0.bucket, now: now)) }
     }
 }

@@ -28,7 +28,7 @@ import Testing
         for step in 0...12 as ClosedRange<UInt64> {
             let bucket = RequestedBucket(id: BucketID(high: step, low: 1), range: RangeID(0), limit: limit)
             keys.ask(bucket, key: [], asked: 1, now: ClockTime(ns: Int64(step) * 300_000_000))
-            if step == 0 { keys.count(refused, admitted: 0, refused: 1) }
+            if step == 0 { keys.update(refused) { $0.traffic.count(admitted: 0, refused: 1) } }
             #expect(keys.bucket(bucket.id) != nil)
             #expect((keys.bucket(refused) != nil) == (step < 10), "step \(step)")
         }

@@ -1,0 +1,22 @@
+import LimiterCore
+
+/// Who gets less of a key at a node than it asks for. The node competes for the bucket with their weight.
+struct Hunger {
+    /// The total weight of the hungry clients, and until when that counts.
+    private var clients: UInt32 = 0
+    private var clientsUntil = ClockTime(ns: .min)
+    private var callersUntil = ClockTime(ns: .min)
+
+    /// Records that a request of this process's own callers was refused.
+    mutating func noteRefusal(now: ClockTime) { callersUntil = now + Report.presenceLasts }
+
+    /// Records the total weight of the hungry clients.
+    mutating func weigh(clients weight: UInt32, now: ClockTime) {
+        (clients, clientsUntil) = (weight, now + Report.presenceLasts)
+    }
+
+    /// The total weight, at least 1. Each client adds its weight, and all local callers together add 1.
+    func weight(now: ClockTime) -> UInt32 {
+        UInt32(clamping: max(1, (now < clientsUntil ? Int64(clients) : 0) + (now < callersUntil ? 1 : 0)))
+    }
+}
