@@ -14,10 +14,10 @@ final class QueueLimits: Invariant {
             check(runtime.runtime.waitingAtOwner, Owner.maximumWaiting, "groups wait at the owner", node, cluster)
             check(runtime.runtime.waitingAtHolder, Holder.maximumWaiting, "requests wait at the holder", node, cluster)
             check(
-                runtime.runtime.waitingForSlots, SlotDesk.maximumCallers, "callers wait for slots", node, cluster)
+                runtime.runtime.waitingForSlots, SlotBatcher.maximumCallers, "callers wait for slots", node, cluster)
             // Each caller that gives up adds one more operation.
             check(
-                runtime.runtime.queuedSlotOperations, SlotDesk.maximumQueued + SlotDesk.maximumCallers,
+                runtime.runtime.queuedSlotOperations, SlotBatcher.maximumQueued + SlotBatcher.maximumCallers,
                 "operations on slots wait for the log", node, cluster)
             check(
                 runtime.store.table.count, cluster.options.conditions.tableCapacity, "allowances are held", node,

@@ -79,7 +79,7 @@ final class SlotDriver {
         guard machine >= cluster.nodes.count else {
             return cluster.takeSlot(machine, rule: rule.name, key: "k", client: client, wait: wait, work)
         }
-        let place = SlotShelf.Place(rule: rule.name, key: "k", client: client)
+        let place = SlotCache.Place(rule: rule.name, key: "k", client: client)
         cluster.takeSlot(embedded: machine - cluster.nodes.count, place, wait: wait, work)
     }
 }

@@ -18,7 +18,7 @@ package final class SimulatedClient {
         package var directory: RuleDirectory?
         fileprivate var connection: Connection?
         fileprivate var asked: [UInt64: Asked] = [:]
-        var shelf = SlotShelf()
+        var slotCache = SlotCache()
         var slotReplies: [UInt64: SlotReply] = [:]
 
         init(runtime: consuming ClientRuntime<TableStore>, store: TableStore) {
@@ -151,7 +151,7 @@ extension SimulatedCluster {
                     lastArrivalDown: cluster.time)
                 process.runtime.connected(entropy: cluster.draws.next(.process, 1_000 + i))
                 let now = cluster.clients[i].clock.reading(at: cluster.time)
-                for slot in process.shelf.takeAll() { process.runtime.giveBack(slot, now: now) }
+                for slot in process.slotCache.takeAll() { process.runtime.giveBack(slot, now: now) }
                 cluster.deliver(to: node, of: process, i) { runtime, _ in runtime.clientConnected(id) }
             }
         }

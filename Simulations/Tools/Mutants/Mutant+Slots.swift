@@ -1,6 +1,6 @@
 extension Mutant {
     private static let slotTable = "Sources/Core/Slots/SlotTable.swift"
-    private static let slotDesk = "Sources/Core/Slots/SlotDesk.swift"
+    private static let slotBatcher = "Sources/Core/Slots/SlotBatcher.swift"
 
     static let slots: [Mutant] = [
         Mutant(
@@ -16,12 +16,13 @@ extension Mutant {
             "The leader counts only half of each lease (design, section 9).",
             .expression(
                 "drift.longest(lease.duration)", becomes: "lease.duration / 2",
-                within: "now - lease.seenAt >= drift.longest(lease.duration)", in: slotDesk)),
+                within: "now - lease.seenAt >= drift.longest(lease.duration)", in: slotBatcher)),
         Mutant(
             "slots.counts-from-answer",
             "A caller's lease begins when its node hears of the slot, and not when the node asked for it (proof, \"Slots\").",
             .expression(
-                "mark - caller.arrived", becomes: "leases[caller.request.id]!.seenAt - caller.arrived", in: slotDesk)),
+                "mark - caller.arrived", becomes: "leases[caller.request.id]!.seenAt - caller.arrived", in: slotBatcher)
+        ),
         Mutant(
             "slots.dead-node-frees",
             "When a node dies, the slots of its callers are free (design, section 9).",
@@ -40,11 +41,11 @@ extension Mutant {
         Mutant(
             "slots.keeps-unwanted",
             "A node forgets to give back a slot whose caller has gone (design, section 9).",
-            .remove("queue.append(.giveBack(caller.request.id))", in: slotDesk),
+            .remove("queue.append(.giveBack(caller.request.id))", in: slotBatcher),
             .remove(
                 "queue.append(.giveBack(id))",
                 within: "queue.append(.giveBack(id)) return } // The entry was committed",
-                in: slotDesk)),
+                in: slotBatcher)),
         Mutant(
             "slots.spare-stays",
             "A node still keeps a slot that it has handed out (proof, \"Slots\").",
@@ -53,14 +54,14 @@ extension Mutant {
         Mutant(
             "slots.spare-has-whole-lease",
             "The time for which a node has kept a slot does not count against its lease (proof, \"Slots\").",
-            .expression("max(0, now - spare.askedAt)", becomes: "0", in: slotDesk)),
+            .expression("max(0, now - spare.askedAt)", becomes: "0", in: slotBatcher)),
         Mutant(
             "slots.tells-of-offer",
             "A caller hears of a slot before its node has accepted it (proof, \"Slots\").",
-            .expression("!grant.isOffer", becomes: "true", within: "guard !grant.isOffer, let mark", in: slotDesk)),
+            .expression("!grant.isOffer", becomes: "true", within: "guard !grant.isOffer, let mark", in: slotBatcher)),
         Mutant(
-            "slots.shelf-keeps-generation",
+            "slots.cache-keeps-generation",
             "An embedded client passes a slot on under the same generation (design, section 9).",
-            .remove("lease.generation += 1", in: "Sources/Core/Slots/SlotShelf.swift")),
+            .remove("lease.generation += 1", in: "Sources/Core/Slots/SlotCache.swift")),
     ]
 }

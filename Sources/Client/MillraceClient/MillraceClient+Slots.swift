@@ -57,7 +57,7 @@ extension MillraceClient {
     }
 
     private func take(_ rule: String, key: String, client: String, within time: Duration) async throws
-        -> SlotShelf.Lease
+        -> SlotCache.Lease
     {
         if lookup.directory == nil { try await waitUntilReady() }
         try validate(rule, key: key)
@@ -67,8 +67,8 @@ extension MillraceClient {
                 "the client's name has \(client.utf8.count) bytes: use at most \(Concurrency.maximumClientBytes)")
         }
         let wait = min(max(0, time.nanoseconds), Rule.maximumDelay)
-        let place = SlotShelf.Place(rule: rule, key: key, client: client)
-        if let lease = driver.shelf.withLock({ $0.take(place, now: SystemClock.now()) }) {
+        let place = SlotCache.Place(rule: rule, key: key, client: client)
+        if let lease = driver.slotCache.withLock({ $0.take(place, now: SystemClock.now()) }) {
             path.count(RuleDecisions(allowed: 1), ofRule: rule)
             return lease
         }
@@ -76,9 +76,9 @@ extension MillraceClient {
         var generator = SystemRandomNumberGenerator()
         repeat {
             let id = SlotID(from: &generator)
-            var lease: SlotShelf.Lease?
-            driver.shelf.withLock { $0.expect(id) }
-            defer { if lease == nil { driver.shelf.withLock { $0.forget(id) } } }
+            var lease: SlotCache.Lease?
+            driver.slotCache.withLock { $0.expect(id) }
+            defer { if lease == nil { driver.slotCache.withLock { $0.forget(id) } } }
             lease = try await claim(id, of: place, until: deadline)
             if let lease { return lease }
         } while SystemClock.now() < deadline + configuration.requestTimeout.nanoseconds * 2
@@ -87,8 +87,8 @@ extension MillraceClient {
     }
 
     /// Asks one node for a slot; nil if the caller should ask again.
-    private func claim(_ id: SlotID, of place: SlotShelf.Place, until deadline: ClockTime) async throws
-        -> SlotShelf.Lease?
+    private func claim(_ id: SlotID, of place: SlotCache.Place, until deadline: ClockTime) async throws
+        -> SlotCache.Lease?
     {
         let (rule, key, client) = (place.rule, place.key, place.client)
         let sent = SystemClock.now()
@@ -101,7 +101,7 @@ extension MillraceClient {
         span.end(answer)
         switch answer {
         case .granted(let number, let generation, let left, _):
-            let lease = SlotShelf.Lease(
+            let lease = SlotCache.Lease(
                 id: id, slot: number, generation: generation, place: place, end: sent + max(0, left),
                 now: SystemClock.now())
             guard lease.duration > 0 else {

@@ -28,7 +28,7 @@ extension NodeRuntime {
             if isDraining { holder.stopBorrowing(store: store, now: now) }
             holder.tick(store: store, now: now)
             lender.tick()
-            slotDesk.tick(table: state.slots, now: now)
+            slotBatcher.tick(table: state.slots, now: now)
             expireChanges()
             confirmDue(now: now)
         }
@@ -150,7 +150,7 @@ extension NodeRuntime {
                 }
             case .slots(let events, let request):
                 let isOwn = request?.incarnation == configuration.incarnation
-                slotDesk.applied(
+                slotBatcher.applied(
                     events, batch: isOwn ? request?.number : nil, at: entry.index, table: state.slots, now: now)
             case .done, .assigned, .covered, .stamped, .released:
                 continue
@@ -162,7 +162,7 @@ extension NodeRuntime {
     mutating func adopted(now: ClockTime) {
         owner.restored(state: state, now: now)
         holder.restored(state: state, now: now)
-        slotDesk.restored(state.slots, now: now)
+        slotBatcher.restored(state.slots, now: now)
         enableFeatures(of: state.format)
         updatePeers()
         renewDirectory()
@@ -180,8 +180,8 @@ extension NodeRuntime {
         let new = RuleDirectory(
             rules: state.rules, hash: KeyedHash(secret: (genesis.secretHigh, genesis.secretLow)),
             drift: genesis.parameters.drift, index: DomainIndex(state.domains))
-        slotDesk.drift = genesis.parameters.drift
-        slotDesk.giveBackSpares()
+        slotBatcher.drift = genesis.parameters.drift
+        slotBatcher.giveBackSpares()
         holder.decisions.follow(DecisionCounts.Renumbering(from: holder.directory, to: new))
         holder.directory = new
         owner.follow(new)
@@ -231,7 +231,7 @@ extension NodeRuntime {
     }
 
     private mutating func answerSlotRequests(now: ClockTime) {
-        for (number, answer) in slotDesk.takeAnswers() {
+        for (number, answer) in slotBatcher.takeAnswers() {
             slotDecisions.answered(number, answer, into: &holder.decisions, now: now)
             guard SlotClients.isOfClient(number) else {
                 outputs.slotAnswers.append((number, answer))
@@ -248,14 +248,14 @@ extension NodeRuntime {
             }
         }
         slotClients.forgetEnded(state.slots)
-        for (client, slot) in slotClients.takeGranted(of: slotDesk.takeWanted(), state.slots) {
+        for (client, slot) in slotClients.takeGranted(of: slotBatcher.takeWanted(), state.slots) {
             outputs.clientMessages.append((client, .slotWanted(slot)))
         }
     }
 
     private mutating func proposeSlots(now: ClockTime) -> Bool {
-        let batches = slotDesk.flush(now: now)
-        // A batch that finds no leader is lost. The desk repeats it later.
+        let batches = slotBatcher.flush(now: now)
+        // A batch that finds no leader is lost. The batcher repeats it later.
         for (number, operations) in batches {
             _ = propose(.slots(operations, RequestID(incarnation: configuration.incarnation, number: number)))
         }
@@ -286,7 +286,7 @@ extension NodeRuntime {
     /// out its spares. So while slots are taken, the answer waits until all spares have expired.
     private mutating func confirm(_ number: UInt64, at index: LogIndex, now: ClockTime) {
         guard state.slots.count > 0 else { return complete(number, .applied(index)) }
-        confirmations.append((number, index, due: now + slotDesk.drift.longest(SlotShelf.time)))
+        confirmations.append((number, index, due: now + slotBatcher.drift.longest(SlotCache.time)))
     }
 
     private mutating func confirmDue(now: ClockTime) {
@@ -309,7 +309,7 @@ extension NodeRuntime {
             leaderChangedAt = ticks
             if raft.leader != nil {
                 owner.leaderChanged()
-                slotDesk.leaderChanged()
+                slotBatcher.leaderChanged()
                 updatePeers()
             }
             outputs.events.append(.leaderChanged(raft.leader, term: raft.term))

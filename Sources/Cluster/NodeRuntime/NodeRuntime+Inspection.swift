@@ -81,13 +81,13 @@ extension NodeRuntime {
     package var ruleNames: [String] { state.rules.map(\.rule.name) }
     package var waitingAtOwner: Int { owner.waitingGroups }
     package var waitingAtHolder: Int { holder.waitingCount }
-    package var waitingForSlots: Int { slotDesk.waitingCount }
-    package var queuedSlotOperations: Int { slotDesk.queuedCount }
+    package var waitingForSlots: Int { slotBatcher.waitingCount }
+    package var queuedSlotOperations: Int { slotBatcher.queuedCount }
     package func grant(of slot: SlotID) -> SlotTable.Grant? { state.slots.grant(of: slot) }
 
     /// The slots that this process has asked for and has seen granted; none while its operations are under way.
     package var settledSlots: [SlotID] {
-        guard slotDesk.isSettled else { return [] }
+        guard slotBatcher.isSettled else { return [] }
         let (origin, snapshot) = (configuration.incarnation, raft.snapshotIndex)
         var ids: [SlotID] = []
         state.slots.forEachGrant { claim, grant in

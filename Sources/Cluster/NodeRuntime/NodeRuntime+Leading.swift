@@ -18,7 +18,7 @@ extension NodeRuntime {
         assigner.heard(ownStatus, from: configuration.node)
         hearFollowers()
         var hasProposed = leadMembers()
-        if state.slots.count > 0 { slotDesk.lead(processes: assigner.processes, table: state.slots, now: now) }
+        if state.slots.count > 0 { slotBatcher.lead(processes: assigner.processes, table: state.slots, now: now) }
         if !plan.assignments.isEmpty {
             _ = propose(.assign(plan.assignments))
             hasProposed = true

@@ -12,7 +12,7 @@ extension NodeRuntime {
     /// true.
     public mutating func drain() {
         if drainsSince == nil { drainsSince = ticks }
-        slotDesk.giveBackSpares()
+        slotBatcher.giveBackSpares()
         outputs.sendsGoodbye = true
     }
 

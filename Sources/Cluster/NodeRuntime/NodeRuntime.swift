@@ -18,7 +18,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var owner: Owner
     var holder: Holder
     var lender = Lender()
-    var slotDesk: SlotDesk
+    var slotBatcher: SlotBatcher
     var slotClients = SlotClients()
     var slotDecisions = SlotDecisions()
     var assigner: Assigner
@@ -110,7 +110,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             .node(ofCluster: max(1, raft.voters.count, configuration.founders.count)),
             seed: seeds.next() ^ configuration.incarnation,
             requestTimeout: configuration.timing.requestTimeout, isolationAfter: configuration.timing.isolation)
-        slotDesk = SlotDesk(incarnation: configuration.incarnation)
+        slotBatcher = SlotBatcher(incarnation: configuration.incarnation)
         assigner = Assigner(
             node: configuration.node, detectionTicks: Int(configuration.timing.ticks(configuration.timing.detection)),
             minimumMisses: configuration.minimumMissesOfSoleOwner)
@@ -230,23 +230,23 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// for others nor gets a kept one.
     public mutating func submit(_ request: SlotRequest, number: UInt64, spare: SlotID? = nil, now: ClockTime) {
         guard state.format >= .slots || holder.directory == nil else {
-            return slotDesk.refuse(number, .notUpgraded)
+            return slotBatcher.refuse(number, .notUpgraded)
         }
         slotDecisions.asked(request, number: number, directory: holder.directory)
-        slotDesk.submit(
+        slotBatcher.submit(
             request, number: number, spare: isDraining ? nil : spare, directory: holder.directory, table: state.slots,
             now: now)
     }
 
     /// Records that a caller no longer waits for the slot that it has asked for.
-    public mutating func withdraw(_ slot: SlotID) { slotDesk.withdraw(slot) }
+    public mutating func withdraw(_ slot: SlotID) { slotBatcher.withdraw(slot) }
 
     /// Sends the rules to a new client. There are none before the cluster has been formed.
     public mutating func clientConnected(_ client: ClientID) { sendRules(to: [client]) }
 
     /// Records that a client is gone. Its callers no longer wait for slots.
     public mutating func clientDisconnected(_ client: ClientID) {
-        for slot in slotClients.disconnected(client) { slotDesk.withdraw(slot) }
+        for slot in slotClients.disconnected(client) { slotBatcher.withdraw(slot) }
         lender.disconnected(client)
     }
 
@@ -343,7 +343,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     public mutating func distrustClock(now: ClockTime) {
         owner.distrustClock()
         holder.distrustClock(store: store)
-        slotDesk.distrustClock(now: now)
+        slotBatcher.distrustClock(now: now)
     }
 
     /// Records each admission in the outputs from now on, for a decision log.

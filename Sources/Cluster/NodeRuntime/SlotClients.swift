@@ -2,7 +2,7 @@ import Holders
 import LimiterCore
 import Slots
 
-/// The requests of embedded clients for slots. The node's desk knows them by numbers of its own.
+/// The requests of embedded clients for slots. The node's batcher knows them by numbers of its own.
 struct SlotClients {
     private struct Asked {
         var client: ClientID
@@ -24,7 +24,7 @@ struct SlotClients {
     private var counts: [ClientID: Int] = [:]
     private var next = first
 
-    /// Returns the desk's number for a request; nil if the client has too many.
+    /// Returns the batcher's number for a request; nil if the client has too many.
     mutating func add(_ request: SlotRequest, _ number: UInt64, of client: ClientID) -> UInt64? {
         guard counts[client, default: 0] < SlotClients.maximumPerClient else { return nil }
         counts[client, default: 0] += 1

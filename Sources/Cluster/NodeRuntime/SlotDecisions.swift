@@ -3,7 +3,7 @@ import Slots
 
 /// Counts requests for slots as decisions of their rules, so that operators see them.
 struct SlotDecisions: Sendable {
-    /// The requests that wait for their answers. The desk limits their number.
+    /// The requests that wait for their answers. The batcher limits their number.
     private var requests: [UInt64: (rule: DecisionCounts.RuleReference, name: String, key: [UInt8], pool: BucketID)] =
         [:]
     var keys = SlotKeys()

@@ -58,17 +58,17 @@ struct SpareSlots: Sendable {
     mutating func take(for claim: SlotClaim, table: SlotTable, now: ClockTime) -> Spare? {
         let place = Place(claim)
         if let demand = demands[place] {
-            demands[place]?.claim = now - demand.returnedAt < SlotShelf.time ? claim : nil
+            demands[place]?.claim = now - demand.returnedAt < SlotCache.time ? claim : nil
         }
         let newest = spares.lastIndex { Place($0.claim) == place && table.grant(of: $0.claim.id)?.isOffer == false }
-        guard let newest, now - spares[newest].askedAt < SlotShelf.time else { return nil }
+        guard let newest, now - spares[newest].askedAt < SlotCache.time else { return nil }
         return spares.remove(at: newest)
     }
 
     /// Removes and returns the spares that nobody has asked for in time, and those of keys without a free slot.
     mutating func takeUnwanted(table: SlotTable, now: ClockTime) -> [SlotID] {
         func isUnwanted(_ spare: Spare) -> Bool {
-            now - spare.askedAt >= SlotShelf.time || table.usage(of: spare.claim.pool).held >= spare.slots
+            now - spare.askedAt >= SlotCache.time || table.usage(of: spare.claim.pool).held >= spare.slots
         }
         defer { spares.removeAll(where: isUnwanted) }
         return spares.filter(isUnwanted).map(\.claim.id)

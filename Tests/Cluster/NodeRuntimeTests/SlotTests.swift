@@ -198,7 +198,7 @@ import Testing
         let cluster = try cluster(seed: 24, slots: 1)
         let client = cluster.addClient()
         cluster.run(for: 200 * millisecond)
-        let place = SlotShelf.Place(rule: "slots", key: "gpu", client: "")
+        let place = SlotCache.Place(rule: "slots", key: "gpu", client: "")
         for _ in 0..<3 {
             cluster.takeSlot(embedded: client, place, wait: 0, Work(duration: 10 * millisecond))
             cluster.run(for: 30 * millisecond)

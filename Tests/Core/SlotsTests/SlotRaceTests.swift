@@ -4,7 +4,7 @@ import Testing
 
 /// What a node answers when two things happen to the same slot at once.
 @Suite struct SlotRaceTests {
-    private var desk = SlotDesk(incarnation: 1)
+    private var batcher = SlotBatcher(incarnation: 1)
     private var table = SlotTable()
     private let directory: RuleDirectory
     private var now = ClockTime(ns: 0)
@@ -26,24 +26,24 @@ import Testing
     }
 
     private mutating func submit(_ request: SlotRequest, _ number: UInt64) {
-        desk.submit(request, number: number, directory: directory, table: table, now: now)
+        batcher.submit(request, number: number, directory: directory, table: table, now: now)
     }
 
     private mutating func apply(_ operations: [SlotOperation], batch: UInt64? = nil) {
         index += 1
         var events: [SlotEvent] = []
         for operation in operations { events += table.apply(operation, at: index) { _ in 1 } }
-        desk.applied(events, batch: batch, at: index, table: table, now: now)
+        batcher.applied(events, batch: batch, at: index, table: table, now: now)
     }
 
     private mutating func commit() -> [UInt64: SlotAnswer] {
-        for (number, operations) in desk.flush(now: now) { apply(operations, batch: number) }
-        return Dictionary(uniqueKeysWithValues: desk.takeAnswers().map { ($0.number, $0.answer) })
+        for (number, operations) in batcher.flush(now: now) { apply(operations, batch: number) }
+        return Dictionary(uniqueKeysWithValues: batcher.takeAnswers().map { ($0.number, $0.answer) })
     }
 
     @Test mutating func aRenewalInTheEntryThatEndsTheLeaseFails() {
         now = now + 2_000_000_000
-        desk.lead(processes: nil, table: table, now: now)
+        batcher.lead(processes: nil, table: table, now: now)
         submit(.renew(first), 2)
         #expect(commit() == [2: .unknown])
     }

@@ -5,7 +5,7 @@ import Testing
 
 /// The slots that a node keeps.
 @Suite struct SpareSlotTests {
-    private var desk = SlotDesk(incarnation: 1)
+    private var batcher = SlotBatcher(incarnation: 1)
     private var table = SlotTable()
     private let directory: RuleDirectory
     private var now = ClockTime(ns: 0)
@@ -34,17 +34,17 @@ import Testing
     private mutating func submit(_ request: SlotRequest) -> SlotAnswer? {
         number += 1
         let spare = SlotID(high: 1, low: number)
-        desk.submit(request, number: number, spare: spare, directory: directory, table: table, now: now)
-        return desk.takeAnswers().first?.answer
+        batcher.submit(request, number: number, spare: spare, directory: directory, table: table, now: now)
+        return batcher.takeAnswers().first?.answer
     }
 
     @discardableResult private mutating func commit() -> [SlotAnswer] {
-        while let (batch, operations) = desk.flush(now: now).first {
+        while let (batch, operations) = batcher.flush(now: now).first {
             var events: [SlotEvent] = []
             for operation in operations { events += table.apply(operation, at: batch) { _ in 2 } }
-            desk.applied(events, batch: batch, at: batch, table: table, now: now)
+            batcher.applied(events, batch: batch, at: batch, table: table, now: now)
         }
-        return desk.takeAnswers().map(\.answer)
+        return batcher.takeAnswers().map(\.answer)
     }
 
     @Test mutating func theNextCallerNeedsNoMessageAndTheEarlierOneCannotFreeItsSlot() {
@@ -53,7 +53,7 @@ import Testing
             Issue.record("the node has kept no slot")
             return
         }
-        #expect(desk.isSettled && lease < 950_000_000 && lease > 900_000_000)
+        #expect(batcher.isSettled && lease < 950_000_000 && lease > 900_000_000)
         _ = submit(.giveBack(earlier))
         #expect(commit() == [.unknown])
         #expect(table.grant(of: id) != nil)
@@ -67,8 +67,8 @@ import Testing
     }
 
     @Test(arguments: [true, false]) mutating func aSpareGoesBackInTime(hasClockJumped: Bool) {
-        if hasClockJumped { desk.distrustClock(now: now) } else { now = now + SlotShelf.time }
-        desk.tick(table: table, now: now)
+        if hasClockJumped { batcher.distrustClock(now: now) } else { now = now + SlotCache.time }
+        batcher.tick(table: table, now: now)
         commit()
         #expect(table.count == 0)
     }
@@ -78,9 +78,9 @@ import Testing
         commit()
         #expect(take(6) == nil, "another node may be about to give back a spare")
         commit()
-        now = now + SlotShelf.time
-        desk.tick(table: table, now: now)
-        #expect(desk.takeAnswers().map(\.answer) == [.refused(.full), .refused(.full)])
+        now = now + SlotCache.time
+        batcher.tick(table: table, now: now)
+        #expect(batcher.takeAnswers().map(\.answer) == [.refused(.full), .refused(.full)])
         #expect(take(7) == .refused(.full))
     }
 

@@ -13,7 +13,7 @@ import Wire
 /// Drives one ``ClientRuntime`` on one event loop: brings it messages, requests and ticks, carries out its outputs, and
 /// keeps a connection to a node. It decides nothing itself.
 ///
-/// `@unchecked Sendable` is safe because other threads use only the inbox, the waiters, the shelf and `lastTrouble`,
+/// `@unchecked Sendable` is safe because other threads use only the inbox, the waiters, the slot cache and `lastTrouble`,
 /// which have locks. The rest is used on the loop.
 final class ClientDriver: @unchecked Sendable {
     private struct Inbox {
@@ -30,7 +30,7 @@ final class ClientDriver: @unchecked Sendable {
     private let lookup: RuleLookup
     let waiters = Waiters<DecidedRequest>()
     let slotWaiters = Waiters<SlotAnswer>()
-    let shelf = Mutex(SlotShelf())
+    let slotCache = Mutex(SlotCache())
     private let metrics: ClientMetrics
     private let logger: Logger
     private let inbox = Mutex(Inbox())
@@ -114,7 +114,7 @@ final class ClientDriver: @unchecked Sendable {
         let promise = loop.makePromise(of: Void.self)
         left = promise
         let now = SystemClock.now()
-        emptyShelf(now: now)
+        emptySlotCache(now: now)
         runtime.leave(now: now)
         sendRecorded(now)
         sendFigures(now)
@@ -222,9 +222,9 @@ final class ClientDriver: @unchecked Sendable {
                 metadata: ["step_ms": "\(step / 1_000_000)"])
             runtime.distrustClock()
             clockJumps.add(1, ordering: .relaxed)
-            emptyShelf(now: now)
+            emptySlotCache(now: now)
         }
-        for slot in shelf.withLock({ $0.takeOverdue(now: now) }) { runtime.giveBack(slot, now: now) }
+        for slot in slotCache.withLock({ $0.takeOverdue(now: now) }) { runtime.giveBack(slot, now: now) }
         runtime.tick(now: now)
         if now - recordedAt >= Self.recordingPause { sendRecorded(now) }
         if now >= figuresDue { sendFigures(now) }
@@ -266,15 +266,15 @@ final class ClientDriver: @unchecked Sendable {
         if let directory = path.directory { lookup.set(directory) }
     }
 
-    private func emptyShelf(now: ClockTime) {
-        for slot in shelf.withLock({ $0.takeAll() }) { runtime.giveBack(slot, now: now) }
+    private func emptySlotCache(now: ClockTime) {
+        for slot in slotCache.withLock({ $0.takeAll() }) { runtime.giveBack(slot, now: now) }
     }
 
     private func finish(_ now: ClockTime) {
         let outputs = runtime.finish(now: now)
         var unwanted: [SlotID] = []
         if let directory = outputs.directory {
-            unwanted = shelf.withLock { $0.takeAll() }
+            unwanted = slotCache.withLock { $0.takeAll() }
             path.setDirectory(directory)
             lookup.set(path.directory ?? directory)
             for promise in awaitingRules { promise.succeed() }
@@ -299,7 +299,7 @@ final class ClientDriver: @unchecked Sendable {
             // The caller was cancelled a moment ago.
             if case .take(let id, _, _, _, _) = request, case .granted = answer { runtime.giveBack(id, now: now) }
         }
-        unwanted += outputs.wantedSlots.filter { slot in shelf.withLock { $0.want(slot) } }
+        unwanted += outputs.wantedSlots.filter { slot in slotCache.withLock { $0.want(slot) } }
         if !unwanted.isEmpty {
             for slot in unwanted { runtime.giveBack(slot, now: now) }
             finish(now)
@@ -409,7 +409,7 @@ extension ClientDriver: NodeLink.Delegate {
         logger.info("connected", metadata: ["node": "\(welcome.node)", "address": "\(link.address)"])
         lastHeard = SystemClock.now()
         runtime.connected(entropy: generator.next())
-        emptyShelf(now: lastHeard)
+        emptySlotCache(now: lastHeard)
         stay(for: isForced ? Self.secondsAfterForcedMove : Self.secondsWithOneNode)
     }
 

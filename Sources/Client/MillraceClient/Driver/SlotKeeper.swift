@@ -7,11 +7,11 @@ import SystemTime
 final class SlotKeeper: Sendable {
     private let client: MillraceClient
     /// Nil once it is lost.
-    private let lease: Mutex<SlotShelf.Lease?>
+    private let lease: Mutex<SlotCache.Lease?>
     let slot: MillraceClient.Slot
     private let id: SlotID
 
-    init(_ lease: SlotShelf.Lease, of client: MillraceClient) {
+    init(_ lease: SlotCache.Lease, of client: MillraceClient) {
         self.client = client
         self.lease = Mutex(lease)
         slot = MillraceClient.Slot(number: lease.slot, generation: lease.generation)
@@ -62,11 +62,12 @@ final class SlotKeeper: Sendable {
 
     /// Ends the caller's work. The next caller of this process may get the slot.
     func end() {
-        if let lease = lease.withLock({ $0 }), client.driver.shelf.withLock({ $0.keep(lease, now: SystemClock.now()) })
+        if let lease = lease.withLock({ $0 }),
+            client.driver.slotCache.withLock({ $0.keep(lease, now: SystemClock.now()) })
         {
             return
         }
-        client.driver.shelf.withLock { $0.forget(id) }
+        client.driver.slotCache.withLock { $0.forget(id) }
         client.driver.submit(.giveBack(id))
     }
 }

@@ -2,10 +2,10 @@ public import LimiterCore
 
 /// A node's part in handing out slots: it puts its callers' requests into the log, and answers when they are applied.
 ///
-/// Like ``SlotTable``, it has no clock and does no I/O. The leader's desk also detects expired leases. That needs no
+/// Like ``SlotTable``, it has no clock and does no I/O. The leader's batcher also detects expired leases. That needs no
 /// shared clock. A caller starts timing its lease before the granting entry commits, and a leader starts after applying
 /// that entry (proof, "Slots").
-public struct SlotDesk: Sendable {
+public struct SlotBatcher: Sendable {
     /// A caller that waits for its answer.
     private struct Caller: Sendable {
         var number: UInt64
@@ -49,7 +49,7 @@ public struct SlotDesk: Sendable {
     public static let maximumQueued = 65_536
     /// The maximum number of requests for the same slot that wait for an answer. A correct caller has one or two.
     static let maximumPerSlot = 16
-    /// How long this desk remembers a caller that has its answer, in nanoseconds.
+    /// How long this batcher remembers a caller that has its answer, in nanoseconds.
     private static let deadlineRetention: Int64 = 10_000_000_000
     /// The maximum number of batches in flight. Operations that arrive meanwhile share the next batch.
     static let maximumBatches = 2
@@ -62,7 +62,7 @@ public struct SlotDesk: Sendable {
     static let proposalTimeout: Int64 = 300_000_000
     /// How often the leader looks for expired leases, in ticks.
     private static let ticksBetweenLooks: UInt64 = 10
-    /// How often the desk forgets which keys are full, in ticks.
+    /// How often the batcher forgets which keys are full, in ticks.
     private static let fullPoolTicks: UInt64 = 100
 
     private let incarnation: UInt64
@@ -104,13 +104,13 @@ public struct SlotDesk: Sendable {
         _ request: SlotRequest, number: UInt64, spare: SlotID? = nil, directory: RuleDirectory?,
         table: borrowing SlotTable, now: ClockTime
     ) {
-        guard callers.count < SlotDesk.maximumCallers, queue.count < SlotDesk.maximumQueued,
-            waiting[request.id, default: []].count < SlotDesk.maximumPerSlot
+        guard callers.count < SlotBatcher.maximumCallers, queue.count < SlotBatcher.maximumQueued,
+            waiting[request.id, default: []].count < SlotBatcher.maximumPerSlot
         else {
             return answer(number, .unavailable(.overloaded))
         }
         guard let directory else { return answer(number, .unavailable(.starting)) }
-        var caller = Caller(number: number, request: request, arrived: now, deadline: now + SlotDesk.logTimeout)
+        var caller = Caller(number: number, request: request, arrived: now, deadline: now + SlotBatcher.logTimeout)
         switch request {
         case .take(let id, let rule, let key, let client, var wait):
             guard let concurrency = directory.concurrency(ofRule: rule) else {
@@ -133,7 +133,7 @@ public struct SlotDesk: Sendable {
                 // Waiting callers come first. So a flood of requests for a full key stays out of the log.
                 return answer(number, .refused(.full))
             }
-            caller.deadline = now + max(wait, SlotDesk.logTimeout)
+            caller.deadline = now + max(wait, SlotBatcher.logTimeout)
             queue.append(.take(claim))
         case .renew(let id): queue.append(.renew(id))
         case .giveBack(let id):
@@ -149,17 +149,18 @@ public struct SlotDesk: Sendable {
 
     /// Whether a new caller may wait for a key whose queue is this long. As the places run out, the keys with the
     /// longest queues lose first.
-    private func mayWait(behind queued: Int) -> Bool { 4 * queued < SlotDesk.maximumPatientCallers - callers.count }
+    private func mayWait(behind queued: Int) -> Bool { 4 * queued < SlotBatcher.maximumPatientCallers - callers.count }
 
     /// One busy rule must not fill the table for all others.
     private func hasRoom(forClaimOf rule: String, in table: borrowing SlotTable) -> Bool {
-        table.count < SlotTable.maximumClaims - SlotDesk.keptClaims || table.count(ofRule: rule) < SlotDesk.fewClaims
+        table.count < SlotTable.maximumClaims - SlotBatcher.keptClaims
+            || table.count(ofRule: rule) < SlotBatcher.fewClaims
     }
 
-    /// Schedules a check of a caller at or before its deadline. Most callers have their answer by then, so the desk
+    /// Schedules a check of a caller at or before its deadline. Most callers have their answer by then, so the batcher
     /// need not remember them for their full wait.
     private mutating func look(after caller: Caller, now: ClockTime) {
-        deadlines.insert(caller.number, at: min(caller.deadline, now + SlotDesk.deadlineRetention))
+        deadlines.insert(caller.number, at: min(caller.deadline, now + SlotBatcher.deadlineRetention))
     }
 
     /// Records that a caller is no longer waiting for the slot that it has asked for. It gets none.
@@ -257,8 +258,8 @@ public struct SlotDesk: Sendable {
                 guard var caller = claimant(of: id), case .take(_, _, _, _, let wait) = caller.request
                 else { continue }
                 // A kept slot needs a commit to come back, which takes about as long as this one did.
-                let commit = min(now - caller.arrived, SlotShelf.time)
-                caller.deadline = max(caller.arrived + wait, now + (SlotDesk.returnTimeout + 2 * commit))
+                let commit = min(now - caller.arrived, SlotCache.time)
+                caller.deadline = max(caller.arrived + wait, now + (SlotBatcher.returnTimeout + 2 * commit))
                 callers[caller.number] = caller
                 look(after: caller, now: now)
             case .renewed(let id):
@@ -316,7 +317,7 @@ public struct SlotDesk: Sendable {
         // an offer.
         guard !grant.isOffer, let mark, now - mark < claim.lease / 4 else {
             // The caller now waits for the log, and no longer for a slot.
-            callers[caller.number]?.deadline = max(caller.deadline, now + SlotDesk.proposalTimeout)
+            callers[caller.number]?.deadline = max(caller.deadline, now + SlotBatcher.proposalTimeout)
             queue.append(.renew(id))
             return
         }
@@ -371,7 +372,7 @@ public struct SlotDesk: Sendable {
     /// Times out callers whose deadline has passed.
     public mutating func tick(table: borrowing SlotTable, now: ClockTime) {
         ticks += 1
-        if ticks % SlotDesk.fullPoolTicks == 0 { fullPools = [] }
+        if ticks % SlotBatcher.fullPoolTicks == 0 { fullPools = [] }
         giveBackUnwantedSpares(table: table, now: now)
         while let number = deadlines.takeDue(at: now) {
             guard let caller = callers[number] else { continue }  // it has its answer
@@ -394,7 +395,7 @@ public struct SlotDesk: Sendable {
     /// Ends expired leases and the claims of dead processes. Only the leader calls it. `processes` has the incarnations
     /// of all live processes; nil if this leader does not know them all yet.
     public mutating func lead(processes: @autoclosure () -> Set<UInt64>?, table: borrowing SlotTable, now: ClockTime) {
-        guard ticks % SlotDesk.ticksBetweenLooks == 0 else { return }
+        guard ticks % SlotBatcher.ticksBetweenLooks == 0 else { return }
         var over: [(SlotID, UInt64)] = []
         for (id, lease) in leases where now - lease.seenAt >= drift.longest(lease.duration) {
             over.append((id, lease.since))
@@ -412,12 +413,12 @@ public struct SlotDesk: Sendable {
     /// The batches to propose now, with their numbers.
     public mutating func flush(now: ClockTime) -> [(number: UInt64, operations: [SlotOperation])] {
         var proposals: [(number: UInt64, operations: [SlotOperation])] = []
-        for i in inFlight.indices where now - inFlight[i].proposedAt > SlotDesk.proposalTimeout {
+        for i in inFlight.indices where now - inFlight[i].proposedAt > SlotBatcher.proposalTimeout {
             inFlight[i].proposedAt = now
             // The number stays the same, so the first copy that is applied counts.
             proposals.append((inFlight[i].number, inFlight[i].operations))
         }
-        while !queue.isEmpty, inFlight.count < SlotDesk.maximumBatches {
+        while !queue.isEmpty, inFlight.count < SlotBatcher.maximumBatches {
             let operations = Array(queue.prefix(SlotOperation.maximumPerEntry))
             queue.removeFirst(operations.count)
             inFlight.append(Batch(number: nextBatch, since: now, proposedAt: now, operations: operations))

@@ -3,7 +3,7 @@ package import LimiterCore
 /// Slots that an embedded client keeps for its next callers, so that most of them need no message to a node.
 ///
 /// A slot stays here only briefly. It goes back as soon as the node reports that another caller is waiting.
-package struct SlotShelf: Sendable {
+package struct SlotCache: Sendable {
     /// Identifies interchangeable slots. Callers with different client names count towards different shares.
     package struct Place: Hashable, Sendable {
         package let rule: String
@@ -69,10 +69,10 @@ package struct SlotShelf: Sendable {
 
     /// Keeps a slot whose caller has finished. False if it must go back.
     package mutating func keep(_ lease: Lease, now: ClockTime) -> Bool {
-        guard keepable.remove(lease.id) != nil, idle.count < SlotShelf.maximumCount,
+        guard keepable.remove(lease.id) != nil, idle.count < SlotCache.maximumCount,
             !(lease.generation &+ 1).isMultiple(of: SlotTable.callersPerGrant), lease.end - now > lease.duration / 2
         else { return false }
-        idle.append((lease, min(now + SlotShelf.time, lease.end)))
+        idle.append((lease, min(now + SlotCache.time, lease.end)))
         return true
     }
 
@@ -89,7 +89,7 @@ package struct SlotShelf: Sendable {
     /// Call it when the rules change, since they may allow fewer slots now. Also call it after connecting to a new
     /// node, which does not know this client's slots and cannot ask for them back.
     package mutating func takeAll() -> [SlotID] {
-        defer { self = SlotShelf() }
+        defer { self = SlotCache() }
         return idle.map(\.lease.id)
     }
 
