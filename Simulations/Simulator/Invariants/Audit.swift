@@ -129,7 +129,7 @@ final class Audit {
 
     /// What may expire unused, because allowances that end soon are not returned.
     private static func expiring(_ ledger: Ledger) -> Double {
-        ledger.terms.emissionInterval <= Loans.longLife && ledger.admitted.count > 2 ? Double(Loans.longLife) : 0
+        ledger.terms.emissionInterval <= HeldSpan.longLife && ledger.admitted.count > 2 ? Double(HeldSpan.longLife) : 0
     }
 
     /// What clocks and delays may add to a loss since `time`: drift, the margin, and the age of a new owner's stamp.

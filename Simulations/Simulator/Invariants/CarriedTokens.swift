@@ -80,12 +80,12 @@ final class CarriedTokens: Invariant {
     ) -> Double {
         // The log does not know what a tenure has granted on slack.
         let unlogged = isOneTenure ? 0 : ClusterParameters.quietTime
-        var left = used - versions.reduce(0) { max($0, refill(of: $1.terms, in: time + unlogged)) }
+        var left = used
         // An owner does not put a key in debt for tokens that may be in allowances.
         for (old, new) in zip(versions, versions.dropFirst()) where !new.terms.hasSameRate(as: old.terms) {
             left = min(left, new.terms.worth(of: new.terms.tolerance))
         }
-        return max(min(used, 0), left)
+        return max(min(used, 0), left - versions.reduce(0) { max($0, refill(of: $1.terms, in: time + unlogged)) })
     }
 
     private func refill(of terms: BucketTerms, in time: Int64) -> Double {

@@ -11,7 +11,7 @@ final class ReturnedTokens: Invariant {
 
     override func holderKeeps(_ span: HeldSpan, of id: BucketID, _ cluster: SimulatedCluster) {
         // Only the owner knows the spans of a receipt. ``Promise`` judges them.
-        guard !span.end.isReceipt else { return }
+        guard span.receipt == nil else { return }
         let common = kept[id, default: HandedOut()].add(span.start.ns, span.end.ns)
         if common > 0 {
             violated(

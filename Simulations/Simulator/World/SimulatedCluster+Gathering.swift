@@ -250,7 +250,7 @@ extension SimulatedCluster {
     }
 
     private func hold(_ span: HeldSpan, of id: BucketID) {
-        if span.end.isReceipt { marks.reach(.receipt) }
+        if span.receipt != nil { marks.reach(.receipt) }
         for invariant in ofAdmissions { invariant.holderKeeps(span, of: id, self) }
     }
 

@@ -57,6 +57,7 @@ extension Mutant {
         Mutant(
             "charges.receipt-uses-nothing",
             "All spans of a receipt are free again, also what was used of them.",
-            .expression("receipt.used", becomes: "Int64(0)", in: "Sources/Cluster/Owners/Receipts.swift")),
+            .expression(
+                "used", becomes: "Int64(0)", within: "var left = used", in: "Sources/Cluster/Owners/Receipts.swift")),
     ]
 }

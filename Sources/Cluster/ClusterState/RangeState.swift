@@ -70,7 +70,7 @@ package struct RangeState: ~Copyable {
         // A cover of another epoch comes from a former owner. It would not break the promise, since that owner has
         // applied its end by now. But it must not use up the new owner's tokens.
         guard cover.epoch == epoch, owner != nil else { return false }
-        let sweeps = period(of: cover.stamp, in: cover.range) > period(of: stamp, in: cover.range)
+        let sweeps = dropsBounds(at: cover.stamp, in: cover.range)
         stamp = max(stamp, cover.stamp)
         horizon = max(horizon, cover.horizon)
         if sweeps { bounds.dropPassed(stamp - margin) }
@@ -82,6 +82,11 @@ package struct RangeState: ~Copyable {
             appliedBounds += UInt64(cover.bounds.count)
         }
         return true
+    }
+
+    /// Whether a cover with this stamp makes the table drop the bounds that it has passed.
+    package func dropsBounds(at axis: AxisTime, in range: RangeID) -> Bool {
+        period(of: axis, in: range) > period(of: stamp, in: range)
     }
 
     /// Bounds that the axis has passed are dropped whenever it enters a new period. That happens at the same entry on

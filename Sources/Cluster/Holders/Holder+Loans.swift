@@ -18,7 +18,7 @@ extension Holder {
             return known
         }
         // The bracket is ahead of the axis, and the owner must not count on a settlement that never comes.
-        let isLong = allowance.isLong(at: axis - Loans.longLife / 8) && (canReportSpent || role.isClient)
+        let isLong = allowance.isLong(at: axis - HeldSpan.longLife / 8) && (canReportSpent || role.isClient)
         guard let bucket = keys.bucket(id), isLong || reportsSpending(of: bucket) else { return nil }
         return Loans.Loan(bucket: bucket, key: keys[id]!.key, due: due)
     }

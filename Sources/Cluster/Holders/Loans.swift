@@ -15,8 +15,6 @@ package struct Loans {
     static let keepingTime: Int64 = 500_000_000
     /// By when it is back with its owner, even if a node has lent it on to a client at the last moment.
     package static let returningTime: Int64 = 2 * (keepingTime + 2 * lookInterval)
-    /// An allowance that ends further than this ahead of the axis is *long*: it would not expire soon enough.
-    package static let longLife: Int64 = 2_000_000_000
     /// How often it looks for loans that are due, in nanoseconds.
     private static let lookInterval: Int64 = 100_000_000
 
@@ -48,6 +46,6 @@ package struct Loans {
 }
 
 extension AxisSpan {
-    /// Whether this allowance is long: see ``Loans/longLife``.
-    package func isLong(at axis: AxisTime) -> Bool { end - axis > Loans.longLife }
+    /// Whether this allowance is long: see ``HeldSpan/longLife``.
+    package func isLong(at axis: AxisTime) -> Bool { end - axis > HeldSpan.longLife }
 }

@@ -22,7 +22,7 @@ public struct Assigner: Sendable {
     /// changes it.
     private struct Division: Sendable {
         var applied: LogIndex
-        var standings: [Standing]
+        var candidates: [Candidate]
         /// The number of ranges that each of them serves.
         var served: [Int]
         /// The ranges that nobody serves.
@@ -209,14 +209,14 @@ public struct Assigner: Sendable {
         guard everybody || tick >= leaderSince + detection else { return plan }
         guard !awaitsOutage else { return plan }
         followMisses()
-        let standings = members.entries.map {
-            Standing(node: $0.key, isAlive: isAlive($0.key), status: $0.value.status)
+        let candidates = members.entries.map {
+            Candidate(node: $0.key, isAlive: isAlive($0.key), status: $0.value.status)
         }
-        if lastDivision?.applied != state.applied || lastDivision?.standings != standings {
-            lastDivision = division(standings, state: state)
+        if lastDivision?.applied != state.applied || lastDivision?.candidates != candidates {
+            lastDivision = division(candidates, state: state)
         }
         let division = lastDivision!
-        for (standing, served) in zip(standings, division.served) { load[standing.node]? += served }
+        for (standing, served) in zip(candidates, division.served) { load[standing.node]? += served }
         if !division.orphans.isEmpty {
             settledSince = tick
             place(division.orphans, load: &load, state: state, into: &plan)
@@ -247,13 +247,13 @@ public struct Assigner: Sendable {
         soleOwner.tick(tick, busiest: busiest, total: total)
     }
 
-    private func division(_ standings: [Standing], state: borrowing ReplicatedState) -> Division {
+    private func division(_ candidates: [Candidate], state: borrowing ReplicatedState) -> Division {
         var division = Division(
-            applied: state.applied, standings: standings, served: standings.map { _ in 0 }, orphans: [])
+            applied: state.applied, candidates: candidates, served: candidates.map { _ in 0 }, orphans: [])
         for range in RangeID.all {
             if let owner = state.owner(of: range),
-                let at = standings.firstIndex(where: { $0.node == owner.node }),
-                standings[at].serves(range, of: owner, epoch: state.epoch(of: range))
+                let at = candidates.firstIndex(where: { $0.node == owner.node }),
+                candidates[at].serves(range, of: owner, epoch: state.epoch(of: range))
             {
                 division.served[at] += 1
             } else {
@@ -299,7 +299,7 @@ public struct Assigner: Sendable {
     }
 
     /// How the leader sees a node.
-    private struct Standing: Equatable {
+    private struct Candidate: Equatable {
         var node: NodeID
         var isAlive: Bool
         var status: NodeStatus?

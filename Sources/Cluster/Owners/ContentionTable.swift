@@ -16,16 +16,15 @@ struct ContentionTable {
         var weight: Int64
         /// The virtual time that it was granted for each unit of weight, decaying over about a second.
         var granted: Double
-        /// The axis time until which it counts as hungry, because it wanted more than it got.
-        var hungryUntil: AxisTime
-        var lastSeen: AxisTime
+        /// The time until which it counts as hungry, because it wanted more than it got.
+        var hungryUntil: ClockTime
+        var lastSeen: ClockTime
         /// When one of its requests was last refused.
-        var refusedAt: AxisTime
+        var refusedAt: ClockTime
     }
 
     struct Contended {
-        var id: BucketID
-        var decayedAt: AxisTime
+        var decayedAt: ClockTime
         var competitors: [Competitor]
     }
 
@@ -34,7 +33,7 @@ struct ContentionTable {
     static let maximumBuckets = 256
     /// The maximum number of holders of a bucket that are tracked separately. Any further holders count as one.
     static let maximumHolders = 64
-    /// How long a holder that got less than it wanted stays hungry, in nanoseconds of the axis.
+    /// How long a holder that got less than it wanted stays hungry, in nanoseconds.
     static let hungerLasts: Int64 = 60_000_000
     /// How long a holder stays hungry in a bucket with many tokens. It is longer, since otherwise a light user would be
     /// refused once before every grant.
@@ -46,10 +45,9 @@ struct ContentionTable {
 
     private var entries: [Contended] = []
 
-    /// The 1-based index of a bucket's entry. `known` is the index cached in ``BucketRecord/contention``.
-    mutating func place(of id: BucketID, known: Int32, at axis: AxisTime) -> Int32 {
-        if known > 0, Int(known) <= entries.count, entries[Int(known) - 1].id == id { return known }
-        let new = Contended(id: id, decayedAt: axis, competitors: [])
+    /// Adds an entry for a bucket, and returns its place, from 1.
+    mutating func addPlace(at now: ClockTime) -> Int32 {
+        let new = Contended(decayedAt: now, competitors: [])
         if entries.count < ContentionTable.maximumBuckets {
             entries.append(new)
             return Int32(entries.count)
@@ -74,13 +72,13 @@ struct ContentionTable {
     }
 
     /// The share that a holder of this weight may have now.
-    mutating func share(_ place: Int32, holder: UInt64, weight: Int64, of terms: BucketTerms, at axis: AxisTime)
+    mutating func share(_ place: Int32, holder: UInt64, weight: Int64, of terms: BucketTerms, at now: ClockTime)
         -> Share
     {
         precondition(weight > 0, "a holder of weight \(weight)")
         let index = Int(place) - 1
-        decay(index, to: axis)
-        let mine = competitor(holder, in: index, at: axis)
+        decay(index, to: now)
+        let mine = competitor(holder, in: index, at: now)
         entries[index].competitors[mine].weight = weight
         let granted = entries[index].competitors[mine].granted
         var total: Int64 = 0
@@ -89,8 +87,8 @@ struct ContentionTable {
         let lead = Double(max(terms.emissionInterval, terms.room(for: .normal) / 64)) / Double(weight)
         for (i, other) in entries[index].competitors.enumerated() {
             // The asking holder counts, however long it was away.
-            if i == mine || other.lastSeen + ContentionTable.presenceLasts >= axis { total += other.weight }
-            if i != mine, other.hungryUntil > axis {
+            if i == mine || other.lastSeen + ContentionTable.presenceLasts >= now { total += other.weight }
+            if i != mine, other.hungryUntil > now {
                 hungry += 1
                 if granted > other.granted + lead { behind += 1 }
             }
@@ -113,16 +111,16 @@ struct ContentionTable {
 
     /// Records what a holder was granted, and whether it wanted more.
     mutating func note(
-        _ place: Int32, holder: UInt64, granted: Int64, isHungry: Bool, of terms: BucketTerms, at axis: AxisTime
+        _ place: Int32, holder: UInt64, granted: Int64, isHungry: Bool, of terms: BucketTerms, at now: ClockTime
     ) {
         let index = Int(place) - 1
-        let mine = competitor(holder, in: index, at: axis)
+        let mine = competitor(holder, in: index, at: now)
         entries[index].competitors[mine].granted += Double(granted) / Double(entries[index].competitors[mine].weight)
-        entries[index].competitors[mine].lastSeen = axis
+        entries[index].competitors[mine].lastSeen = now
         if isHungry {
-            entries[index].competitors[mine].hungryUntil = axis + ContentionTable.hunger(terms)
+            entries[index].competitors[mine].hungryUntil = now + ContentionTable.hunger(terms)
         } else if !ContentionTable.isRoomy(terms) {
-            entries[index].competitors[mine].hungryUntil = axis
+            entries[index].competitors[mine].hungryUntil = now
         }
     }
 
@@ -134,51 +132,52 @@ struct ContentionTable {
     private static func hunger(_ terms: BucketTerms) -> Int64 { isRoomy(terms) ? longHungerLasts : hungerLasts }
 
     /// Records what a holder was granted outside of an answer, and whether it was refused something.
-    mutating func charge(_ place: Int32, holder: UInt64, granted: Int64 = 0, isRefused: Bool, at axis: AxisTime) {
+    mutating func charge(_ place: Int32, holder: UInt64, granted: Int64 = 0, isRefused: Bool, at now: ClockTime) {
         guard place > 0, Int(place) <= entries.count,
             let mine = entries[Int(place) - 1].competitors.firstIndex(where: { $0.holder == holder })
         else { return }  // its entry has made way for another bucket's
         let index = Int(place) - 1
         entries[index].competitors[mine].granted += Double(granted) / Double(entries[index].competitors[mine].weight)
-        if isRefused { entries[index].competitors[mine].refusedAt = axis }
+        if isRefused { entries[index].competitors[mine].refusedAt = now }
     }
 
     /// The total weight of the holders that were refused in the last second; 0 for an unknown place. A node reports
     /// this weight when it asks the owner on their behalf.
-    func refusedWeight(_ place: Int32, at axis: AxisTime) -> Int64 {
+    func refusedWeight(_ place: Int32, at now: ClockTime) -> Int64 {
         guard place > 0, Int(place) <= entries.count else { return 0 }
         return entries[Int(place) - 1].competitors.reduce(0) {
-            $1.refusedAt + ContentionTable.presenceLasts > axis ? $0 + $1.weight : $0
+            $1.refusedAt + ContentionTable.presenceLasts > now ? $0 + $1.weight : $0
         }
     }
 
     /// The number of holders that were seen recently; 0 for an unknown place.
-    func holders(_ place: Int32, at axis: AxisTime) -> Int {
+    func holders(_ place: Int32, at now: ClockTime) -> Int {
         guard place > 0, Int(place) <= entries.count else { return 0 }
-        return entries[Int(place) - 1].competitors.count { $0.lastSeen + ContentionTable.presenceLasts >= axis }
+        return entries[Int(place) - 1].competitors.count { $0.lastSeen + ContentionTable.presenceLasts >= now }
     }
 
-    private mutating func decay(_ index: Int, to axis: AxisTime) {
-        let elapsed = axis - entries[index].decayedAt
+    private mutating func decay(_ index: Int, to now: ClockTime) {
+        let elapsed = now - entries[index].decayedAt
         guard elapsed > 10_000_000 else { return }
         // 1 / (1 + x) rather than exp(-x): the standard library has no exp, and any falling curve will do.
         let factor = 1 / (1 + Double(elapsed) / ContentionTable.memory)
         for i in entries[index].competitors.indices { entries[index].competitors[i].granted *= factor }
-        entries[index].decayedAt = axis
-        entries[index].competitors.removeAll { $0.lastSeen + 10 * ContentionTable.presenceLasts < axis }
+        entries[index].decayedAt = now
+        entries[index].competitors.removeAll { $0.lastSeen + 10 * ContentionTable.presenceLasts < now }
     }
 
     /// The index of a holder among a bucket's competitors. Adds the holder if it is missing.
-    private mutating func competitor(_ holder: UInt64, in index: Int, at axis: AxisTime) -> Int {
+    private mutating func competitor(_ holder: UInt64, in index: Int, at now: ClockTime) -> Int {
         if let at = entries[index].competitors.firstIndex(where: { $0.holder == holder }) { return at }
         guard entries[index].competitors.count < ContentionTable.maximumHolders else {
             return entries[index].competitors.count - 1
         }
         // A new holder starts level with the lowest of the others: it cannot claim what it missed before.
         let level = entries[index].competitors.map(\.granted).min() ?? 0
+        let longAgo = now + -ContentionTable.presenceLasts
         entries[index].competitors.append(
             Competitor(
-                holder: holder, weight: 1, granted: level, hungryUntil: .never, lastSeen: axis, refusedAt: .never))
+                holder: holder, weight: 1, granted: level, hungryUntil: longAgo, lastSeen: now, refusedAt: longAgo))
         return entries[index].competitors.count - 1
     }
 }

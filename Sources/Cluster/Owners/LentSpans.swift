@@ -15,12 +15,12 @@ struct LentSpans {
     /// Records a span, and forgets those that the axis has passed.
     mutating func add(_ span: AxisSpan, of id: BucketID, at axis: AxisTime) {
         if count >= LentSpans.maximumCount {
-            spans = spans.mapValues { $0.filter { $0.end.expiry > axis } }.filter { !$0.value.isEmpty }
+            spans = spans.mapValues { $0.filter { $0.expiry > axis } }.filter { !$0.value.isEmpty }
             count = spans.reduce(0) { $0 + $1.value.count }
             guard count < LentSpans.maximumCount else { return }
         }
-        var known = (spans[id] ?? []).filter { $0.end.expiry > axis }
-        if let last = known.last, last.end == span.start, !span.end.isReceipt {
+        var known = (spans[id] ?? []).filter { $0.expiry > axis }
+        if let last = known.last, last.end == span.start, span.receipt == nil {
             known[known.count - 1].end = span.end
         } else {
             known.append(span)
@@ -32,7 +32,7 @@ struct LentSpans {
     /// Removes a returned span. Returns false if any part of it was not lent. A receipt must be returned whole.
     mutating func takeBack(_ span: AxisSpan, of id: BucketID) -> Bool {
         func contains(_ lent: AxisSpan) -> Bool {
-            span.end.isReceipt ? lent == span : lent.start <= span.start && span.end <= lent.end
+            span.receipt != nil ? lent == span : lent.start <= span.start && span.end <= lent.end
         }
         guard let at = spans[id]?.firstIndex(where: contains),
             let known = spans[id]?[at]
@@ -43,4 +43,9 @@ struct LentSpans {
         count += rest.count - 1
         return true
     }
+}
+
+extension AxisSpan {
+    fileprivate var receipt: Receipt? { Receipt(start: start, end: end) }
+    fileprivate var expiry: AxisTime { receipt?.expiry ?? end }
 }

@@ -2,7 +2,7 @@ import ClusterState
 import Holders
 import LimiterCore
 
-/// An owner's record of one key. It takes 88 bytes, including the key's identity.
+/// An owner's record of one key. It takes 72 bytes, including the key's identity.
 struct BucketRecord: BitwiseCopyable, Sendable {
     /// The bucket's virtual time is handed out up to here.
     var tat: AxisTime
@@ -14,13 +14,9 @@ struct BucketRecord: BitwiseCopyable, Sendable {
     /// The virtual time up to which usage was carried over from earlier versions of the rule; `.never` if none was. The
     /// record must stay until the axis reaches this time, or the same tokens would be carried over again.
     var carriedOver: AxisTime = .never
-    /// The virtual time of one of the larger recent requests, in nanoseconds: a smaller allowance would be of no use.
-    var request: Int64 = 0
     /// A span that this owner has spent directly on requests, so no holder has any of it.
     var spentStart: AxisTime = .never
     var spentEnd: AxisTime = .never
-    /// Its place among the tenure's contended buckets, 1-based; 0 for none.
-    var contention: Int32 = 0
     /// The index of its limit among the tenure's tags.
     var tag: UInt32 = 0
     /// Whether tokens may come back, so that the ``tat`` falls.

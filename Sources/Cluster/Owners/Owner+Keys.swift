@@ -84,7 +84,7 @@ extension Owner {
             tenures[range].tags[owned.record.tag].hasSameRate(as: tag)
             ? tenures[range].shownTat(of: owned, axis: axis)
             : tenures[range].convertedTat(of: owned, to: tag, axis: axis)
-        return (tat, axis, tenures[range].contention.holders(owned.record.contention, at: axis))
+        return (tat, axis, tenures[range].shares.holders(of: id, now: now))
     }
 
     /// The live keys of the fullest range that this process serves.

@@ -16,8 +16,8 @@ extension Owner {
             convertOutdated(state: state, now: now)
             repeatLostProposals(state: state, now: now)
             giveUpWaiters(now: now)
-            serveGiving(state: state, now: now)
-            hurry(now: now)
+            servePendingReturns(state: state, now: now)
+            flushDeferred(now: now)
         }
         proposeCovers(state: state, now: now)
         for (holder, conversation, batch) in conversations.takePending() {
@@ -37,6 +37,7 @@ extension Owner {
             if axis - state.stamp(of: range) > 60_000_000_000, needsStamps || state[range].bounds.highest > axis {
                 needCover(range)
             }
+            if holdsMuchPassed(range, state: state, axis: axis) { needCover(range) }
             // The next tenure has the new format, and a release costs nothing.
             if tenures[range].isLegacy, state.format >= .keys, release(range, state: state, now: now) { continue }
             tenures[range].expireReturns(axis: axis)
@@ -46,20 +47,26 @@ extension Owner {
         }
     }
 
+    /// Whether keys that have refilled may take places that new keys will need. Only a cover drops their bounds.
+    private func holdsMuchPassed(_ range: RangeID, state: borrowing ReplicatedState, axis: AxisTime) -> Bool {
+        state[range].bounds.lowest < axis - parameters.margin && state[range].dropsBounds(at: axis, in: range)
+            && 4 * state[range].bounds.count > state.maximumKeys / RangeID.count
+    }
+
     /// Lets bounds that are not urgent wait for a batch, but not for long.
-    private mutating func hurry(now: ClockTime) {
+    private mutating func flushDeferred(now: ClockTime) {
         let since = deferredSince ?? now
         deferredSince = deferredRanges == 0 ? nil : since
-        if now - since >= Owner.batchingTime { attention |= deferredRanges }
+        if now - since >= Owner.batchingTime { dirtyRanges |= deferredRanges }
     }
 
     /// An outgoing batch also carries the non-urgent bounds, and the ranges that would soon need their own batch. The
     /// cost is per batch, because every node writes and syncs each one.
-    private mutating func takeAlong(state: borrowing ReplicatedState, now: ClockTime) {
-        attention |= deferredRanges
+    private mutating func piggyback(state: borrowing ReplicatedState, now: ClockTime) {
+        dirtyRanges |= deferredRanges
         deferredRanges = 0
         deferredSince = nil
-        for range in RangeMask(served & ~attention) {
+        for range in RangeMask(served & ~dirtyRanges) {
             renew(range, left: parameters.horizon / 8 * 7, state: state, axis: tenures[range].axis(at: now))
         }
     }
@@ -72,18 +79,18 @@ extension Owner {
     }
 
     private mutating func proposeCovers(state: borrowing ReplicatedState, now: ClockTime) {
-        guard attention != 0, inFlight.count < Owner.maximumBatches else { return }
-        takeAlong(state: state, now: now)
+        guard dirtyRanges != 0, inFlight.count < Owner.maximumBatches else { return }
+        piggyback(state: state, now: now)
         var covers: [Cover] = []
         var room = maximumBounds
         // If there is no room for all, the ranges take turns.
-        for range in RangeMask(attention, from: nextRange) {
+        for range in RangeMask(dirtyRanges, from: nextRange) {
             let epoch = tenures[range].epoch
             // One cover in flight is enough if there are no new bounds.
             if tenures[range].pendingBounds.isEmpty,
                 inFlight.contains(where: { $0.covers.contains { $0.range == range && $0.epoch == epoch } })
             {
-                attention &= ~range.bit
+                dirtyRanges &= ~range.bit
                 continue
             }
             let taken = min(room, tenures[range].pendingBounds.count)
@@ -99,7 +106,7 @@ extension Owner {
             tenures[range].pendingBounds.removeFirst(taken)
             count { $0.boundsProposed += UInt64(taken) }
             room -= taken
-            if tenures[range].pendingBounds.isEmpty { attention &= ~range.bit }
+            if tenures[range].pendingBounds.isEmpty { dirtyRanges &= ~range.bit }
         }
         guard !covers.isEmpty else { return }
         propose(covers, now: now)

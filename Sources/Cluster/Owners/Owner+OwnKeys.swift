@@ -15,11 +15,10 @@ extension Owner {
         guard tenures[range].phase == .serving, isCurrent(named, in: range, state: state) else { return nil }
         let axis = tenures[range].axis(at: now)
         guard case .open(var bucket)? = open(named, in: range, to: .change, state: state, axis: axis),
-            bucket.record.contention == 0, !bucket.record.mayFall
+            !bucket.record.mayFall, !tenures[range].shares.isContended(bucket.id, now: now)
         else { return nil }
         let ruling = tenures[range].admit(group, to: &bucket, closed: 0, log: state[range], axis: axis)
         guard ruling.admitted > 0 else { return nil }
-        bucket.record.request = group.typicalRequest(after: bucket.record.request)
         let shown = tenures[range].shownTat(of: bucket, axis: axis)
         noteAdmitted(ruling, group, of: named, shown: shown, in: range, now: now)
         requestNextBound(&bucket, in: range, state: state, axis: axis)

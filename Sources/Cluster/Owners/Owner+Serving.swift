@@ -75,42 +75,28 @@ extension Owner {
         if isTracing, item.settlement?.spans.contains(where: { $0.used < $0.end - $0.start }) == true {
             returnedTo.append(item.id)
         }
-        let isShared = item.want > 0 || item.refused > 0 || bucket.record.contention > 0
-        var share = ContentionTable.Share()
-        if isShared {
-            let place = tenures[range].contention.place(of: bucket.id, known: bucket.record.contention, at: axis)
-            bucket.record.contention = place
-            share = tenures[range].contention.share(
-                place, holder: conversation, weight: Int64(item.weight), of: item.terms, at: axis)
-        }
-        bucket.record.request = item.waiting.typicalRequest(after: bucket.record.request)
-        let before = tenures[range].shownTat(of: bucket, axis: axis)
-        var isHungry = item.refused > 0
+        var turn = tenures[range].shares.begin(item, of: bucket.id, for: conversation, now: now)
+        let (before, closed) = (tenures[range].shownTat(of: bucket, axis: axis), turn.share.closed)
         for group in item.waiting {
-            isHungry =
-                decide(waiter(group), in: range, &bucket, closed: share.closed, state: state, now: now) || isHungry
+            let isAnyRefused = decide(waiter(group), in: range, &bucket, closed: closed, state: state, now: now)
+            turn.isHungry = turn.isHungry || isAnyRefused
         }
         var allowance: Allowance?
         if item.want > 0, bucket.record.lendingPause > 0 {
             bucket.record.lendingPause -= 1
         } else if item.want > 0 {
-            allowance = lend(item, &bucket, share: share, state: state, now: now)
+            allowance = lend(item, &bucket, in: turn, state: state, now: now)
             // A holder does not count as hungry if the bucket is too small or too slow for an allowance.
             let possible = min(item.want, item.terms.room(for: .normal) / 8, Tenure.maximumAllowance(of: item.terms))
-            isHungry = isHungry || possible >= item.terms.emissionInterval && (allowance?.length ?? 0) < possible
+            if possible >= item.terms.emissionInterval, (allowance?.length ?? 0) < possible { turn.isHungry = true }
         }
-        if isShared {
-            tenures[range].contention.note(
-                bucket.record.contention, holder: conversation,
-                granted: max(0, tenures[range].shownTat(of: bucket, axis: axis) - max(before, axis)),
-                isHungry: isHungry,
-                of: item.terms, at: axis)
-        }
+        let shown = tenures[range].shownTat(of: bucket, axis: axis)
+        tenures[range].shares.end(turn, granted: max(0, shown - max(before, axis)), of: item.terms, now: now)
         tenures[range].update(bucket, axis: axis)
         // A caller may bring a faster limit at any time. Holders must not refuse by the slow one for hours after that.
         let mayFall = bucket.record.mayFall || item.key?.rule == 0 && item.terms.isSlow
         return AnswerItem(
-            range: range, id: item.id, tat: tenures[range].shownTat(of: bucket, axis: axis) + share.closed,
+            range: range, id: item.id, tat: shown + closed,
             mayFall: mayFall && state.format >= .members, allowance: allowance)
     }
 
@@ -122,10 +108,10 @@ extension Owner {
         let axis = tenures[range].axis(at: now)
         if waiter.group.purpose == .giveBack {
             let given = (Amount(waiter.group.time) * Int64(waiter.group.count)).value
-            if now - waiter.since < Owner.givingTimeout, giving.count < Owner.maximumGiving,
+            if now - waiter.since < Owner.pendingReturnTimeout, pendingReturns.count < Owner.maximumPendingReturns,
                 tenures[range].awaitsSpending(given, of: bucket, axis: axis)
             {
-                giving.append((range, waiter))
+                pendingReturns.append((range, waiter))
                 return false
             }
             let taken = tenures[range].takeBack(min(given, bucket.terms.tolerance), to: &bucket, axis: axis)
@@ -261,12 +247,12 @@ extension Owner {
     }
 
     private mutating func lend(
-        _ item: ReportItem, _ bucket: inout OwnedBucket, share: ContentionTable.Share, state: borrowing ReplicatedState,
+        _ item: ReportItem, _ bucket: inout OwnedBucket, in turn: FairShare.Turn, state: borrowing ReplicatedState,
         now: ClockTime
     ) -> Allowance? {
         let range = item.range
         let axis = tenures[range].axis(at: now)
-        switch tenures[range].lend(item.want, of: &bucket, share: share, log: state[range], axis: axis) {
+        switch tenures[range].lend(item.want, of: &bucket, in: turn, log: state[range], axis: axis) {
         case .allowance(let allowance):
             count { $0.allowances += 1 }
             if item.reportsSpent { bucket.record.hearsOfSpending = true }
@@ -298,8 +284,8 @@ extension Owner {
     }
 
     /// Serves the requests to give tokens back that were waiting for holders to report those tokens as spent.
-    mutating func serveGiving(state: borrowing ReplicatedState, now: ClockTime) {
-        for (range, waiter) in giving.takeAll() {
+    mutating func servePendingReturns(state: borrowing ReplicatedState, now: ClockTime) {
+        for (range, waiter) in pendingReturns.takeAll() {
             if isServing(range) {
                 decideAgain(waiter, in: range, state: state, now: now)
             } else {

@@ -31,7 +31,7 @@ public struct Owner: ~Copyable {
     var commitTime: Int64 = 2_000_000
     var waitingCount = 0
     /// Requests that give back more than is known to be spent. They wait for the holders' next reports.
-    var giving: [(range: RangeID, waiter: Tenure.Waiter)] = []
+    var pendingReturns: [(range: RangeID, waiter: Tenure.Waiter)] = []
     /// When the current stall began: proposals have been in flight since then, and none has been applied.
     var stalledSince: ClockTime?
     /// The maximum number of bounds in one command; smaller only in simulations.
@@ -109,10 +109,10 @@ public struct Owner: ~Copyable {
     public static let maximumConversations = 1_024
     /// The maximum number of groups of requests that wait for the log.
     public static let maximumWaiting = 65_536
-    /// The maximum number of groups in ``giving``. Further ones get back what is known to be spent.
-    static let maximumGiving = 1_024
+    /// The maximum number of groups in ``pendingReturns``. Further ones get back what is known to be spent.
+    static let maximumPendingReturns = 1_024
     /// How long they wait, in nanoseconds. Holders report what they have spent within two ticks and a round trip.
-    static let givingTimeout: Int64 = 50_000_000
+    static let pendingReturnTimeout: Int64 = 50_000_000
     /// The maximum number of verdicts kept for a holder that does not acknowledge them.
     public static let maximumUnseen = VerdictBatch.maximumVerdicts
     /// The minimum time between two repeats of answers or verdicts to one holder, in nanoseconds. Holders repeat a
@@ -155,7 +155,7 @@ public struct Owner: ~Copyable {
     /// The ranges that it serves or is giving back: nobody else may take them yet.
     public var held: UInt64 { served | releasing }
     /// Ranges that need a batch of covers now.
-    var attention: UInt64 = 0
+    var dirtyRanges: UInt64 = 0
     /// Ranges that have something for the next batch of covers, whenever that leaves.
     var deferredRanges: UInt64 = 0
     /// The first tick at which ``deferredRanges`` was not empty.
@@ -295,13 +295,13 @@ public struct Owner: ~Copyable {
 
     mutating func stopServing(_ range: RangeID) {
         served &= ~range.bit
-        attention &= ~range.bit
+        dirtyRanges &= ~range.bit
         deferredRanges &= ~range.bit
     }
 
     /// Asks for a new cover of the range at once.
     mutating func needCover(_ range: RangeID) {
-        attention |= range.bit
+        dirtyRanges |= range.bit
     }
 
     /// Adds a verdict for a conversation. It is sent with the next answer, or with ``flush(state:now:isTick:)``.

@@ -7,7 +7,7 @@ struct Receipts {
     /// No two open reservations of a bucket end at the same time.
     private struct Name: Hashable {
         var id: BucketID
-        var receipt: AxisSpan
+        var receipt: Receipt
     }
 
     private var spans: [Name: [AxisSpan]] = [:]
@@ -19,20 +19,18 @@ struct Receipts {
     var hasRoom: Bool { count < Receipts.maximumSpans }
 
     /// Issues a receipt for one or more spans, which must be in ascending order.
-    mutating func issue(for pieces: [AxisSpan], of id: BucketID) -> AxisSpan {
-        let end = pieces[pieces.count - 1].end.receipt
-        let receipt = AxisSpan(start: end - pieces.reduce(Int64(0)) { $0 + $1.length }, end: end)
+    mutating func issue(for pieces: [AxisSpan], of id: BucketID) -> Receipt {
+        let receipt = Receipt(length: pieces.reduce(0) { $0 + $1.length }, expiry: pieces[pieces.count - 1].end)
         spans[Name(id: id, receipt: receipt)] = pieces
         count += pieces.count
         return receipt
     }
 
     /// Ends a reservation, and returns its spans. The earliest ones count as used. An unknown receipt has none.
-    mutating func redeem(_ receipt: SettledSpan, of id: BucketID) -> [SettledSpan] {
-        let name = Name(id: id, receipt: AxisSpan(start: receipt.start, end: receipt.end))
-        let pieces = spans.removeValue(forKey: name) ?? []
+    mutating func redeem(_ receipt: Receipt, used: Int64, of id: BucketID) -> [SettledSpan] {
+        let pieces = spans.removeValue(forKey: Name(id: id, receipt: receipt)) ?? []
         count -= pieces.count
-        var left = receipt.used
+        var left = used
         return pieces.map { piece in
             let used = min(left, piece.length)
             left -= used
@@ -43,7 +41,7 @@ struct Receipts {
     /// Forgets the reservations whose spans the axis has passed.
     mutating func expire(at axis: AxisTime) {
         guard count > 0 else { return }
-        spans = spans.filter { $0.key.receipt.end.expiry > axis }
+        spans = spans.filter { $0.key.receipt.expiry > axis }
         count = spans.values.reduce(0) { $0 + $1.count }
     }
 }

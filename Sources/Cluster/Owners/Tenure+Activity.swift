@@ -56,7 +56,7 @@ extension Tenure {
 
     /// Counts what a bucket has handed out since its `tat` was `before`, and watches it if its bound must fall later.
     mutating func noteActivity(of bucket: OwnedBucket, from before: AxisTime, axis: AxisTime) {
-        guard max(bucket.tat, bucket.record.proposed) - axis > Loans.longLife else { return }
+        guard max(bucket.tat, bucket.record.proposed) - axis > HeldSpan.longLife else { return }
         // The first request of a key says nothing of its traffic, and most keys never get a second one.
         let isSpending = before > axis && bucket.tat > before && bucket.terms.isSlow && canWatch(bucket.id)
         let isTooHigh = !bucket.isAwaited && bucket.record.isCoveredTooFar(spending: 0, axis: axis)

@@ -85,20 +85,20 @@ extension Tenure {
     /// Takes an allowance out of a bucket for a holder that wants one. Its size depends on the holder's demand, and it
     /// leaves something for the others. A bucket lends nothing if it is so small that a bracket's error would matter.
     mutating func lend(
-        _ want: Int64, of bucket: inout OwnedBucket, share: ContentionTable.Share, log: borrowing RangeState,
+        _ want: Int64, of bucket: inout OwnedBucket, in turn: FairShare.Turn, log: borrowing RangeState,
         axis: AxisTime
     ) -> Lending {
         let terms = bucket.terms
         let start = max(bucket.tat, axis)
-        let left = allowedEnd(of: terms, for: .normal, maximumWait: 0, closed: share.closed, axis: axis) - start
+        let left = allowedEnd(of: terms, for: .normal, maximumWait: 0, closed: turn.share.closed, axis: axis) - start
         // An allowance from a bucket that is more than half full expires before it is used up, so it should not be too
         // short.
         let wanted = left > terms.room(for: .normal) / 2 ? max(want, Tenure.allowanceTime) : want
-        let half = share.portion(of: left) / 2
+        let half = turn.share.portion(of: left) / 2
         let covered = coveredEnd(of: bucket, log: log, axis: axis) - start
         let length = min(wanted, half, covered, Tenure.maximumAllowance(of: terms))
         let time = length / terms.emissionInterval * terms.emissionInterval
-        guard time > 0, time >= bucket.record.request, terms.room(for: .normal) - time >= Tenure.minimumBracketRoom
+        guard time > 0, time >= turn.request, terms.room(for: .normal) - time >= Tenure.minimumBracketRoom
         else {
             return covered < min(wanted, half) ? .uncovered : .tooLittle
         }

@@ -23,7 +23,7 @@ extension Tenure {
     mutating func convert(_ bucket: inout OwnedBucket, to tag: LimitTag, log: borrowing RangeState, axis: AxisTime) {
         let old = bucket.record
         var new = BucketRecord(tat: convertedTat(of: bucket, to: tag, axis: axis), loweredAt: old.loweredAt)
-        (new.carriedOver, new.contention, new.mayFall) = (old.carriedOver, old.contention, true)
+        (new.carriedOver, new.mayFall) = (old.carriedOver, true)
         new.tag = tags.add(tag)
         tags.remove(old.tag)
         bucket.record = new

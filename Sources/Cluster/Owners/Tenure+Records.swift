@@ -132,8 +132,6 @@ extension Tenure {
         for tag: LimitTag, _ budget: Int, log: borrowing RangeState, axis: AxisTime
     ) -> Bool {
         if hasRoom(for: tag, budget, log: log) { return true }
-        // Only covers make the log drop the bounds that the axis has passed.
-        if log.bounds.lowest < axis { wasUsed = true }
         // A sweep takes some nanoseconds for each cell, and 64 ranges must not keep the node busy with that.
         guard axis - sweptAt > max(100_000_000, Int64(buckets.size) * 10_000) else { return false }
         sweptAt = axis

@@ -16,7 +16,8 @@ extension Tenure {
             activities[at].lent = max(0, activities[at].lent - (settled.end - settled.start))
         }
         fileSpent(of: &bucket, axis: axis)
-        for span in settled.end.isReceipt ? receipts.redeem(settled, of: bucket.id) : [settled] {
+        let receipt = Receipt(start: settled.start, end: settled.end)
+        for span in receipt.map({ receipts.redeem($0, used: settled.used, of: bucket.id) }) ?? [settled] {
             let part = ReturnedSpans.Part(start: span.start, free: span.start + span.used, end: span.end)
             returned.add(part, to: &bucket, at: axis)
         }

@@ -44,7 +44,7 @@ struct Tenure: ~Copyable {
     var sweepsAtCount = Tenure.fewBuckets
     /// When they were last removed to make room for a new key.
     var sweptAt = AxisTime.never
-    var contention = ContentionTable()
+    var shares = FairShare()
     var returned = ReturnedSpans()
     var receipts = Receipts()
     /// When expired returned time and receipts are dropped next.

@@ -54,12 +54,13 @@ import Testing
         }
 
         private func ask(_ node: Int) {
-            let limit = pick(limits)
-            let key = "k\(cluster.draws.below(4, .tests))"
+            // The promise holds between changes of a key's limit. Only the reports below mix limits.
+            let number = cluster.draws.below(4 * limits.count, .tests)
+            let (limit, key) = (limits[number / 4], "own \(number)")
             guard let bucket = cluster.bucket(node, limit: limit, key: key) else { return }
             let cost = pick([0, 1, 1, limit.burst, pick(ExtremeValueTests.numbers)])
-            let number = cluster.request(node, bucket, key: key, cost: cost, wait: pick(ExtremeValueTests.numbers))
-            if cost == 0, let number { reads.append(number) }
+            let request = cluster.request(node, bucket, key: key, cost: cost, wait: pick(ExtremeValueTests.numbers))
+            if cost == 0, let request { reads.append(request) }
         }
 
         /// Sends a report of an embedded client with extreme numbers. One bucket may even have two different limits.

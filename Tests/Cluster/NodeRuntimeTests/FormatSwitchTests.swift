@@ -44,7 +44,7 @@ struct FormatSwitchTests {
         #expect(listed == (1...4).map { NodeID($0) })
     }
 
-    @Test(arguments: [Format.offers, .misses])
+    @Test(arguments: [Format.offers, .newest])
     func aNodeReportsMissesOnlyIfEveryLeaderCanReadThem(format: Format) throws {
         var reported: UInt32 = 0
         let terms = try limit(1, burst: 1)
@@ -53,7 +53,7 @@ struct FormatSwitchTests {
             node.submit([PendingRequest(bucket: bucket, key: [], cost: 0, number: 0)], sink: 0, now: ClockTime(ns: 0))
             reported = NodeStatus(decoding: node.raft.heartbeatContext)?.misses ?? 0
         }
-        #expect(reported == (format == .misses ? 100 : 0))
+        #expect(reported == (format == .newest ? 100 : 0))
     }
 
     /// The format after node 1 has led an old log for a while. Only `followers` answer, each with its newest format.

@@ -13,7 +13,7 @@ import Testing
 
     init() throws {
         let rules = [
-            try Rule(name: "user", limit: limit(1, per: 60 * second, burst: 100)),
+            try Rule(name: "user", limit: limit(1, burst: 100)),
             try Rule(name: "fast", limit: limit(10_000, burst: 10_000)),
         ]
         cluster = NodeRuntimeTests.cluster(seed: 1, rules)

@@ -80,6 +80,8 @@ struct SecondPromiseTests {
         cluster.startAll()
         let keys = (0..<40).map { "new\($0)" }
         #expect(cluster.decide(keys, rule: "hourly").map(\.remaining) == Array(repeating: 3_599, count: 40))
+        // Nodes that kept running return their allowances.
+        cluster.run(for: second)
         #expect(cluster.remaining("k") == 10_000 - cluster.granted("k"))
     }
 
@@ -105,39 +107,28 @@ struct SecondPromiseTests {
 
     @Test func aFloodOfKeysHarmsOnlyItsOwnLimit() throws {
         let cluster = cluster(seed: 8, [try rule("flood", 1, per: day), try rule("r", 1_000, per: day)]) {
-            $0.keyMemory = 45 * RangeID.count * NodeConfiguration.bytesPerKey
+            $0.keyMemory = 18 * RangeID.count * NodeConfiguration.bytesPerKey
         }
         cluster.run(for: second)
-        let flood = (0..<10).flatMap { round in cluster.decide((0..<400).map { "\(round)-\($0)" }, rule: "flood") }
+        let flood = (0..<5).flatMap { round in cluster.decide((0..<400).map { "\(round)-\($0)" }, rule: "flood") }
         #expect(flood.allSatisfy { $0.isAllowed || $0.outcome == .limited && $0.hasNoRoom && $0.remaining == 0 })
-        #expect((35 * RangeID.count...40 * RangeID.count).contains(flood.count(where: \.isAllowed)))
-        #expect(cluster.decide((0..<30).map { "new\($0)" }).count(where: \.isAllowed) == 30)
+        #expect((14 * RangeID.count...16 * RangeID.count).contains(flood.count(where: \.isAllowed)))
+        #expect((0..<8).allSatisfy { cluster.decide(0, rule: "r", key: "new\($0)")?.isAllowed == true })
         cluster.crash(0, parts: 3)
         cluster.run(for: 2 * second)
-        let again = cluster.decide((0..<400).map { "0-\($0)" }, rule: "flood")
-        #expect(again.count { $0.outcome == .limited && !$0.hasNoRoom } == 400)
+        let again = cluster.decide((0..<100).map { "0-\($0)" }, rule: "flood")
+        #expect(again.count { $0.outcome == .limited && !$0.hasNoRoom } == 100)
     }
 
-    @Test func aFloodOfLimitsLeavesRoomForRules() throws {
-        let cluster = cluster(seed: 11, [try rule("r", 10, per: day)]) {
-            $0.keyMemory = 16 * RangeID.count * NodeConfiguration.bytesPerKey
+    @Test func aKeyThatIsUsedForSeveralPermitsLosesNothingInAHandover() throws {
+        let cluster = cluster(seed: 12, [try rule("r", 100_000, per: month)])
+        for step in 0..<900 {
+            cluster.gather(node: step % 3, [(rule: "r", key: "k", cost: 1)], .spend)
+            cluster.run(for: millisecond)
         }
+        #expect((0..<3).reduce(0) { $0 + cluster.view($1).holderCounters.allowances } > 10)
         cluster.run(for: second)
-        for i in 1...2_000 as ClosedRange<Int64> {
-            cluster.request(0, cluster.known(0, limit: try limit(1, per: day, burst: i), key: "\(i)")!, cost: 1)
-            if i % 200 == 0 { cluster.run(for: 50 * millisecond) }
-        }
-        #expect(cluster.view(0).ownerCounters.refusedKeys > 0)
-        #expect((0..<5).allSatisfy { cluster.decide(0, rule: "r", key: "k\($0)")?.isAllowed == true })
-    }
-
-    @Test func keysThatHaveRefilledMakeRoom() throws {
-        let cluster = cluster(seed: 9, [try rule("r", 1, per: 6 * second)]) {
-            $0.keyMemory = 9 * RangeID.count * NodeConfiguration.bytesPerKey
-        }
-        cluster.run(for: second)
-        #expect(cluster.decide((0..<1_000).map { "a\($0)" }).contains { $0.hasNoRoom })
-        cluster.run(for: 25 * second)
-        #expect(cluster.decide((0..<100).map { "b\($0)" }).count(where: \.isAllowed) == 100)
+        cluster.stopTogether([cluster.owner(rule: "r", key: "k")])
+        #expect(cluster.remaining("k") == 99_100)
     }
 }

@@ -20,8 +20,8 @@ struct ContentionFuzzTests {
         try terms.validate()
         #expect(throws: InvalidValue.self) { try Self.slow(Limit.maximumTolerance + 1).validate() }
         var table = ContentionTable()
-        let now = AxisTime(ns: 0)
-        let place = table.place(of: BucketID(high: 1, low: 1), known: 0, at: now)
+        let now = ClockTime(ns: 0)
+        let place = table.addPlace(at: now)
         let holders = UInt64(ContentionTable.maximumHolders)
         for holder in 1...holders {
             _ = table.share(place, holder: holder, weight: Self.greatest, of: terms, at: now)
@@ -51,8 +51,10 @@ struct ContentionFuzzTests {
         for _ in FuzzRun("contention tables", usually: 20) {
             var table = ContentionTable()
             // Some buckets get many holders, and others come and go.
-            let ids = random.pick([1, 3, ContentionTable.maximumBuckets + 1])
-            var axis = AxisTime(ns: random.pick([0, 1 << 61, -(1 << 61)]))
+            var places = (0..<random.pick([1, 3, ContentionTable.maximumBuckets])).map { _ in
+                table.addPlace(at: ClockTime(ns: 0))
+            }
+            var now = ClockTime(ns: random.pick([0, 1 << 61]))
             for _ in 0..<1_000 {
                 let tolerance = random.pick(tolerances)
                 var terms = BucketTerms(
@@ -63,22 +65,22 @@ struct ContentionFuzzTests {
                         0, (tolerance / terms.emissionInterval - 1) * terms.emissionInterval,
                     ])
                 }
-                axis = random.chance(oneIn: 200) ? AxisTime(ns: random.number()) : axis + Int64(random.below(5_000_000))
+                now = now + (random.chance(oneIn: 200) ? 1 << 50 : Int64(random.below(5_000_000)))
                 let holder = UInt64(random.below(ContentionTable.maximumHolders + 2))
                 let weight = random.pick([1, 2, Self.greatest])
-                let id = BucketID(high: 1, low: UInt64(random.below(ids)))
-                let place = table.place(of: id, known: random.pick([0, 1, .max]), at: axis)
+                if random.chance(percent: 2) { places[0] = table.addPlace(at: now) }
+                let place = random.pick(places)
 
-                let share = table.share(place, holder: holder, weight: weight, of: terms, at: axis)
+                let share = table.share(place, holder: holder, weight: weight, of: terms, at: now)
                 let most = Int64(ContentionTable.maximumHolders) * Self.greatest
                 #expect(share.weight == weight && (weight...most).contains(share.total))
                 #expect((0...terms.room(for: .normal) / 2).contains(share.closed), "\(terms)")
                 #expect((0...tolerance).contains(share.portion(of: tolerance)))
                 table.note(
                     place, holder: holder, granted: random.pick([0, 0, 1, tolerance, .max]),
-                    isHungry: random.chance(percent: 90), of: terms, at: axis)
-                table.charge(place, holder: holder, granted: random.pick([0, .max]), isRefused: true, at: axis)
-                #expect((0...most).contains(table.refusedWeight(place, at: axis)))
+                    isHungry: random.chance(percent: 90), of: terms, at: now)
+                table.charge(place, holder: holder, granted: random.pick([0, .max]), isRefused: true, at: now)
+                #expect((0...most).contains(table.refusedWeight(place, at: now)))
             }
         }
     }

@@ -5,7 +5,6 @@ import Testing
 
 /// Several holders want one bucket.
 struct ContentionTableTests {
-    private static let id = BucketID(high: 1, low: 30)
     /// A hundred tokens, one a millisecond.
     private static let bucket = BucketTerms(
         emissionInterval: 1_000_000, tolerance: 100_000_000, unit: 1, isExact: false)
@@ -16,18 +15,18 @@ struct ContentionTableTests {
     /// The share of a holder of weight 1: the number of holders, and the part that is closed to it.
     private func terms(
         _ table: inout ContentionTable, _ place: Int32, holder: UInt64, of terms: BucketTerms = Self.bucket,
-        at axis: AxisTime
+        at now: ClockTime
     ) -> (holders: Int64, closed: Int64) {
-        let share = table.share(place, holder: holder, weight: 1, of: terms, at: axis)
+        let share = table.share(place, holder: holder, weight: 1, of: terms, at: now)
         return (share.total, share.closed)
     }
 
-    private func at(_ milliseconds: Int64) -> AxisTime { AxisTime(ns: milliseconds * Self.millisecond) }
+    private func at(_ milliseconds: Int64) -> ClockTime { ClockTime(ns: milliseconds * Self.millisecond) }
 
     @Test("A single holder has the bucket to itself")
     func alone() {
         var table = ContentionTable()
-        let place = table.place(of: Self.id, known: 0, at: at(0))
+        let place = table.addPlace(at: at(0))
         table.note(place, holder: 1, granted: 50_000_000, isHungry: true, of: Self.bucket, at: at(0))
         #expect(terms(&table, place, holder: 1, at: at(5)) == (1, 0))
         #expect(table.holders(place, at: at(5)) == 1)
@@ -36,7 +35,7 @@ struct ContentionTableTests {
     @Test("While a holder with less is hungry, a part is closed to the one that has had more")
     func closedToWhoIsAhead() {
         var table = ContentionTable()
-        let place = table.place(of: Self.id, known: 0, at: at(0))
+        let place = table.addPlace(at: at(0))
         table.note(place, holder: 2, granted: 0, isHungry: true, of: Self.narrow, at: at(0))
         table.note(place, holder: 1, granted: 50_000_000, isHungry: true, of: Self.narrow, at: at(0))
         #expect(terms(&table, place, holder: 1, of: Self.narrow, at: at(5)) == (2, 20_000_000))
@@ -53,7 +52,7 @@ struct ContentionTableTests {
     @Test("In a bucket with many tokens, hunger lasts a second, even if it was satisfied in the meantime")
     func longHunger() {
         var table = ContentionTable()
-        let place = table.place(of: Self.id, known: 0, at: at(0))
+        let place = table.addPlace(at: at(0))
         table.note(place, holder: 2, granted: 0, isHungry: true, of: Self.bucket, at: at(0))
         table.note(place, holder: 1, granted: 50_000_000, isHungry: true, of: Self.bucket, at: at(0))
         table.note(place, holder: 2, granted: 1_000_000, isHungry: false, of: Self.bucket, at: at(5))
@@ -64,7 +63,7 @@ struct ContentionTableTests {
     @Test("A lead of one request does not count")
     func quantum() {
         var table = ContentionTable()
-        let place = table.place(of: Self.id, known: 0, at: at(0))
+        let place = table.addPlace(at: at(0))
         table.note(place, holder: 2, granted: 0, isHungry: true, of: Self.bucket, at: at(0))
         table.note(place, holder: 1, granted: 1_500_000, isHungry: true, of: Self.bucket, at: at(0))
         #expect(terms(&table, place, holder: 1, at: at(1)).closed == 0)
@@ -76,7 +75,7 @@ struct ContentionTableTests {
     func reserveBounds() {
         func reserve(_ bucket: BucketTerms) -> Int64 {
             var table = ContentionTable()
-            let place = table.place(of: Self.id, known: 0, at: at(0))
+            let place = table.addPlace(at: at(0))
             table.note(place, holder: 2, granted: 0, isHungry: true, of: Self.bucket, at: at(0))
             table.note(place, holder: 1, granted: 1 << 50, isHungry: true, of: Self.bucket, at: at(0))
             return terms(&table, place, holder: 1, of: bucket, at: at(1)).closed
@@ -94,7 +93,7 @@ struct ContentionTableTests {
     @Test("A new holder starts level with the lowest, and cannot claim what it missed")
     func newcomer() {
         var table = ContentionTable()
-        let place = table.place(of: Self.id, known: 0, at: at(0))
+        let place = table.addPlace(at: at(0))
         table.note(place, holder: 1, granted: 50_000_000, isHungry: true, of: Self.bucket, at: at(0))
         table.note(place, holder: 2, granted: 0, isHungry: true, of: Self.bucket, at: at(1))
         #expect(terms(&table, place, holder: 1, at: at(2)).closed == 0)
@@ -103,7 +102,7 @@ struct ContentionTableTests {
     @Test("A holder that was silent for a second is not counted, and its grants fade")
     func forgetting() {
         var table = ContentionTable()
-        let place = table.place(of: Self.id, known: 0, at: at(0))
+        let place = table.addPlace(at: at(0))
         table.note(place, holder: 1, granted: 0, isHungry: false, of: Self.bucket, at: at(0))
         table.note(place, holder: 2, granted: 50_000_000, isHungry: false, of: Self.bucket, at: at(500))
         #expect(table.holders(place, at: at(1_000)) == 2)
@@ -120,30 +119,10 @@ struct ContentionTableTests {
         #expect(terms(&table, place, holder: 2, at: at(9_001)).closed == 0)
     }
 
-    @Test("A bucket keeps its place until it is the longest unused one and another bucket needs it")
-    func places() {
-        var table = ContentionTable()
-        func id(_ number: Int) -> BucketID { BucketID(high: UInt64(number + 1), low: 30) }
-        var places: [Int32] = []
-        for i in 0..<ContentionTable.maximumBuckets {
-            places.append(table.place(of: id(i), known: 0, at: at(Int64(i))))
-        }
-        #expect(places == (1...Int32(ContentionTable.maximumBuckets)).map { $0 })
-        #expect(table.place(of: id(7), known: places[7], at: at(300)) == places[7])
-        _ = terms(&table, places[0], holder: 1, at: at(300))
-        // The first one was just used, so the second is replaced.
-        let new = table.place(of: id(1_000), known: 0, at: at(301))
-        #expect(new == places[1])
-        #expect(table.place(of: id(1_000), known: new, at: at(302)) == new)
-        // The old bucket's place belongs to another one.
-        #expect(table.place(of: id(1), known: places[1], at: at(303)) != places[1])
-        #expect(table.holders(0, at: at(303)) == 0 && table.holders(9_999, at: at(303)) == 0)
-    }
-
     @Test("The maximum number of holders, and one more, which is counted together with the last one")
     func maximumHolders() {
         var table = ContentionTable()
-        let place = table.place(of: Self.id, known: 0, at: at(0))
+        let place = table.addPlace(at: at(0))
         for holder in 1...UInt64(ContentionTable.maximumHolders) {
             table.note(place, holder: holder, granted: 0, isHungry: false, of: Self.bucket, at: at(0))
         }
@@ -158,7 +137,7 @@ struct ContentionTableTests {
     @Test("The lead and the share are counted by weight, also for a new holder")
     func weights() {
         var table = ContentionTable()
-        let place = table.place(of: Self.id, known: 0, at: at(0))
+        let place = table.addPlace(at: at(0))
         func share(_ holder: UInt64, _ weight: Int64) -> ContentionTable.Share {
             table.share(place, holder: holder, weight: weight, of: Self.bucket, at: at(5))
         }
@@ -179,7 +158,7 @@ struct ContentionTableTests {
     @Test("The weight of those that were refused something is remembered for a second")
     func refusedWeight() {
         var table = ContentionTable()
-        let place = table.place(of: Self.id, known: 0, at: at(0))
+        let place = table.addPlace(at: at(0))
         for holder in 1...3 as ClosedRange<UInt64> {
             _ = table.share(place, holder: holder, weight: 10 * Int64(holder), of: Self.bucket, at: at(0))
         }

@@ -93,10 +93,10 @@ import Testing
         let owner = try TestOwner(tokens: 1, burst: 100)
         owner.reportsSpent = true
         let allowance = try #require(owner.report(holder: 1, want: 6 * owner.token).allowance)
-        for _ in 0...Owner.maximumGiving { giveBack(1, to: owner) }
-        #expect(owner.serveGiving() == Owner.maximumGiving)
-        owner.now = owner.now + Owner.givingTimeout
-        #expect(owner.serveGiving() == 0)
+        for _ in 0...Owner.maximumPendingReturns { giveBack(1, to: owner) }
+        #expect(owner.servePendingReturns() == Owner.maximumPendingReturns)
+        owner.now = owner.now + Owner.pendingReturnTimeout
+        #expect(owner.servePendingReturns() == 0)
         #expect(owner.ask(holder: 2, count: 200) == 100 - allowance.length / owner.token)
     }
 }

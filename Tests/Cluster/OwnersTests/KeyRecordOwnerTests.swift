@@ -60,21 +60,45 @@ struct KeyRecordOwnerTests {
             }
         }
 
-        /// Returns the tokens that are used, as far as the answer says.
-        @discardableResult
-        func ask(_ count: UInt32) -> Int64? {
+        func ask(_ count: UInt32) {
             number += 1
             var item = ReportItem(range: bucket.range, id: bucket.id, terms: bucket.terms)
             item.key = key
-            if count > 0 {
-                item.waiting = [
-                    WaitingGroup(firstTicket: number << 16, count: count, time: 100 * second, maximumWait: 0)
-                ]
-            }
+            item.waiting = [
+                WaitingGroup(firstTicket: number << 16, count: count, time: 100 * second, maximumWait: 0)
+            ]
             let report = Report(conversation: 1, number: number, verdictsSeen: seen, items: [item])
             let answer = owner.receive(report, from: NodeID(2), state: state, now: now)!
             self.count(answer.verdicts)
-            return answer.items.first.map { ($0.tat - answer.readings[0].axis + second) / (100 * second) }
+        }
+
+        /// Asks for one token of each of these new keys, and returns how many are admitted. `terms` gives a key's limit.
+        func admitted(of keys: Range<UInt64>, rule: UInt64 = 0, terms: (UInt64) -> BucketTerms) -> Int64 {
+            let before = admitted
+            number += 1
+            let items = keys.map { i in
+                var item = ReportItem(range: bucket.range, id: BucketID(high: i + 1, low: 1), terms: terms(i))
+                item.key = KeyIdentity(id: BucketID(high: i + 1, low: 2), rule: rule, version: 0)
+                item.waiting = [
+                    WaitingGroup(firstTicket: number << 16 + i, count: 1, time: item.terms.tolerance, maximumWait: 0)
+                ]
+                return item
+            }
+            let report = Report(conversation: 1, number: number, verdictsSeen: seen, items: items)
+            count(owner.receive(report, from: NodeID(2), state: state, now: now)!.verdicts)
+            for _ in 0..<3 { commit(proposals()) }
+            return admitted - before
+        }
+
+        /// The tokens that are used, according to a look.
+        var used: Int64? {
+            number += 1
+            var item = ReportItem(range: bucket.range, id: bucket.id, terms: bucket.terms)
+            item.key = key
+            item.waiting = [WaitingGroup(firstTicket: number << 16, count: 1, time: 0, maximumWait: 0)]
+            let report = Report(conversation: 2, number: number, verdictsSeen: 0, items: [item])
+            let verdict = owner.receive(report, from: NodeID(3), state: state, now: now)?.verdicts.verdicts.last
+            return verdict.map { ($0.tat - $0.axis + second) / (100 * second) }
         }
 
         func spend(_ count: UInt32) {
@@ -133,6 +157,26 @@ struct KeyRecordOwnerTests {
         #expect(bench.admitted == 1 && bench.covered == 1)
     }
 
+    private func once(every seconds: UInt64) -> BucketTerms {
+        let time = Int64(seconds) * Self.second
+        return BucketTerms(emissionInterval: time, tolerance: time, unit: 1, isExact: false)
+    }
+
+    @Test func aFloodOfLimitsLeavesRoomForRules() throws {
+        let bench = try Bench(.keys)
+        bench.commit([.budget(keys: 650 * RangeID.count)])
+        #expect(bench.admitted(of: 0..<700) { once(every: 1_000 + $0) } == 640)
+        #expect(bench.admitted(of: 700..<705, rule: 9) { _ in once(every: 1_000) } == 5)
+    }
+
+    @Test func keysThatHaveRefilledMakeRoomAlthoughNobodyAsks() throws {
+        let bench = try Bench(.keys)
+        bench.commit([.budget(keys: 90 * RangeID.count)])
+        #expect(bench.admitted(of: 0..<100) { _ in once(every: 6) } == 80)
+        for _ in 0..<250 { bench.commit(bench.proposals(after: 100)) }
+        #expect(bench.admitted(of: 100..<200) { _ in once(every: 6) } == 80)
+    }
+
     @Test func anUpgradeKeepsTheUsageAndCostsNothing() throws {
         let bench = try Bench(.misses)
         bench.spend(300)
@@ -140,7 +184,7 @@ struct KeyRecordOwnerTests {
         bench.commit(bench.proposals(after: 10))
         #expect(bench.state.owner(of: bench.bucket.range) == nil)
         bench.assign()
-        #expect(bench.ask(0) == 300)
+        #expect(bench.used == 300)
         bench.spend(1)
         #expect(bench.covered == 301)
     }
@@ -149,6 +193,6 @@ struct KeyRecordOwnerTests {
         let bench = try Bench(.misses)
         bench.commit([.upgrade(to: .keys)])
         bench.assign()
-        #expect(bench.ask(0) == 100)
+        #expect(bench.used == 100)
     }
 }

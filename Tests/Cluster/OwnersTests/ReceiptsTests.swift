@@ -15,9 +15,9 @@ import Testing
     @Test func aReceiptIsRedeemedOnce() {
         var receipts = Receipts()
         let receipt = receipts.issue(for: pieces(3), of: id)
-        #expect(receipt.length == 30 && receipt.end.isReceipt)
-        let settled = SettledSpan(start: receipt.start, end: receipt.end, used: 13)
-        let spans = [BucketID(high: 2, low: 7), id, id].map { receipts.redeem(settled, of: $0).map(\.used) }
+        #expect(receipt.length == 30 && Receipt(start: receipt.start, end: receipt.end) == receipt)
+        #expect(Receipt(start: AxisTime(ns: 0), end: AxisTime(ns: 30)) == nil)
+        let spans = [BucketID(high: 2, low: 7), id, id].map { receipts.redeem(receipt, used: 13, of: $0).map(\.used) }
         #expect(spans == [[], [10, 3, 0], []])
     }
 
@@ -35,7 +35,8 @@ import Testing
     /// A part of a receipt could be the whole receipt of another client.
     @Test func aClientReturnsOnlyItsWholeReceipt() {
         var (receipts, lent) = (Receipts(), LentSpans())
-        let receipt = receipts.issue(for: pieces(3), of: id)
+        let issued = receipts.issue(for: pieces(3), of: id)
+        let receipt = AxisSpan(start: issued.start, end: issued.end)
         for span in [receipt] + pieces(1) { lent.add(span, of: id, at: AxisTime(ns: 5)) }
         let part = AxisSpan(start: receipt.start, end: receipt.end - 1)
         let taken = [part, receipt, receipt].map { lent.takeBack($0, of: id) }

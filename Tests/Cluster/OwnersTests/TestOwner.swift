@@ -77,9 +77,9 @@ final class TestOwner {
     }
 
     /// Serves the requests that give back and have waited. Returns how many still wait.
-    func serveGiving() -> Int {
-        owner.serveGiving(state: state, now: now)
-        return owner.giving.count
+    func servePendingReturns() -> Int {
+        owner.servePendingReturns(state: state, now: now)
+        return owner.pendingReturns.count
     }
 
     var axis: AxisTime { owner.axis(of: bucket.range, at: now)! }

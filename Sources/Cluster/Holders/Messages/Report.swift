@@ -31,16 +31,11 @@ public struct WaitingGroup: Hashable, Sendable, BitwiseCopyable {
     }
 }
 
-extension WaitingGroup {
-    /// Updates `known`, the virtual time of a typical request, with this group. The estimate leans towards larger
-    /// requests.
-    package func typicalRequest(after known: Int64) -> Int64 { max(known - known / 8, time) }
-}
-
 extension [WaitingGroup] {
-    /// The same for all groups of one report.
+    /// Updates `known`, the virtual time of a typical request, with the groups of one report. The estimate leans towards
+    /// larger requests.
     package func typicalRequest(after known: Int64) -> Int64 {
-        first.map { reduce($0.typicalRequest(after: known)) { Swift.max($0, $1.time) } } ?? known
+        isEmpty ? known : reduce(known - known / 8) { Swift.max($0, $1.time) }
     }
 }
 

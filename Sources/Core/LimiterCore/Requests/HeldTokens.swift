@@ -24,9 +24,10 @@ struct HeldTokens: Sendable {
         let scaled = drift.longest(now.ns)
         store.withTable(for: bucket.id) { table in
             if used > 0, takenAt != nil { table.noteUse(of: used, bucket.id) }
-            // The owner keeps a receipt until it is settled, even if nothing is left.
-            guard let span, used < cost || span.end.isReceipt, let time = bucket.time(of: used) else { return }
+            guard let span, let time = bucket.time(of: used) else { return }
             var settled = SettledReservation(bucket: bucket, key: key, span: span, used: time)
+            // The owner keeps a receipt until it is settled, even if nothing is left.
+            guard used < cost || span.receipt != nil else { return table.settle(spent: settled, scaled: scaled) }
             settled.isStored = table.putBack(settled.rest, of: bucket.id, scaled: scaled)
             if returns || !settled.isStored { table.settle(settled) }
         }

@@ -19,6 +19,13 @@ public struct HeldSpan: Hashable, Sendable, BitwiseCopyable {
     }
 
     public var time: Int64 { end - start }
+
+    /// The receipt that it stands for, if any.
+    package var receipt: Receipt? { Receipt(start: start, end: end) }
+
+    /// A span that ends further than this ahead of the axis is *long*: if it is not used, it does not expire soon
+    /// enough, and must go back to its owner.
+    package static let longLife: Int64 = 2_000_000_000
 }
 
 // Taking spans out of the table, to lend them or to hold them until it is clear whether they are needed. This works
@@ -95,7 +102,7 @@ extension AllowanceTable {
     /// Puts back a span that was taken out of this table, or a part of it. Returns false if there was no room, and for
     /// a receipt.
     public mutating func putBack(_ span: HeldSpan, of id: BucketID, scaled: Int64) -> Bool {
-        guard !span.end.isReceipt else { return false }
+        guard span.receipt == nil else { return false }
         guard span.end > span.start else { return true }
         guard span.generation == generation else { return false }
         guard let at = table.find(id) else {

@@ -29,6 +29,25 @@ extension AllowanceTable {
         settled.append(reservation)
     }
 
+    /// Records a span that was used up, if it may lie above the rest of a long allowance. The owner can close the gap
+    /// that the rest leaves only if it knows that.
+    mutating func settle(spent: SettledReservation, scaled: Int64) {
+        let span = spent.span
+        guard span.end.ns - (span.base &+ scaled) > HeldSpan.longLife, table.find(spent.bucket.id) != nil else {
+            return
+        }
+        // The requests for a busy key take one span after the other.
+        for i in settled.indices.suffix(4) where settled[i].bucket.id == spent.bucket.id && !settled[i].isStored {
+            let last = settled[i].span
+            guard last.end == span.start, last.tag == span.tag, settled[i].used == last.time else { continue }
+            (settled[i].span.end, settled[i].used) = (span.end, last.time + span.time)
+            return
+        }
+        var spent = spent
+        spent.isStored = false
+        if settled.count < AllowanceTable.maximumSettled / 2 { settle(spent) }
+    }
+
     /// Whether a span is queued to go back to its owner; for the simulator.
     package func isSettled(_ span: HeldSpan) -> Bool { settled.contains { $0.span == span } }
 

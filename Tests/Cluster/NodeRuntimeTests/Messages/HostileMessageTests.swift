@@ -118,7 +118,7 @@ struct HostileMessageTests {
         let flags = bytes(kind: 32) { writer in
             writer.write(raw: [UInt8](repeating: 0, count: 24))
             writer.write(UInt32(1))
-            writer.write(raw: [3, 0x00, 0x10] + [UInt8](repeating: 1, count: 32))
+            writer.write(raw: [3, 0x00, 0x40] + [UInt8](repeating: 1, count: 32))
         }
         #expect(failure(flags).hasPrefix("unknown flags of a bucket"))
         let times = bytes(kind: 34) { writer in

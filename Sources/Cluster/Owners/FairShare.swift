@@ -1,0 +1,86 @@
+import Holders
+import LimiterCore
+
+/// Divides buckets among the holders that report on them. An owner does that for nodes, and a node for its clients.
+///
+/// Serve each item of a report between ``begin(_:of:for:now:)`` and ``end(_:granted:of:now:)``.
+struct FairShare {
+    /// One holder's item of one report.
+    struct Turn {
+        fileprivate var holder: UInt64
+        /// The bucket's place in the table; 0 if nobody competes for it.
+        fileprivate var place: Int32 = 0
+        var share = ContentionTable.Share()
+        /// The virtual time of one of the larger recent requests: a smaller allowance would be of no use.
+        var request: Int64 = 0
+        /// Whether the holder has got less than it wanted.
+        var isHungry: Bool
+
+        var isShared: Bool { place > 0 }
+    }
+
+    private struct Bucket {
+        var id: BucketID
+        var request: Int64 = 0
+        /// When a holder last wanted an allowance, or had refused requests.
+        var wantedAt: ClockTime
+    }
+
+    /// How long a bucket stays contended after ``Bucket/wantedAt``, in nanoseconds.
+    private static let contentionLasts: Int64 = 10_000_000_000
+
+    private var table = ContentionTable()
+    /// By their places in the table, less 1.
+    private var buckets: [Bucket] = []
+    private var places: [BucketID: Int32] = [:]
+
+    /// Whether holders compete for a bucket.
+    func isContended(_ id: BucketID, now: ClockTime) -> Bool {
+        places[id].map { now - buckets[Int($0) - 1].wantedAt < FairShare.contentionLasts } ?? false
+    }
+
+    /// Returns what a holder may have of the bucket with this identity.
+    mutating func begin(_ item: ReportItem, of id: BucketID, for holder: UInt64, now: ClockTime) -> Turn {
+        var turn = Turn(holder: holder, isHungry: item.refused > 0)
+        let wants = item.want > 0 || item.refused > 0
+        guard wants || isContended(id, now: now) else { return turn }
+        turn.place = place(of: id, now: now)
+        turn.share = table.share(turn.place, holder: holder, weight: Int64(item.weight), of: item.terms, at: now)
+        let index = Int(turn.place) - 1
+        turn.request = item.waiting.typicalRequest(after: buckets[index].request)
+        buckets[index].request = turn.request
+        if wants { buckets[index].wantedAt = now }
+        if item.refused > 0 { table.charge(turn.place, holder: holder, isRefused: true, at: now) }
+        return turn
+    }
+
+    /// Records the virtual time that the holder was granted in its turn.
+    mutating func end(_ turn: Turn, granted: Int64, of terms: BucketTerms, now: ClockTime) {
+        guard turn.isShared else { return }
+        table.note(turn.place, holder: turn.holder, granted: granted, isHungry: turn.isHungry, of: terms, at: now)
+    }
+
+    /// Records a decision that came after the holder's turn.
+    mutating func charge(_ id: BucketID, to holder: UInt64, granted: Int64, isRefused: Bool, now: ClockTime) {
+        table.charge(places[id] ?? 0, holder: holder, granted: granted, isRefused: isRefused, at: now)
+    }
+
+    /// The number of holders that have reported on a contended bucket lately.
+    func holders(of id: BucketID, now: ClockTime) -> Int { table.holders(places[id] ?? 0, at: now) }
+
+    /// The total weight of the holders that were refused in the last second.
+    func refusedWeight(of id: BucketID, now: ClockTime) -> Int64 { table.refusedWeight(places[id] ?? 0, at: now) }
+
+    private mutating func place(of id: BucketID, now: ClockTime) -> Int32 {
+        if let known = places[id] { return known }
+        let (place, bucket) = (table.addPlace(at: now), Bucket(id: id, wantedAt: now))
+        if Int(place) > buckets.count {
+            buckets.append(bucket)
+        } else {
+            places[buckets[Int(place) - 1].id] = nil
+            buckets[Int(place) - 1] = bucket
+        }
+        places[id] = place
+        return place
+    }
+}

@@ -1,0 +1,53 @@
+public import Holders
+public import LimiterCore
+
+// The decisions about forwarded requests, on their way back to the clients.
+
+extension Lender {
+    /// Passes on the decision about a client's request, from the owner or by the rule's `onIsolation`.
+    public mutating func decided(_ decided: Holder.Decided, holder: borrowing Holder, now: ClockTime) {
+        // The conversation may be over. Each number comes back once.
+        guard let request = asked.removeValue(forKey: decided.number) else { return }
+        if let left = waiting[request.conversation] { waiting[request.conversation] = left > 1 ? left - 1 : nil }
+        let decision = decided.decision
+        shares.charge(
+            request.id, to: request.conversation,
+            granted: decision.isAllowed && !decision.isIsolated ? request.time : 0,
+            isRefused: decision.outcome == .limited, now: now)
+        var verdict = Verdict(firstTicket: request.ticket, count: 1, outcome: .decided)
+        switch decision.outcome {
+        case .allowed:
+            verdict.admitted = 1
+            // Only the difference of the two times matters, unless the client gathers tokens.
+            verdict.axis = AxisTime(ns: 0)
+            verdict.tat = AxisTime(ns: decision.resetAfter)
+            verdict.refusalTat = verdict.tat
+            if let span = decided.span, let bracket = holder.bracket(of: request.range), bracket.tag == span.tag {
+                verdict.axis = AxisTime(ns: bracket.base + holder.drift.longest(now.ns))
+                verdict.tat = span.end
+                verdict.refusalTat = verdict.axis + decision.resetAfter
+                verdict.epoch = bracket.epoch
+                remember(
+                    AxisSpan(start: span.start, end: span.end), of: request.id, lentTo: request.conversation,
+                    at: verdict.axis)
+            }
+        case .limited:
+            verdict.axis = AxisTime(ns: 0)
+            verdict.tat = decision.hasNoRoom ? .never : AxisTime(ns: decision.resetAfter)
+            verdict.refusalTat = AxisTime(ns: max(0, decision.retryAfter) - request.time + request.tolerance)
+        case .unavailable:
+            switch decision.cause {
+            case .overloaded: verdict.outcome = .overloaded
+            case .timeout: verdict.outcome = .timeout
+            case .isolated, .starting, .notUpgraded, .none: verdict.outcome = .cutOff
+            }
+        }
+        if decision.isIsolated { verdict.outcome = .isolated }
+        conversations.give(verdict, to: request.conversation)
+    }
+
+    /// The verdicts that were added since the last answers.
+    public mutating func takePending() -> [(client: ClientID, message: ClientMessage)] {
+        conversations.takePending().map { ($0.holder, .verdicts(conversation: $0.conversation, $0.batch)) }
+    }
+}
