@@ -84,7 +84,7 @@ let sources: [Target] = [
     library("Sources/Platform/SystemTime", "LimiterCore"),
     library("Sources/Platform/Wire", "Basics", nioCore),
     library("Sources/Platform/FrontendBudget", "LimiterCore", "Wire"),
-    library("Sources/Platform/PeerTransport", "FrontendBudget", logging, nioPosix),
+    library("Sources/Platform/PeerTransport", "Discovery", "FrontendBudget", logging, nioPosix),
     library("Sources/Platform/PeerSecurity", "PeerTransport", asn1, crypto, nioSSL, x509),
     library("Sources/Platform/WriteAheadLog", "Raft"),
 
