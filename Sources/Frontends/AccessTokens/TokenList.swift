@@ -23,7 +23,8 @@ public struct TokenList: Equatable, Sendable {
             throw InvalidTokenFile("the file is longer than \(TokenList.maximumBytes) bytes")
         }
         for (i, line) in text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline).enumerated() {
-            let words = line.split(whereSeparator: \.isWhitespace)
+            // Files that were joined may have a byte order mark in any line.
+            let words = line.trimmingPrefix("\u{FEFF}").split(whereSeparator: \.isWhitespace)
             guard let first = words.first, !first.hasPrefix("#") else { continue }
             guard tokens.count < TokenList.maximumTokens else {
                 throw InvalidTokenFile("there are more than \(TokenList.maximumTokens) tokens", line: i + 1)

@@ -54,6 +54,29 @@ package struct Document: Sendable {
         self.position = position
     }
 
+    /// The value of a mapping's field; the last one if it is given twice.
+    package subscript(name: String) -> Document? { entries.last { $0.key == name }?.value }
+
+    /// The entries of a mapping; none for other values.
+    package var entries: [Entry] { if case .map(let entries) = content { entries } else { [] } }
+
+    var fieldNames: [String] { entries.map(\.key) }
+
+    /// The items of a list; none for other values.
+    package var items: [Document] { if case .list(let items) = content { items } else { [] } }
+
+    /// The text of a single value, with or without quotes; nil for a null, a list or a mapping.
+    package var scalar: String? {
+        switch content {
+        case .text(let text): text
+        case .bare(let text): Document.isNull(text) ? nil : text
+        case .list, .map: nil
+        }
+    }
+
+    /// Whether this stands for "no value".
+    package var isNull: Bool { if case .bare(let text) = content { Document.isNull(text) } else { false } }
+
     /// A short description for messages.
     package var summary: String {
         switch content {
@@ -65,12 +88,15 @@ package struct Document: Sendable {
     }
 
     /// The beginning of a text, without control characters, for messages.
-    package static func excerpt(_ text: String) -> String {
+    package static func excerpt(_ text: String) -> String { printable(text, limit: 40) }
+
+    /// At most `limit` characters of a text, without control characters.
+    static func printable(_ text: String, limit: Int) -> String {
         var excerpt = ""
-        for scalar in text.unicodeScalars.prefix(40) {
+        for scalar in text.unicodeScalars.prefix(limit) {
             excerpt.unicodeScalars.append(scalar.properties.generalCategory == .control ? "\u{FFFD}" : scalar)
         }
-        return text.unicodeScalars.dropFirst(40).isEmpty ? excerpt : excerpt + "…"
+        return text.unicodeScalars.dropFirst(limit).isEmpty ? excerpt : excerpt + "…"
     }
 
     /// Returns a key or a value, unless it would take too long to compare.
@@ -81,6 +107,15 @@ package struct Document: Sendable {
 
     /// Whether an unquoted word means "no value" in YAML or JSON.
     static func isNull(_ bare: String) -> Bool { ["", "~", "null", "Null", "NULL"].contains(bare) }
+
+    /// The meaning of one of YAML's words for true and false; nil for any other word.
+    package static func flag(_ word: String) -> Bool? {
+        switch word.lowercased() {
+        case "true", "yes", "on", "y": true
+        case "false", "no", "off", "n": false
+        default: nil
+        }
+    }
 }
 
 /// Why a text cannot be parsed, and where.

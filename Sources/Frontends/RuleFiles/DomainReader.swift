@@ -3,7 +3,8 @@ import LimiterCore
 
 /// Converts a file of envoyproxy/ratelimit to a ``Domain`` and its rules, and collects all problems.
 ///
-/// It accepts and refuses the same files as that service, except for limits that a bucket cannot have.
+/// It accepts and refuses the same files as that service, except for limits that a cluster cannot have. It warns about
+/// what that service ignores in silence.
 struct DomainReader {
     /// The fields that envoyproxy/ratelimit knows. It accepts each of them at every level, and ignores those that mean
     /// nothing there.
@@ -12,21 +13,47 @@ struct DomainReader {
         "quota_mode", "name", "replaces", "detailed_metric", "value_to_metric", "share_threshold", "metadata",
     ]
 
-    private var reader: RuleReader
+    /// The kinds of mappings in a file.
+    private enum Level: CaseIterable {
+        case file, descriptor, limit, replaced
+
+        /// The fields that have an effect there.
+        var fields: [String] {
+            switch self {
+            case .file: ["domain", "descriptors"]
+            case .descriptor:
+                [
+                    "key", "value", "descriptors", "rate_limit", "shadow_mode", "quota_mode", "detailed_metric",
+                    "value_to_metric", "share_threshold", "metadata",
+                ]
+            case .limit: ["unit", "requests_per_unit", "unlimited", "name", "replaces"]
+            case .replaced: ["name"]
+            }
+        }
+
+        var place: String {
+            switch self {
+            case .file: "at the top of the file"
+            case .descriptor: "in a descriptor, at the depth of 'key'"
+            case .limit, .replaced: "below 'rate_limit', indented further"
+            }
+        }
+    }
+
+    private(set) var reader: RuleReader
     private var descriptors: [Descriptor] = []
     private var places: [String: Position] = [:]
     private(set) var rules: [Rule] = []
 
-    init(file: String, isJSON: Bool) {
-        reader = RuleReader(file: file)
-        reader.isJSON = isJSON
+    init(_ reader: RuleReader) {
+        self.reader = reader
+        // That service reads JSON as YAML, where a number may stand for a text.
+        self.reader.isJSON = false
     }
-
-    var error: RuleFileError? { reader.error }
 
     /// The tree of the whole file; nil if a problem was reported.
     mutating func domain(of root: Document) -> Domain? {
-        guard let fields = fields(of: root, path: "the file") else { return nil }
+        guard let fields = fields(of: root, path: "the file", at: .file) else { return nil }
         let name = text(fields["domain"], path: "the file", name: "domain")
         guard let name, (1...Domain.maximumNameBytes).contains(name.utf8.count) else {
             reader.report(
@@ -70,7 +97,7 @@ struct DomainReader {
         // The service joins keys and values, and refuses a file where two are the same then.
         var joined: [String: Position] = [:]
         for item in items {
-            guard let fields = fields(of: item, path: place.text) else { continue }
+            guard let fields = fields(of: item, path: place.text, at: .descriptor) else { continue }
             let key = text(fields["key"], path: place.text, name: "key") ?? ""
             let value = text(fields["value"], path: place.text, name: "value") ?? ""
             guard !key.isEmpty else {
@@ -113,6 +140,14 @@ struct DomainReader {
         if let node = fields["rate_limit"] {
             descriptor.limit = limit(node, at: place, isShadow: isShadow)
             descriptor.limit?.isQuota = isQuota
+        } else {
+            for (name, isSet) in [("shadow_mode", isShadow), ("quota_mode", isQuota)] where isSet {
+                guard let node = fields[name] else { continue }
+                reader.warn(
+                    node.position,
+                    "\(place.text): '\(name)' has no effect without 'rate_limit' beside it: descriptors below do not inherit it"
+                )
+            }
         }
         return descriptor
     }
@@ -121,17 +156,17 @@ struct DomainReader {
 
     private mutating func limit(_ node: Document, at place: Place, isShadow: Bool) -> DescriptorLimit? {
         let path = place.text + ": rate_limit"
-        guard let fields = fields(of: node, path: path) else { return nil }
+        guard let fields = fields(of: node, path: path, at: .limit) else { return nil }
         let name = text(fields["name"], path: path, name: "name") ?? ""
         let replaces = replaces(fields["replaces"], path: path, ownName: name)
-        let requests =
-            fields["requests_per_unit"].map {
-                reader.integer($0, path: path, name: "requests_per_unit", range: 0...Int64(UInt32.max))
-            } ?? 0
+        let requests = fields["requests_per_unit"].map { self.requests($0, path: path) } ?? 0
         let unit = text(fields["unit"], path: path, name: "unit") ?? ""
         let known = TimeUnit.allCases.first { $0.name == unit.lowercased() }
         if flag(fields["unlimited"], path: path, name: "unlimited") {
             if known != nil { reader.report(node.position, "\(path): 'unlimited' and 'unit' exclude each other") }
+            if let node = fields["requests_per_unit"] {
+                reader.warn(node.position, "\(path): 'requests_per_unit' has no effect beside 'unlimited'")
+            }
             return DescriptorLimit(.unlimited, name: name, replaces: replaces)
         }
         guard let known else {
@@ -143,6 +178,9 @@ struct DomainReader {
             return nil
         }
         guard let requests else { return nil }
+        if fields["requests_per_unit"] == nil {
+            reader.warn(node.position, "\(path): 'requests_per_unit' is missing, which counts as 0 and allows nothing")
+        }
         if requests == 0 {
             guard isShadow else { return DescriptorLimit(.nothing(per: known), name: name, replaces: replaces) }
             // A limit that only watches and allows nothing is the same as none, but may replace others.
@@ -166,7 +204,10 @@ struct DomainReader {
             return nil
         }
         guard rules.count < RuleDirectory.maximumRules else {
-            reader.report(position, "\(place.text): more than \(RuleDirectory.maximumRules) limits are not possible")
+            reader.report(
+                position,
+                "\(place.text): more than \(RuleDirectory.maximumRules) limits are not possible: a descriptor without 'value' "
+                    + "gives each value a bucket of its own, so list only the values that need another limit")
             return nil
         }
         let name = Domain.ruleName(domain: place.domain, path: place.path)
@@ -195,7 +236,7 @@ struct DomainReader {
             return []
         }
         return items.compactMap { item in
-            guard let fields = fields(of: item, path: "\(path): replaces") else { return nil }
+            guard let fields = fields(of: item, path: "\(path): replaces", at: .replaced) else { return nil }
             let name = text(fields["name"], path: path, name: "name") ?? ""
             if name.isEmpty { reader.report(item.position, "\(path): field 'replaces': an entry has no 'name'") }
             if !name.isEmpty, name == ownName {
@@ -207,9 +248,45 @@ struct DomainReader {
 
     // MARK: Values
 
-    /// The fields by name, without those that have no value.
-    private mutating func fields(of node: Document, path: String) -> [String: Document]? {
-        reader.fields(of: node, path: path, known: DomainReader.fields)?.filter { !$0.value.isEmpty }
+    /// The fields by name, without those that have no value. Of a repeated field, the last value counts.
+    private mutating func fields(of node: Document, path: String, at level: Level) -> [String: Document]? {
+        guard case .map(let entries) = node.content else {
+            return reader.fields(of: node, path: path, known: level.fields)
+        }
+        var fields: [String: Document] = [:]
+        for entry in entries {
+            guard DomainReader.fields.contains(entry.key) else {
+                reader.reportUnknown(entry, path: path, known: level.fields)
+                continue
+            }
+            if !level.fields.contains(entry.key),
+                let home = Level.allCases.first(where: { $0.fields.contains(entry.key) })
+            {
+                reader.warn(entry.position, "\(path): '\(entry.key)' has no effect here: it belongs \(home.place)")
+                continue
+            }
+            if entry.key == "rate_limit", entry.value.isNull {
+                reader.warn(entry.position, "\(path): 'rate_limit' is empty, so nothing is limited")
+            }
+            guard let first = fields.updateValue(entry.value, forKey: entry.key) else { continue }
+            reader.warn(entry.position, "\(path): '\(entry.key)' is given twice, and its last value counts")
+            // That service reads a second mapping into the first.
+            if case .map(let earlier) = first.content, case .map(let later) = entry.value.content {
+                let names = Set(entry.value.fieldNames)
+                fields[entry.key]?.content = .map(
+                    earlier.filter { !names.contains($0.key) }.suffix(DomainReader.fields.count) + later)
+            }
+        }
+        return fields.filter { !$0.value.isNull }
+    }
+
+    private mutating func requests(_ node: Document, path: String) -> Int64? {
+        var node: Document = node
+        if case .bare(let word) = node.content, let number = WholeNumber(word), number.hasLeadingZero {
+            reader.warn(node.position, "\(path): \(node.summary) begins with 0, and counts as \(number.value)")
+            node.content = .bare(String(number.value))
+        }
+        return reader.integer(node, path: path, name: "requests_per_unit", range: 0...Int64(UInt32.max))
     }
 
     private mutating func text(_ node: Document?, path: String, name: String) -> String? {
@@ -219,19 +296,7 @@ struct DomainReader {
         return nil
     }
 
-    /// Also accepts the other words that YAML 1.1 has for true and false.
     private mutating func flag(_ node: Document?, path: String, name: String) -> Bool {
-        guard let node else { return false }
-        if case .bare(let word) = node.content {
-            if ["true", "yes", "on", "y"].contains(word.lowercased()) { return true }
-            if ["false", "no", "off", "n"].contains(word.lowercased()) { return false }
-        }
-        reader.report(node.position, "\(path): field '\(name)': found \(node.summary); expected true or false")
-        return false
+        reader.flag(node, path: path, name: name) ?? false
     }
-}
-
-extension Document {
-    /// Whether the field has a name and no value.
-    fileprivate var isEmpty: Bool { if case .bare(let text) = content { Document.isNull(text) } else { false } }
 }

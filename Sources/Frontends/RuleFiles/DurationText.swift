@@ -6,6 +6,13 @@ package enum DurationText {
         ("ms", 1_000_000), ("us", 1_000), ("ns", 1),
     ]
 
+    /// The other words that people write for units. The longer ones may also be plural.
+    private static let words: [String: Int64] = [
+        "millisecond": 1_000_000, "sec": 1_000_000_000, "second": 1_000_000_000, "min": 60_000_000_000,
+        "minute": 60_000_000_000, "hr": 3_600_000_000_000, "hour": 3_600_000_000_000, "day": 86_400_000_000_000,
+        "w": 604_800_000_000_000, "week": 604_800_000_000_000,
+    ]
+
     /// A description of the format, for messages.
     package static let shape = "a whole number and a unit (ns, us, ms, s, m, h, d), such as 500ms, 1s or 1h"
 
@@ -22,10 +29,18 @@ package enum DurationText {
             digits += 1
         }
         guard digits > 0 else { return nil }
-        let suffix = text.utf8.dropFirst(digits)
-        guard let unit = units.first(where: { suffix.elementsEqual($0.name.utf8) }) else { return nil }
-        let (ns, overflow) = value.multipliedReportingOverflow(by: unit.ns)
+        let suffix = String(decoding: text.utf8.dropFirst(digits).drop { $0 == UInt8(ascii: " ") }, as: UTF8.self)
+        guard let unit = parse(unit: suffix[...]) else { return nil }
+        let (ns, overflow) = value.multipliedReportingOverflow(by: unit)
         return overflow ? nil : ns
+    }
+
+    /// The length of a unit, such as `s`, `min` or `Hours`. `M` is refused, because it may mean a minute or a month.
+    static func parse(unit: Substring) -> Int64? {
+        guard unit != "M" else { return nil }
+        let word: String = unit.lowercased()
+        return units.first { $0.name == word }?.ns ?? words[word]
+            ?? (word.count > 2 && word.hasSuffix("s") ? words[String(word.dropLast())] : nil)
     }
 
     /// Formats a duration with the longest unit that needs no fraction. `ns` must not be negative.

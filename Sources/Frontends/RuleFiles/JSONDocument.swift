@@ -5,8 +5,8 @@ package struct JSONDocument {
     private var position = Position.start
     private var values = 0
 
-    /// The maximum depth of nested lists and mappings. Rules need five levels.
-    static let maximumDepth = 16
+    /// The maximum depth of nested lists and mappings. It is the same as in YAML.
+    static let maximumDepth: Int = YAMLDocument.maximumDepth
     /// The maximum number of values, lists and mappings.
     static let maximumValues = 500_000
 

@@ -2,7 +2,7 @@ public import Descriptors
 public import LimiterCore
 
 extension RuleFile {
-    /// What a file contains: Millrace's own rules, or a domain of Envoy's rate limit service.
+    /// What a document contains: Millrace's own rules, or a domain of Envoy's rate limit service.
     public enum Contents: Equatable, Sendable {
         case rules([Rule])
         /// The tree of a domain, and the rules for its limits.
@@ -16,20 +16,29 @@ extension RuleFile {
         }
     }
 
-    /// Parses a file with rules or with a domain, as envoyproxy/ratelimit reads them. `file` is its name in messages.
+    /// Parses one document with rules or with a domain. `file` is its name in messages. ``RuleSet`` reads whole files.
     ///
     /// A file with the field `domain` or `descriptors` is for a domain. See ``parse(_:file:format:)`` for the rest.
     public static func contents(
         _ text: String, file: String, format: Format? = nil
     ) throws(RuleFileError) -> Contents {
         let document = try document(text, file: file, format: format ?? self.format(ofFile: file))
-        guard case .map(let entries) = document.root.content,
-            entries.contains(where: { $0.key == "domain" || $0.key == "descriptors" })
-        else { return .rules(try rules(in: document, file: file)) }
-        var reader = DomainReader(file: file, isJSON: document.isJSON)
-        let domain = reader.domain(of: document.root)
+        var reader = RuleReader(file: file)
+        reader.isJSON = document.isJSON
+        let contents: Contents? = reader.contents(of: document.root)
         if let error = reader.error { throw error }
-        guard let domain else { preconditionFailure("no problem was reported, but the domain is missing") }
-        return .domain(domain, rules: reader.rules)
+        guard let contents else { preconditionFailure("no problem was reported, but the domain is missing") }
+        return contents
+    }
+}
+
+extension RuleReader {
+    /// The rules or the domain of a document. It counts only if no problem was reported.
+    mutating func contents(of root: Document) -> RuleFile.Contents? {
+        guard root.isDomain else { return .rules(rules(of: root)) }
+        var domainReader = DomainReader(self)
+        let domain: Domain? = domainReader.domain(of: root)
+        self = domainReader.reader
+        return domain.map { .domain($0, rules: domainReader.rules) }
     }
 }

@@ -28,6 +28,8 @@ extension RuleFile {
         fields.append("\"exact\":\(rule.exact)")
         fields.append("\"shadow\":\(rule.shadow)")
         if let tries = rule.tries { fields.append("\"tries\":\(quoted(tries))") }
+        // Programs of earlier releases refuse this field, so it appears only where it is needed.
+        if case .header(let name) = rule.keySource { fields.append("\"key\":{\"header\":\(quoted(name))}") }
         fields.append("\"reserveForCritical\":\"\(rule.reserveForCritical)%\"")
         let overrides = rule.overrides.map { override in
             "\(quoted(override.key)):{\"rate\":\(json(rate: override.limit)),\"burst\":\(override.limit.burst)}"
@@ -50,7 +52,7 @@ extension RuleFile {
         text += "  - name: \(isPlainWord(rule.name) ? rule.name : quoted(rule.name))\n"
         if let concurrency = rule.concurrency { yaml(concurrency, into: &text) }
         if rule.limitsRate {
-            text += "    rate: \(yaml(rate: rule.limit))\n"
+            text += "    rate: \(RateText.render(rule.limit))\n"
             if rule.limit.burst != rule.limit.tokens { text += "    burst: \(rule.limit.burst)\n" }
         }
         if case .delay(let ns) = rule.onLimit { text += "    onLimit: {delay: \(DurationText.render(ns))}\n" }
@@ -61,6 +63,7 @@ extension RuleFile {
         } else if rule.shadow {
             text += "    shadow: true\n"
         }
+        if case .header(let name) = rule.keySource { text += "    key: {header: \(quoted(name))}\n" }
         if rule.reserveForCritical > 0 { text += "    reserveForCritical: \(rule.reserveForCritical)%\n" }
         guard !rule.overrides.isEmpty else { return }
         text += "    overrides:\n"
@@ -68,7 +71,7 @@ extension RuleFile {
             let key = quoted(override.key)
             // In YAML, the colon must follow within 1,024 characters unless the key begins with "?".
             text += key.unicodeScalars.count < 1000 ? "      \(key): " : "      ? \(key)\n      : "
-            text += "{rate: \(yaml(rate: override.limit)), burst: \(override.limit.burst)}\n"
+            text += "{rate: \(RateText.render(override.limit)), burst: \(override.limit.burst)}\n"
         }
     }
 
@@ -80,10 +83,6 @@ extension RuleFile {
         guard !concurrency.weights.isEmpty else { return }
         text += "    weights:\n"
         for weight in concurrency.weights { text += "      \(quoted(weight.client)): \(weight.weight)\n" }
-    }
-
-    private static func yaml(rate limit: Limit) -> String {
-        "{tokens: \(limit.tokens), per: \(DurationText.render(limit.period))}"
     }
 
     /// Whether a rule's name needs no quotes in any version of YAML.

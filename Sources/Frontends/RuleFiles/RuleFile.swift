@@ -37,7 +37,7 @@ public enum RuleFile {
         return rules
     }
 
-    static func format(ofFile name: String) -> Format { name.hasSuffix(".json") ? .json : .yaml }
+    static func format(ofFile name: String) -> Format { name.lowercased().hasSuffix(".json") ? .json : .yaml }
 
     /// Parses one rule, a JSON object. If `name` is given, the object may omit its name, but must not contain another
     /// one.
@@ -56,27 +56,16 @@ public enum RuleFile {
     static func document(
         _ text: String, file: String, format: Format
     ) throws(RuleFileError) -> (root: Document, isJSON: Bool) {
-        guard text.utf8.count <= maximumBytes else {
-            let message = "the text has \(text.utf8.count) bytes, and the maximum is \(maximumBytes): split it"
-            throw RuleFileError(problems: [.init(file: file, line: 1, column: 1, message: message)], isMalformed: true)
-        }
         do throws(DocumentError) {
-            switch format {
-            case .json: return (try JSONDocument.read(text), true)
-            case .yaml:
-                // Some editors begin a file with a byte order mark.
-                let text = text.unicodeScalars.first == "\u{FEFF}" ? String(text.unicodeScalars.dropFirst()) : text
-                guard let root = try YAMLDocument.read(text) else {
-                    throw DocumentError(
-                        position: .start, message: "the file is empty: expected 'rules:' and a list of rules")
-                }
-                return (root, false)
+            var aliasBytes: Int = 0
+            let (roots, isJSON) = try TextFile(name: file, text: text).parsed(as: format, aliasBytes: &aliasBytes)
+            guard let root = try YAMLDocument.single(roots) else {
+                throw DocumentError(
+                    position: .start, message: "the file is empty: expected 'rules:' and a list of rules")
             }
+            return (root, isJSON)
         } catch {
-            throw RuleFileError(
-                problems: [
-                    .init(file: file, line: error.position.line, column: error.position.column, message: error.message)
-                ], isMalformed: true)
+            throw RuleFileError(file: file, at: error.position, error.message)
         }
     }
 }

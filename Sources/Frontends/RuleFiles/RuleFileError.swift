@@ -2,9 +2,9 @@
 public struct RuleFileError: Error, Equatable, Sendable, CustomStringConvertible {
     /// One problem.
     public struct Problem: Equatable, Sendable, CustomStringConvertible {
-        /// The name of the file.
+        /// The name of the file; empty if the problem is not in one file.
         public var file: String
-        /// The line, beginning with 1.
+        /// The line, beginning with 1; 0 if the problem is about the whole file.
         public var line: Int
         /// The column in Unicode scalars, beginning with 1.
         public var column: Int
@@ -18,7 +18,13 @@ public struct RuleFileError: Error, Equatable, Sendable, CustomStringConvertible
             self.message = message
         }
 
-        public var description: String { "\(file):\(line):\(column): \(message)" }
+        init(file: String, at position: Position? = nil, _ message: String) {
+            self.init(file: file, line: position?.line ?? 0, column: position?.column ?? 0, message: message)
+        }
+
+        public var description: String {
+            line > 0 ? "\(file):\(line):\(column): \(message)" : file.isEmpty ? message : "\(file): \(message)"
+        }
     }
 
     /// The first problems in the order of the file: at least one, at most ``maximumProblems``.
@@ -36,6 +42,11 @@ public struct RuleFileError: Error, Equatable, Sendable, CustomStringConvertible
         self.problems = problems
         self.omitted = omitted
         self.isMalformed = isMalformed
+    }
+
+    /// A text that cannot be read or parsed.
+    init(file: String, at position: Position? = nil, _ message: String) {
+        self.init(problems: [Problem(file: file, at: position, message)], isMalformed: true)
     }
 
     /// The problems, one on each line.

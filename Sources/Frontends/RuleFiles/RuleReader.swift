@@ -5,12 +5,15 @@ package struct RuleReader {
     let file: String
     /// Whether the document is JSON, where text needs quotes.
     var isJSON = false
-    private var problems: [RuleFileError.Problem] = []
+    private(set) var problems: [RuleFileError.Problem] = []
     private var omitted = 0
+    /// What is allowed but probably not meant.
+    private(set) var warnings: [RuleFileError.Problem] = []
+    private(set) var omittedWarnings: Int = 0
 
     static let ruleFields = [
         "name", "rate", "burst", "onLimit", "onIsolation", "exact", "shadow", "reserveForCritical", "overrides",
-        "concurrency", "lease", "weights", "tries",
+        "concurrency", "lease", "weights", "tries", "key",
     ]
 
     package init(file: String) { self.file = file }
@@ -28,6 +31,14 @@ package struct RuleReader {
             return
         }
         problems.append(.init(file: file, line: position.line, column: position.column, message: message))
+    }
+
+    mutating func warn(_ position: Position, _ message: String) {
+        guard warnings.count < RuleFileError.maximumProblems else {
+            omittedWarnings += 1
+            return
+        }
+        warnings.append(.init(file: file, at: position, message))
     }
 
     // MARK: The file
@@ -68,7 +79,7 @@ package struct RuleReader {
     mutating func rule(_ node: Document, path: String, givenName: String?) -> Rule? {
         // Messages call a rule by its name. Its number is only used if the name is missing.
         let path = self.name(in: node).map { "rule '\($0)'" } ?? path
-        guard let fields = fields(of: node, path: path, known: RuleReader.ruleFields, ignored: ["version", "stale"])
+        guard let fields = values(of: node, path: path, known: RuleReader.ruleFields, ignored: ["version", "stale"])
         else {
             return nil
         }
@@ -85,8 +96,9 @@ package struct RuleReader {
         let overrides = overrides(fields["overrides"], path: path)
         let concurrency = concurrency(fields, path: path)
         let tries = fields["tries"].map { triedName($0, path: path) }
+        let keySource = keySource(fields["key"], path: path)
         guard let name, let limit, let onLimit, let onIsolation, let exact, let shadow, let reserve, let overrides,
-            let concurrency, tries != .some(nil)
+            let concurrency, let keySource, tries != .some(nil)
         else {
             return nil
         }
@@ -94,7 +106,8 @@ package struct RuleReader {
             return try Rule(
                 name: name, limit: limit, onLimit: onLimit, onIsolation: onIsolation, exact: exact, shadow: shadow
             ).reserving(percentForCritical: reserve).overriding(overrides).limiting(to: concurrency).trying(
-                beside: tries ?? nil)
+                beside: tries ?? nil
+            ).keyed(by: keySource)
         } catch {
             report(node.position, error.description)
             return nil
@@ -135,13 +148,22 @@ package struct RuleReader {
         return nil
     }
 
+    private mutating func keySource(_ node: Document?, path: String) -> KeySource? {
+        guard let node, text(node) != "address" else { return .address }
+        if node.fieldNames == ["header"], let name = node["header"].flatMap(text) {
+            return .header(Document.printable(name, limit: 2 * KeySource.maximumHeaderLength))
+        }
+        report(node.position, "\(path): field 'key': found \(node.summary); expected address or {header: X-Api-Key}")
+        return nil
+    }
+
     /// The limit that `rate` and `burst` describe.
     private mutating func limit(_ fields: [String: Document], of node: Document, path: String) -> Limit? {
         let burst = fields["burst"].map { integer($0, path: path, name: "burst", range: 1...RuleFile.maximumTokens) }
         guard let rateNode = fields["rate"] else {
             // A rule may limit only how many requests are in progress.
             if fields["concurrency"] != nil, fields["burst"] == nil { return .unlimited }
-            report(node.position, "\(path): field 'rate' is missing: write rate: {tokens: 100, per: 1s}")
+            report(node.position, "\(path): field 'rate' is missing: write rate: 100/s")
             return nil
         }
         guard let rate = rate(rateNode, path: path) else { return nil }
@@ -193,35 +215,6 @@ package struct RuleReader {
             .map { Concurrency.Weight(client: entry.key, weight: Int($0)) }
         }
         return weights.contains { $0 == nil } ? nil : weights.compactMap { $0 }
-    }
-
-    private mutating func rate(_ node: Document, path: String) -> (tokens: Int64, period: Int64)? {
-        if case .map = node.content {
-        } else {
-            report(node.position, "\(path): field 'rate': found \(node.summary); expected {tokens: 100, per: 1s}")
-            return nil
-        }
-        guard let fields = fields(of: node, path: "\(path): field 'rate'", known: ["tokens", "per"]) else { return nil }
-        for missing in ["tokens", "per"] where fields[missing] == nil {
-            report(node.position, "\(path): field 'rate': '\(missing)' is missing: write {tokens: 100, per: 1s}")
-        }
-        let tokens = fields["tokens"].flatMap {
-            integer($0, path: path, name: "rate.tokens", range: 1...RuleFile.maximumTokens)
-        }
-        let period = fields["per"].flatMap {
-            duration(
-                $0, path: path, name: "rate.per", range: RuleFile.minimumPeriod...RuleFile.maximumPeriod)
-        }
-        guard let tokens, let period else { return nil }
-        // One token per nanosecond is the maximum: a billion per second.
-        guard tokens <= period else {
-            report(
-                node.position,
-                "\(path): field 'rate': \(tokens) tokens per \(DurationText.render(period)) is more than "
-                    + "\(RuleFile.maximumTokensPerSecond) a second: lower the tokens or lengthen the period")
-            return nil
-        }
-        return (tokens, period)
     }
 
     private mutating func onLimit(_ node: Document?, path: String) -> OnLimit? {
@@ -291,7 +284,7 @@ package struct RuleReader {
                 isComplete = false
                 continue
             }
-            guard let fields = fields(of: entry.value, path: entryPath, known: ["rate", "burst"]),
+            guard let fields = values(of: entry.value, path: entryPath, known: ["rate", "burst"]),
                 let limit = limit(fields, of: entry.value, path: entryPath)
             else {
                 isComplete = false
@@ -300,120 +293,5 @@ package struct RuleReader {
             overrides.append(Rule.Override(key: entry.key, limit: limit))
         }
         return isComplete ? overrides : nil
-    }
-
-    // MARK: Values
-
-    /// The fields by name. Unknown and repeated fields are reported and skipped. Fields in `ignored` are skipped
-    /// silently: nodes add them when they show a rule, and people send them back.
-    package mutating func fields(
-        of node: Document, path: String, known: [String], ignored: [String] = []
-    ) -> [String: Document]? {
-        guard case .map(let entries) = node.content else {
-            report(
-                node.position,
-                "\(path): found \(node.summary); expected a mapping with \(known.joined(separator: ", "))")
-            return nil
-        }
-        var fields: [String: Document] = [:]
-        for entry in entries where !ignored.contains(entry.key) {
-            guard known.contains(entry.key) else {
-                report(
-                    entry.position,
-                    "\(path): unknown field '\(Document.excerpt(entry.key))'\(hint(entry.key, among: known)); allowed: "
-                        + known.joined(separator: ", "))
-                continue
-            }
-            if fields.updateValue(entry.value, forKey: entry.key) != nil {
-                report(entry.position, "\(path): field '\(entry.key)' is given twice: keep one")
-            }
-        }
-        return fields
-    }
-
-    package func hint(_ name: String, among known: [String]) -> String {
-        // Further problems are only counted.
-        guard problems.count < RuleFileError.maximumProblems else { return "" }
-        return NearestName.near(name, among: known, limit: 1).first.map { ": did you mean '\($0)'?" } ?? ""
-    }
-
-    /// The text of a value. In YAML it may have no quotes.
-    package func text(_ node: Document) -> String? {
-        switch node.content {
-        case .text(let text): text
-        case .bare(let text) where !isJSON && !Document.isNull(text): text
-        default: nil
-        }
-    }
-
-    package mutating func integer(
-        _ node: Document, path: String, name: String, range: ClosedRange<Int64>
-    ) -> Int64? {
-        var found = node.summary
-        if case .bare(let word) = node.content {
-            // YAML allows 1_000.
-            let text = isJSON || word.hasPrefix("_") || word.hasSuffix("_") ? word : word.filter { $0 != "_" }
-            let digits = text.hasPrefix("-") ? text.dropFirst() : text[...]
-            if !digits.isEmpty, digits.utf8.allSatisfy({ (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) }) {
-                if digits.utf8.count > 1, digits.hasPrefix("0") {
-                    found += " (no leading zeros)"
-                } else if let value = Int64(text), range.contains(value) {
-                    return value
-                }
-            } else if !Document.isNull(text) {
-                // Fractions are not needed: write 1.5 tokens per second as 3 tokens per 2 seconds.
-                found += " (whole numbers in plain digits only)"
-            }
-        } else if case .text = node.content {
-            found += " (numbers stand without quotes)"
-        }
-        report(
-            node.position,
-            "\(path): field '\(name)': found \(found); expected a whole number from \(range.lowerBound) to "
-                + "\(range.upperBound)")
-        return nil
-    }
-
-    package mutating func duration(
-        _ node: Document, path: String, name: String, range: ClosedRange<Int64>
-    ) -> Int64? {
-        let value = text(node).flatMap { DurationText.parse($0) }
-        if let value, range.contains(value) { return value }
-        let allowed =
-            "from \(DurationText.render(range.lowerBound)) to \(DurationText.render(range.upperBound))"
-        report(
-            node.position,
-            value == nil
-                ? "\(path): field '\(name)': found \(node.summary); expected \(DurationText.shape), \(allowed)"
-                : "\(path): field '\(name)': found \(node.summary); expected a duration \(allowed)")
-        return nil
-    }
-
-    /// A percentage, such as `20%`.
-    package mutating func percentage(
-        _ node: Document, path: String, name: String, range: ClosedRange<Int>
-    ) -> Int? {
-        if let text = text(node), text.hasSuffix("%") {
-            let digits = text.dropLast()
-            if (1...3).contains(digits.utf8.count), digits == "0" || !digits.hasPrefix("0"),
-                digits.utf8.allSatisfy({ (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) }),
-                let percent = Int(digits), range.contains(percent)
-            {
-                return percent
-            }
-        }
-        report(
-            node.position,
-            "\(path): field '\(name)': found \(node.summary); expected a whole percentage from \(range.lowerBound)% to "
-                + "\(range.upperBound)%, such as 20%")
-        return nil
-    }
-
-    private mutating func flag(_ node: Document?, path: String, name: String) -> Bool? {
-        guard let node else { return false }
-        if case .bare("true") = node.content { return true }
-        if case .bare("false") = node.content { return false }
-        report(node.position, "\(path): field '\(name)': found \(node.summary); expected true or false")
-        return nil
     }
 }

@@ -1,4 +1,4 @@
-/// A parser for YAML 1.1, based on libYAML. It refuses tags, and aliases that stand for too much.
+/// A parser for YAML 1.1, based on libYAML. It refuses tags other than YAML's own, and aliases that stand for too much.
 ///
 /// It builds the document from libYAML's events, and stops at the first that exceeds a limit. Yams's own parser has no
 /// limits, and a short text can take minutes and gigabytes there.
@@ -36,20 +36,45 @@ package struct YAMLDocument: ~Copyable {
     private var aliasBytes = 0
     private var mergedBytes = 0
 
-    private init(_ text: String) { events = YAMLEvents(text) }
+    /// Whether a mapping may have a key twice. Then the reader of the document decides what that means.
+    private let allowsRepeats: Bool
 
-    /// Parses `text`. Nil if it is empty.
+    private init(_ text: String, origin: Position, allowsRepeats: Bool) {
+        events = YAMLEvents(text, origin: origin)
+        self.allowsRepeats = allowsRepeats
+    }
+
+    /// Parses a text with one document, in which no mapping has a key twice. Nil if it is empty.
     package static func read(_ text: String) throws(DocumentError) -> Document? {
+        var aliasBytes: Int = 0
+        return try single(readAll(text, allowsRepeats: false, aliasBytes: &aliasBytes))
+    }
+
+    /// Parses the documents of `text`, and leaves out those without content.
+    ///
+    /// - Parameters:
+    ///   - origin: the place of the text's first character, if it is an indented block of a file.
+    ///   - aliasBytes: what aliases and merges have stood for so far. Several texts can share the limit.
+    static func readAll(
+        _ text: String, origin: Position = .start, allowsRepeats: Bool = true, aliasBytes: inout Int
+    ) throws(DocumentError) -> [Document] {
         try refuseBombs(Array(text.utf8))
-        var reader = YAMLDocument(text)
-        let root = try reader.value(depth: 0)
-        let next = try reader.events.next()
-        guard next.kind == .end else {
-            throw DocumentError(
-                position: next.position,
-                message: "not valid YAML: expected a single document, but found another document")
+        var reader = YAMLDocument(text, origin: origin, allowsRepeats: allowsRepeats)
+        (reader.aliasBytes, reader.mergedBytes) = (aliasBytes, aliasBytes)
+        defer { aliasBytes = max(reader.aliasBytes, reader.mergedBytes) }
+        var roots: [Document] = []
+        while let root = try reader.value(depth: 0) {
+            if !root.document.isNull { roots.append(root.document) }
+            reader.anchors = [:]
         }
-        return root?.document
+        return roots
+    }
+
+    /// The only document; nil if there is none.
+    static func single(_ roots: [Document]) throws(DocumentError) -> Document? {
+        guard roots.count > 1 else { return roots.first }
+        throw DocumentError(
+            position: roots[1].position, message: "expected a single document, but found another document")
     }
 
     /// Refuses texts that would take too long to parse, before anything is built.
@@ -116,7 +141,7 @@ package struct YAMLDocument: ~Copyable {
             guard case .scalar(let name, let isQuoted) = key.kind, key.anchor == nil,
                 let value = try value(depth: depth + 1)
             else { throw DocumentError(position: key.position, message: "a field's name must be plain text") }
-            if let first = places.updateValue(key.position, forKey: name) {
+            if let first = places.updateValue(key.position, forKey: name), !allowsRepeats {
                 throw DocumentError(
                     position: first, message: "'\(Document.excerpt(name))' is given more than once here: keep one")
             }
@@ -136,11 +161,15 @@ package struct YAMLDocument: ~Copyable {
     }
 
     private mutating func nextEvent() throws(DocumentError) -> YAMLEvents.Event {
-        let event = try events.next()
+        var event = try events.next()
         if case .scalar(let text, _) = event.kind { _ = try Document.checked(text, at: event.position) }
         guard let tag = event.tag else { return event }
-        if case .scalar(_, isQuoted: true) = event.kind, tag.utf8.elementsEqual("tag:yaml.org,2002:str".utf8) {
+        switch (event.kind, tag.trimmingPrefix("tag:yaml.org,2002:")) {
+        case (.list, "seq"), (.mapping, "map"): return event
+        case (.scalar(let text, _), let type) where ["str", "int", "float", "bool", "null"].contains(type):
+            event.kind = .scalar(text, isQuoted: type == "str")
             return event
+        default: break
         }
         throw DocumentError(
             position: event.position,

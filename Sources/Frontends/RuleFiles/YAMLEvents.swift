@@ -21,8 +21,11 @@ struct YAMLEvents: ~Copyable {
     /// The parser points to itself and to the text, so neither may move.
     private let parser = UnsafeMutablePointer<yaml_parser_t>.allocate(capacity: 1)
     private let bytes: UnsafeMutableBufferPointer<UInt8>
+    /// The place of the text's first character in its file. All lines are indented alike.
+    private let origin: Position
 
-    init(_ text: String) {
+    init(_ text: String, origin: Position) {
+        self.origin = origin
         bytes = .allocate(capacity: text.utf8.count)
         _ = bytes.initialize(fromContentsOf: text.utf8)
         let result = yaml_parser_initialize(parser)
@@ -43,8 +46,14 @@ struct YAMLEvents: ~Copyable {
             var raw = yaml_event_t()
             guard yaml_parser_parse(parser, &raw) == 1 else { throw failure() }
             defer { yaml_event_delete(&raw) }
-            if let event = Self.event(raw) { return event }
+            guard var event = Self.event(raw) else { continue }
+            event.position = inFile(event.position)
+            return event
         }
+    }
+
+    private func inFile(_ position: Position) -> Position {
+        Position(line: position.line + origin.line - 1, column: position.column + origin.column - 1)
     }
 
     private static func event(_ raw: yaml_event_t) -> Event? {
@@ -83,6 +92,6 @@ struct YAMLEvents: ~Copyable {
             position = .start
             for byte in bytes.prefix(state.problem_offset) { position.advance(over: byte) }
         }
-        return DocumentError(position: position, message: "not valid YAML: \(problem)\(hint)")
+        return DocumentError(position: inFile(position), message: "not valid YAML: \(problem)\(hint)")
     }
 }

@@ -86,7 +86,8 @@ struct RulesCommand: AsyncParsableCommand {
                 if dryRun {
                     let data = try await HTTPClient(target.http).get("GET", "/v1/rules")
                     let current = try RulesCommand.rules(data, from: target)
-                    print(RuleDifference(from: current, to: contents).description)
+                    let lines = RuleDifference(from: current, domains: nil, to: try RuleSet(loading: [file])).lines
+                    print(lines.isEmpty ? "nothing would change" : lines.joined(separator: "\n"))
                     return
                 }
                 // Send the file unchanged: only the node knows which rules of a domain the file replaces.
