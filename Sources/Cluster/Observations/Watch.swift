@@ -4,7 +4,7 @@ public import LimiterCore
 /// Tracks the cluster's watchers and the latest observation of each node.
 ///
 /// A node with a watcher asks all others for their observations once a second. They keep answering for as long as it
-/// asks. So an unwatched cluster does no extra work.
+/// asks. So an unwatched cluster looks for no busy keys, and sends only ``NodeSummary``.
 public struct Watch: Sendable {
     /// The work that is due.
     public struct Work: Equatable, Sendable {
@@ -69,8 +69,8 @@ public struct Watch: Sendable {
             observation.node = peer
             guard heard[peer] != nil || heard.count < Watch.maximumNodes else { return }
             heard[peer] = (observation, now)
-        // It belongs to this node's timeline, which is kept even without watchers.
-        case .trouble: break
+        // They belong to this node's timeline and history, which are kept even without watchers.
+        case .trouble, .summary: break
         }
     }
 

@@ -4,7 +4,7 @@ import LimiterCore
 /// Encodes and decodes ``WatchMessage``.
 ///
 ///     format   UInt8    ``format``, which no other message between nodes begins with
-///     kind     UInt8    0 for `watch`, 1 for `observation`, 2 for `trouble`
+///     kind     UInt8    0 for `watch`, 1 for `observation`, 2 for `trouble`, 3 for `summary`
 ///     body              the fields, fixed-width and little-endian
 ///
 /// The decoder trusts nothing: it checks every count, and that figures are finite and non-negative.
@@ -28,6 +28,9 @@ extension WatchMessage {
         case .trouble(let entry):
             writer.write(UInt8(2))
             writer.write(entry)
+        case .summary(let summary):
+            writer.write(UInt8(3))
+            writer.write(summary)
         }
         return writer.bytes
     }
@@ -52,6 +55,7 @@ extension WatchMessage {
                 })
         case 1: self = .observation(try reader.readObservation())
         case 2: self = .trouble(try reader.readTimelineEntry())
+        case 3: self = .summary(try reader.readSummary())
         case let kind: throw DecodingFailure("watch messages of kind \(kind) are not known: upgrade this node")
         }
         try reader.finish()
@@ -77,6 +81,14 @@ extension ByteWriter {
             write(each: keys) { $0.write($1) }
         }
         write(each: observation.timeline) { $0.write($1) }
+    }
+
+    fileprivate mutating func write(_ summary: NodeSummary) {
+        for figure in [summary.traffic.allowed, summary.traffic.limited, summary.traffic.unavailable] { write(figure) }
+        write(summary.keyBudgetUsed)
+        write(summary.refusesNewKeys)
+        write(summary.votes)
+        write(summary.problem ?? "")
     }
 
     fileprivate mutating func write(_ entry: TimelineEntry) {
@@ -123,6 +135,18 @@ extension ByteReader {
             try reader.readTimelineEntry()
         }
         return observation
+    }
+
+    fileprivate mutating func readSummary() throws(DecodingFailure) -> NodeSummary {
+        var traffic = TrafficTotals()
+        (traffic.allowed, traffic.limited, traffic.unavailable) = (try readFigure(), try readFigure(), try readFigure())
+        let (used, refuses, votes) = (try readFigure(), try readBool(), try readBool())
+        let problem: String = try readString(limit: NodeSummary.maximumProblemBytes)
+        var summary = NodeSummary(problem: problem.isEmpty ? nil : problem)
+        (summary.traffic, summary.keyBudgetUsed, summary.refusesNewKeys, summary.votes) = (
+            traffic, used, refuses, votes
+        )
+        return summary
     }
 
     fileprivate mutating func readTimelineEntry() throws(DecodingFailure) -> TimelineEntry {

@@ -5,7 +5,18 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
         public var address: String
         /// `leader`, `follower` or `candidate`, or `unknown` if this node cannot tell.
         public var role: String
+        /// Whether the node that answers has a working connection to it.
         public var reachable: Bool
+        /// The version of its program; nil if it is not known.
+        public var version: String?
+        /// Whether it votes, joins or leaves. Nodes of version 0.1 do not say.
+        public var state: MemberList.State?
+        /// Why it cannot decide for every key; nil if it can, or if it does not say.
+        public var problem: String?
+        /// The used part of the budget for keys in the fullest of its ranges; nil if it does not say.
+        public var keyBudgetUsed: Double?
+        /// Whether it has just refused new keys because that budget is used up; nil if it does not say.
+        public var refusesNewKeys: Bool?
 
         public init(id: Int, address: String, role: String, reachable: Bool) {
             self.id = id
@@ -18,7 +29,7 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
     public struct Range: Codable, Equatable, Sendable {
         public var id: Int
         /// The owner of the range; nil if it has none now.
-        public var owner: Int?
+        @Nullable public var owner: Int?
         public var epoch: UInt64
 
         public init(id: Int, owner: Int?, epoch: UInt64) {
@@ -31,7 +42,7 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
     /// The number of the node that answers.
     public var node: Int
     /// The leader, if one is known.
-    public var leader: Int?
+    @Nullable public var leader: Int?
     public var term: UInt64 = 0
     public var members: [Member] = []
     public var ranges: [Range] = []
@@ -42,8 +53,10 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
     public var incarnation: UInt64
     /// The version of the program.
     public var version: String
-    /// `ok`, or a description of what is wrong.
+    /// `ok`, or why the node that answers cannot decide for every key.
     public var health: String
+    /// The health of the whole cluster. Nodes of version 0.1 do not say.
+    public var condition: ClusterCondition?
 
     public init(node: Int, incarnation: UInt64, version: String, health: String) {
         self.node = node

@@ -19,6 +19,10 @@ public struct MemberList: Codable, Equatable, Sendable {
         public var state: State
         /// How many log entries it is behind. Only the leader knows this.
         public var behind: UInt64?
+        /// Whether the node that answers has a working connection to it. Nodes of version 0.1 do not say.
+        public var reachable: Bool?
+        /// The version of its program; nil if it is not known.
+        public var version: String?
 
         public init(id: Int, address: String, state: State, behind: UInt64? = nil) {
             self.id = id
@@ -31,7 +35,7 @@ public struct MemberList: Codable, Equatable, Sendable {
     /// Sorted by number.
     public var members: [Member]
     /// The leader, if one is known.
-    public var leader: Int?
+    @Nullable public var leader: Int?
     /// True if the node could not confirm with a majority that the list is current.
     public var stale: Bool?
 

@@ -1,4 +1,5 @@
 public import AdminAPI
+import Basics
 import ClusterState
 public import Descriptors
 public import HTTPFrontend
@@ -24,18 +25,31 @@ extension Node: NodeControl {
 
     public func clusterStatus() async -> ClusterStatus {
         guard let view = try? await driver.withRuntime({ runtime, _ in runtime.view }),
-            let (_, connected) = try? await driver.transportStatistics()
+            let (connected, history, now) = try? await driver.withObserver({ ($1.connectedPeers, $0.history, $2) })
         else { return stoppedStatus }
         var status = ClusterStatus(
             node: Int(options.node), incarnation: incarnation, version: Node.version, health: notReadyReason ?? "ok")
         status.leader = view.raft.leader.map { Int($0.rawValue) }
         status.term = view.raft.term
-        status.members = knownMembers(view).map { member in
-            ClusterStatus.Member(
-                id: Int(member.node.rawValue), address: "\(member.address)",
-                role: role(of: member.node, in: view.raft),
-                reachable: member.node == NodeID(options.node) || connected.contains(member.node))
+        var abstaining: [Int] = []
+        for member in memberList(view, connected: Set(connected)).members {
+            let id = NodeID(UInt32(member.id))
+            var shown = ClusterStatus.Member(
+                id: member.id, address: member.address, role: role(of: id, in: view.raft),
+                reachable: member.reachable == true)
+            (shown.version, shown.state) = (member.version, member.state)
+            let summary: NodeSummary? = shown.reachable ? history.summary(of: id, now: now) : nil
+            shown.problem = id == view.raft.id ? notReadyReason : summary?.problem
+            // Readers of events get the whole status whenever a figure changes.
+            shown.keyBudgetUsed = summary.map { (100 * min(1, $0.keyBudgetUsed)).rounded() / 100 }
+            shown.refusesNewKeys = summary?.refusesNewKeys
+            if summary?.votes == false, !view.membership.isUnknown { abstaining.append(member.id) }
+            status.members.append(shown)
         }
+        let groups: [[Int]] = [view.membership.voters, view.membership.outgoing].map { $0.map { Int($0.id.rawValue) } }
+        status.condition = ClusterCondition(
+            of: status, voters: view.membership.isUnknown ? [status.members.map(\.id)] : groups.filter { !$0.isEmpty },
+            abstaining: abstaining)
         status.ranges = view.ranges.map {
             ClusterStatus.Range(id: $0.range.index, owner: $0.owner.map { Int($0.rawValue) }, epoch: $0.epoch)
         }
@@ -131,6 +145,11 @@ extension Node: NodeControl {
 
     public func observe(following key: FollowedKey?) async -> [NodeObservation] {
         (try? await driver.observe(following: key)) ?? []
+    }
+
+    public func trafficHistory() async -> [ClusterHistory.Sample] {
+        guard let (history, now) = try? await driver.withObserver({ ($0.history, $2) }) else { return [] }
+        return history.samples(now: now)
     }
 
     public func record(_ request: RecordingRequest) async -> [RecordingDesk.Part] {

@@ -14,6 +14,10 @@ extension Node {
         guard let view = try? await driver.withRuntime({ runtime, _ in runtime.view }),
             let (_, connected) = try? await driver.transportStatistics()
         else { return MemberList(members: [], leader: nil) }
+        return memberList(view, connected: connected)
+    }
+
+    func memberList(_ view: NodeView, connected: Set<NodeID>) -> MemberList {
         var members = knownMembers(view).map { (node: $0.node, address: "\($0.address)") }
         // A node that is leaving is no longer on the list, but votes until the others have taken over.
         for voter in view.membership.voters + view.membership.outgoing
@@ -22,10 +26,12 @@ extension Node {
         }
         return MemberList(
             members: members.sorted { $0.node < $1.node }.map { node, address in
-                MemberList.Member(
-                    id: Int(node.rawValue), address: address,
-                    state: state(of: node, view, isReached: node == view.raft.id || connected.contains(node)),
+                let isReached: Bool = node == view.raft.id || connected.contains(node)
+                var member = MemberList.Member(
+                    id: Int(node.rawValue), address: address, state: state(of: node, view, isReached: isReached),
                     behind: behind(node, view.raft))
+                (member.reachable, member.version) = (isReached, driver.version(of: node))
+                return member
             }, leader: view.raft.leader.map { Int($0.rawValue) })
     }
 

@@ -3,13 +3,14 @@ import ArgumentParser
 import CommandLineSupport
 import Foundation
 import MillraceServer
+import TerminalOutput
 
 /// `millrace status`: members, leader, ranges and health, as one node sees them.
 struct StatusCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",
         abstract: "Show the cluster as one node sees it.",
-        discussion: "Exits with 1 if the node does not answer or cannot decide.")
+        discussion: "Exits with 1 if the node does not answer or cannot decide. See also --strict.")
 
     @Option(help: ArgumentHelp("The HTTP address of any node.", valueName: "host:port"))
     var http = "127.0.0.1:8081"
@@ -17,39 +18,47 @@ struct StatusCommand: AsyncParsableCommand {
     @Flag(help: "Print the node's answer as JSON.")
     var json = false
 
+    @Flag(help: "Exit with 1 unless the whole cluster is healthy.")
+    var strict = false
+
     func run() async throws {
         try await withExitCodes {
             let data = try await HTTPClient(http).get("GET", "/v1/cluster")
-            if json {
-                FileHandle.standardOutput.write(data + Data("\n".utf8))
-                return
-            }
             let status: ClusterStatus
             do { status = try JSONDecoder().decode(ClusterStatus.self, from: data) } catch {
                 throw StartFailure(.failed, "what answers at \(http) is not a Millrace node: \(error)")
             }
-            print(StatusCommand.text(status))
-            if status.health != "ok" { throw ExitCode(1) }
+            print(json ? String(decoding: data, as: UTF8.self) : StatusCommand.text(status))
+            if strict ? StatusCommand.condition(status).state != .healthy : !json && status.health != "ok" {
+                throw ExitCode(1)
+            }
         }
     }
 
+    /// A node of version 0.1 does not judge the cluster, and does not say which members vote.
+    private static func condition(_ status: ClusterStatus) -> ClusterCondition {
+        status.condition ?? ClusterCondition(of: status, voters: [status.members.map(\.id)])
+    }
+
     static func text(_ status: ClusterStatus) -> String {
-        var lines = [
-            "node \(status.node): \(status.health)",
-            "leader \(status.leader.map(String.init) ?? "none"), term \(status.term), commit index \(status.commitIndex)",
-            "",
-            "  NODE  ADDRESS                 ROLE        REACHABLE  RANGES",
-        ]
-        for member in status.members {
-            let owned = status.ranges.count { $0.owner == member.id }
-            let columns = [
-                String(member.id).padding(toLength: 4, withPad: " ", startingAt: 0),
-                member.address.padding(toLength: max(22, member.address.count), withPad: " ", startingAt: 0),
-                member.role.padding(toLength: 10, withPad: " ", startingAt: 0),
-                (member.reachable ? "yes" : "no").padding(toLength: 9, withPad: " ", startingAt: 0), String(owned),
+        let condition: ClusterCondition = condition(status)
+        let rows: [[String]] = status.members.map { member in
+            let state: String = !member.reachable ? "DOWN" : member.problem == nil ? "up" : "not ready"
+            let role: String = member.state.flatMap { $0 == .voter ? nil : $0.rawValue } ?? member.role
+            let version: String? = member.id == status.node ? status.version : member.version
+            return [
+                String(member.id), member.address, state, member.reachable ? role : "-", version ?? "unknown",
+                String(status.ranges.count { $0.owner == member.id }),
             ]
-            lines.append("  " + columns.joined(separator: "  "))
         }
+        let leader: String = status.leader.map(String.init) ?? "none"
+        let head: [String] =
+            ["\(condition.title). \(condition.summary)"] + condition.problems.map { "  " + $0 } + [
+                "", "asked node \(status.node): \(status.health == "ok" ? "ok" : "not ready")",
+                "leader \(leader), term \(status.term), commit index \(status.commitIndex)", "",
+            ]
+        var lines: [String] = head.map(\.visible)
+        lines += TextTable(rows: [["NODE", "ADDRESS", "STATE", "ROLE", "VERSION", "RANGES"]] + rows).lines
         let ownerless = status.ranges.count { $0.owner == nil }
         if ownerless > 0 { lines += ["", "\(ownerless) of \(status.ranges.count) ranges have no owner"] }
         return lines.joined(separator: "\n")

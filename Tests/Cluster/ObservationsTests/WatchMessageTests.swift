@@ -22,7 +22,11 @@ import Testing
         observation.trialKeys = observation.keys
         observation.followed = observation.keys
         observation.timeline = [TimelineEntry(wallTimeMs: 1_700_000_000_000, kind: .clock, text: "jumped")]
+        var summary = NodeSummary(problem: String(repeating: "é", count: NodeSummary.maximumProblemBytes))
+        summary.traffic = TrafficTotals([rule], trials: [])
+        (summary.keyBudgetUsed, summary.refusesNewKeys, summary.votes) = (0.8, true, false)
         return [
+            .summary(summary), .summary(NodeSummary()),
             .watch([]), .watch([try #require(FollowedKey(rule: "api", key: "k"))]), .observation(observation),
             .observation(NodeObservation(node: NodeID(1))), .trouble(observation.timeline[0]),
         ]
@@ -32,7 +36,7 @@ import Testing
     func roundTrip() throws {
         for message in try Self.example() {
             let decoded = try WatchMessage(decoding: message.bytes[...])
-            #expect(decoded.bytes == message.bytes)
+            #expect(decoded == message)
             #expect(WatchMessage.isOne(message.bytes[...]))
         }
     }

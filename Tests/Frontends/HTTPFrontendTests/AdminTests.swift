@@ -38,10 +38,10 @@ import TestSupport
             let answer = try await bench.call("GET", "/v1/cluster")
             #expect(
                 answer.body
-                    == #"{"node":1,"leader":null,"term":5,"members":[{"id":1,"address":"127.0.0.1:7101","role":"follower","#
-                    + #""reachable":true}],"ranges":[{"id":0,"owner":1,"epoch":3},{"id":1,"owner":null,"epoch":4}],"#
-                    + #""commitIndex":17,"clusterTimeMs":42,"incarnation":2,"version":"0.1.0","health":"no leader \"yet\""}"#
-            )
+                    == #"{"clusterTimeMs":42,"commitIndex":17,"health":"no leader \"yet\"","incarnation":2,"leader":null,"#
+                    + #""members":[{"address":"127.0.0.1:7101","id":1,"reachable":true,"role":"follower"}],"node":1,"#
+                    + #""ranges":[{"epoch":3,"id":0,"owner":1},{"epoch":4,"id":1,"owner":null}],"term":5,"#
+                    + #""version":"0.1.0"}"#)
             let status = try JSONDecoder().decode(ClusterStatus.self, from: Data(answer.body.utf8))
             #expect(status == (await bench.control.clusterStatus()))
         }
@@ -52,8 +52,8 @@ import TestSupport
             let answer = try await bench.call("GET", "/v1/keys?rule=%61pi&top=7")
             #expect(
                 answer.body
-                    == #"{"keys":[{"key":"user:\"1\"","rule":"api","tokens":3,"limit":5,"holders":7,"#
-                    + #""admittedPerSecond":1.5,"refusedPerSecond":0,"range":0,"owner":null}]}"#)
+                    == #"{"keys":[{"admittedPerSecond":1.5,"holders":7,"key":"user:\"1\"","limit":5,"owner":null,"#
+                    + #""range":0,"refusedPerSecond":0,"rule":"api","tokens":3}]}"#)
             #expect(try await bench.call("GET", "/v1/keys").body.contains(#""rule":"any""#))
             #expect(try await bench.call("GET", "/v1/keys").body.contains(#""holders":20"#))
             for (query, status) in [
@@ -80,7 +80,7 @@ import TestSupport
             #expect(try await bench.call("PUT", "/v1/rules/login", shown).body == #"{"name":"login","version":13}"#)
             #expect(try await bench.acquire(#"{"rule":"login","key":"k","cost":5}"#).status == 200)
             let deleted = try await bench.call("DELETE", "/v1/rules/login")
-            #expect(deleted.body == #"{"name":"login","deleted":true}"#)
+            #expect(deleted.body == #"{"deleted":true,"name":"login"}"#)
             #expect(try await bench.call("DELETE", "/v1/rules/login").status == 404)
             #expect(try await bench.call("GET", "/v1/rules/login").status == 404)
             #expect(try await bench.acquire(#"{"rule":"login","key":"k"}"#).status == 404)

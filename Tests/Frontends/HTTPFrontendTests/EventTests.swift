@@ -1,6 +1,7 @@
 import AccessTokens
 import Foundation
 import Observations
+import Synchronization
 import TestSupport
 import Testing
 
@@ -12,19 +13,40 @@ import Testing
     func events() async throws {
         try await Bench.run { bench in
             try await Client.connect(port: bench.port) { session in
-                try await session.send(Client.Session.request("GET", "/v1/events?rule=api&key=%0Ax%20%0A", []))
+                try await session.send(Client.Session.request("GET", "/v1/events?rule=api&key=%0Ax%C2%9B%E2%80%A8", []))
                 let text = try await session.read(until: "event: key\ndata: {") { $0.hasSuffix("\n\n\r\n") }
                 #expect(text.contains("Content-Type: text/event-stream"))
-                #expect(text.contains(#"event: cluster\#ndata: {"node":1,"leader":null,"term":5,"#))
-                #expect(text.contains(#"event: traffic\#ndata: {"nodes":[1],"#))
+                #expect(text.contains(#"event: cluster\#ndata: {"clusterTimeMs":0,"#))
+                #expect(text.contains(#"event: traffic\#ndata: {"keys":[{"#))
+                #expect(text.contains(#""medianMs":null,"nodes":[1],"p99Ms":null,"rules":[],"timeline":[],"#))
                 #expect(text.contains(#""key":"user:\"1\"""#))
-                // A line break in a key does not begin a new event.
-                #expect(text.contains(#"data: {"key":"\u000ax \u000a","rule":"api","tokens":4,"#))
+                // A line break in a key does not begin a new event, and a terminal finds nothing to act on.
+                #expect(text.contains(#""key":"\nx\u009b\u2028","limit":5,"owner":null,"#))
             }
             for query in [
                 "rule=api", "key=k", "rule=api&key=k&x=1", "rule=api&key=" + String(repeating: "k", count: 257),
             ] {
                 #expect(try await bench.call("GET", "/v1/events?" + query).status == 400, "\(query)")
+            }
+        }
+    }
+
+    @Test("A reader gets the whole history first, and then each new second once")
+    func history() async throws {
+        @Sendable func event(_ numbers: Int...) -> String {
+            let samples: [String] = numbers.map {
+                #"{"ageMs":5,"allowedPerSecond":1.3,"limitedPerSecond":2,"nodes":\#($0),"unavailablePerSecond":0}"#
+            }
+            return "event: history\ndata: {\"samples\":[\(samples.joined(separator: ","))]}\n\n"
+        }
+        try await Bench.run { bench in
+            try await Client.connect(port: bench.port) { session in
+                try await session.send(Client.Session.request("GET", "/v1/events", []))
+                let first = try await session.read(until: "event: history") { $0.hasSuffix("\n\n\r\n") }
+                #expect(first.contains(event(1, 2)))
+                bench.control.state.withLock { $0.samples = 3 }
+                let next = try await session.read(until: #""nodes":3"#) { $0.hasSuffix("\n\n\r\n") }
+                #expect(next.contains(event(3)) && next.ranges(of: "event: history").count == 2)
             }
         }
     }

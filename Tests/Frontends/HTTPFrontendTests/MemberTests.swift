@@ -8,20 +8,20 @@ import Testing
     @Test("Members are added, replaced and removed, and the answer is the new list")
     func changes() async throws {
         try await Bench.run { bench in
-            let first = #"{"id":1,"address":"10.0.0.1:7101","state":"joining","behind":7}"#
-            #expect(try await bench.call("GET", "/v1/members").body == #"{"members":[\#(first)],"leader":null}"#)
-            let second = #"{"id":2,"address":"[::1]:7102","state":"joining","behind":7}"#
+            let first = #"{"address":"10.0.0.1:7101","behind":7,"id":1,"state":"joining"}"#
+            #expect(try await bench.call("GET", "/v1/members").body == #"{"leader":null,"members":[\#(first)]}"#)
+            let second = #"{"address":"[::1]:7102","behind":7,"id":2,"state":"joining"}"#
             let added = try await bench.call("PUT", "/v1/members/2?address=%5B::1%5D:7102")
-            #expect(added.body == #"{"members":[\#(first),\#(second)],"leader":null}"#)
+            #expect(added.body == #"{"leader":null,"members":[\#(first),\#(second)]}"#)
             let replaced = try await bench.call("PUT", "/v1/members/3?address=c:7&replaces=1&replaces=2")
             #expect(
                 replaced.body
-                    == #"{"members":[{"id":3,"address":"c:7","state":"joining","behind":7}],"leader":null}"#)
+                    == #"{"leader":null,"members":[{"address":"c:7","behind":7,"id":3,"state":"joining"}]}"#)
             let several = try await bench.call("PUT", "/v1/members/4?address=d:7&also=5=e:7&also=6%3Df:7")
             #expect(several.status == 200 && bench.control.state.withLock { $0.members.count } == 4)
             let three = try await bench.call("DELETE", "/v1/members/4?also=5&also=6")
             #expect(three.body == replaced.body)
-            #expect(try await bench.call("DELETE", "/v1/members/3").body == #"{"members":[],"leader":null}"#)
+            #expect(try await bench.call("DELETE", "/v1/members/3").body == #"{"leader":null,"members":[]}"#)
         }
     }
 

@@ -20,6 +20,8 @@ final class PlainControl: NodeControl {
         var rollbacks: [String] = []
         /// The members with their addresses. Changes are complete at once.
         var members: [NodeID: Address] = [NodeID(1): Address(host: "10.0.0.1", port: 7101)]
+        /// The number of seconds in the traffic's history.
+        var samples: Int = 2
         /// The domains by their names.
         var domains: [String: Domain] = [:]
     }
@@ -165,6 +167,14 @@ final class PlainControl: NodeControl {
                 ]
             } ?? []
         return [observation]
+    }
+
+    func trafficHistory() async -> [ClusterHistory.Sample] {
+        var traffic = TrafficTotals()
+        (traffic.allowed, traffic.limited, traffic.unavailable) = (1.26, 2, .infinity)
+        return (1...state.withLock { $0.samples }).map {
+            ClusterHistory.Sample(number: $0, age: 5_000_000, nodes: $0, traffic: traffic)
+        }
     }
 
     func record(_ request: RecordingRequest) async -> [RecordingDesk.Part] {

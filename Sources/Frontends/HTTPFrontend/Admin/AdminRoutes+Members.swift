@@ -9,22 +9,9 @@ extension AdminRoutes {
     /// Answers `GET /v1/members`.
     func members() async -> Response {
         let isCurrent = await control.catchUp()
-        let list = await control.members()
-        var json = JSONText()
-        json.object { json in
-            json.name("members")
-            json.array(list.members) { json, member in
-                json.object { json in
-                    json.field("id", member.id)
-                    json.field("address", member.address)
-                    json.field("state", member.state.rawValue)
-                    if let behind = member.behind { json.field("behind", behind) }
-                }
-            }
-            json.field("leader", raw: list.leader.map { String($0) } ?? "null")
-            if !isCurrent { json.field("stale", true) }
-        }
-        return AdminRoutes.ok(json)
+        var list = await control.members()
+        if !isCurrent { list.stale = true }
+        return AdminRoutes.ok(encoding: list)
     }
 
     /// Answers `PUT /v1/members/{id}`: the node joins, perhaps together with others or in their place.
@@ -96,9 +83,7 @@ extension AdminRoutes {
         }
         let leader: NodeID
         do { leader = try await control.transferLeadership(to: target) } catch { throw AdminRoutes.problem(error) }
-        var json = JSONText()
-        json.object { $0.field("leader", leader.rawValue) }
-        return AdminRoutes.ok(json)
+        return AdminRoutes.ok(encoding: ["leader": leader.rawValue])
     }
 
     /// Answers `GET /v1/backup`.

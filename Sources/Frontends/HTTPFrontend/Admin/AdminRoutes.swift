@@ -22,20 +22,14 @@ struct AdminRoutes: Sendable {
 
     // MARK: Health
 
-    func healthz() -> Response {
-        var json = JSONText()
-        json.object { $0.field("status", "ok") }
-        return AdminRoutes.ok(json)
-    }
+    func healthz() -> Response { AdminRoutes.ok(encoding: ["status": "ok"]) }
 
     func readyz() throws(Problem) -> Response {
         if case .notReady(let reason) = control.isReady {
             throw .unavailable(
                 "the node cannot decide yet: \(reason)", remedy: "wait; GET /v1/cluster shows what the node sees")
         }
-        var json = JSONText()
-        json.object { $0.field("ready", true) }
-        return AdminRoutes.ok(json)
+        return AdminRoutes.ok(encoding: ["ready": true])
     }
 
     func metrics() async -> Response {
@@ -43,20 +37,12 @@ struct AdminRoutes: Sendable {
             ByteBuffer(string: await control.metricsText()), type: "text/plain; version=0.0.4; charset=utf-8")
     }
 
-    func cluster() async -> Response { AdminRoutes.ok(EventText.json(await control.clusterStatus())) }
+    func cluster() async -> Response { AdminRoutes.ok(encoding: await control.clusterStatus()) }
 
     func hotKeys(_ query: [(name: String, value: String)]) async throws(Problem) -> Response {
         let (rule, top) = try AdminRoutes.ruleAndTop(query)
         if let rule { _ = try await find(rule) }
-        let keys = await control.hotKeys(rule: rule, top: top)
-        var json = JSONText()
-        json.object { json in
-            json.name("keys")
-            json.array(keys) { json, key in
-                json.object { EventText.add(key, to: &$0) }
-            }
-        }
-        return AdminRoutes.ok(json)
+        return AdminRoutes.ok(encoding: ["keys": await control.hotKeys(rule: rule, top: top).map(Answers.Key.init)])
     }
 
     // MARK: Rules
@@ -107,12 +93,7 @@ struct AdminRoutes: Sendable {
         }
         try AdminRoutes.checkScopes(for: [rule], of: caller)
         let version = try await apply([rule], by: caller)
-        var json = JSONText()
-        json.object { json in
-            json.field("name", name)
-            json.field("version", version)
-        }
-        return AdminRoutes.ok(json)
+        return AdminRoutes.ok(encoding: Answers.RuleSet(name: name, version: version))
     }
 
     /// Applies all rules of a file, or none. The file is JSON unless the content type says YAML.
@@ -132,12 +113,7 @@ struct AdminRoutes: Sendable {
                 throw AdminRoutes.problem(error)
             }
         }
-        var json = JSONText()
-        json.object { json in
-            json.field("applied", contents.rules.count)
-            json.field("version", version)
-        }
-        return AdminRoutes.ok(json)
+        return AdminRoutes.ok(encoding: ["applied": UInt64(contents.rules.count), "version": version])
     }
 
     /// Whoever tries a rule beside another one must be allowed to change that one, too.
@@ -164,7 +140,7 @@ struct AdminRoutes: Sendable {
                 detail: "the rule '\(name)' was set while it was being deleted",
                 remedy: "delete it again if you mean it")
         }
-        return AdminRoutes.deleted(name)
+        return AdminRoutes.ok(encoding: Answers.Deleted(name: name))
     }
 
     func deleteDomain(_ name: String, by caller: Caller) async throws(Problem) -> Response {
@@ -178,16 +154,7 @@ struct AdminRoutes: Sendable {
                 detail: "no domain is called '\(String(name.prefix(80)))'",
                 remedy: "GET /v1/rules lists the rules of all domains, as envoy.DOMAIN.…")
         }
-        return AdminRoutes.deleted(name)
-    }
-
-    private static func deleted(_ name: String) -> Response {
-        var json = JSONText()
-        json.object { json in
-            json.field("name", name)
-            json.field("deleted", true)
-        }
-        return ok(json)
+        return AdminRoutes.ok(encoding: Answers.Deleted(name: name))
     }
 
     private func apply(_ rules: [Rule], by caller: Caller) async throws(Problem) -> UInt64 {
@@ -238,6 +205,9 @@ struct AdminRoutes: Sendable {
         }
     }
 
+    static func ok(encoding value: some Encodable) -> Response { ok(AdminJSON.encode(value), type: "application/json") }
+
+    /// For answers with rules in them, which `RuleFile` writes.
     static func ok(_ json: JSONText) -> Response { ok(json.buffer, type: "application/json") }
 
     static func ok(_ body: ByteBuffer, type: String) -> Response {

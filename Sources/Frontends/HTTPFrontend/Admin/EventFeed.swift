@@ -8,7 +8,9 @@ actor EventFeed {
     /// The snapshot as server-sent events.
     struct Picture: Sendable {
         var cluster = ByteBuffer()
+        /// Empty until a node has reported.
         var traffic = ByteBuffer()
+        var history: [ClusterHistory.Sample] = []
     }
 
     /// How long a snapshot may be reused.
@@ -33,10 +35,14 @@ actor EventFeed {
         let trials = await control.rules().compactMap { rule in rule.rule.tries.map { (rule.rule.name, $0) } }
         let traffic = ClusterTraffic(
             await control.observe(following: nil), trials: Dictionary(uniqueKeysWithValues: trials))
+        picture.history = await control.trafficHistory()
         // Ignore the log's growth, since readers do not show it.
         (status.commitIndex, status.clusterTimeMs) = (0, 0)
-        if status != self.status { picture.cluster = EventText.event("cluster", EventText.json(status)) }
-        if traffic != self.traffic { picture.traffic = EventText.event("traffic", EventText.json(traffic)) }
+        if status != self.status { picture.cluster = AdminJSON.event("cluster", status) }
+        if traffic != self.traffic {
+            picture.traffic =
+                traffic.nodes.isEmpty ? ByteBuffer() : AdminJSON.event("traffic", Answers.Traffic(traffic))
+        }
         (self.status, self.traffic, madeAt) = (status, traffic, now)
         return picture
     }

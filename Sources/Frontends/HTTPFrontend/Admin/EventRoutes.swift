@@ -8,9 +8,9 @@ import Synchronization
 
 /// Answers `GET /v1/events`: the whole cluster as it changes, as server-sent events.
 ///
-/// There are four events. `cluster` has the members and the owners of the key ranges, and comes when they change.
-/// `traffic` comes once a second. `key` is about the key that the reader follows, and `unknown` says why there
-/// is nothing about it.
+/// There are five events. `cluster` has the members and the owners of the key ranges, and comes when they change.
+/// `traffic` comes once a second. `history` has the totals of each second that the reader has not got yet. `key` is
+/// about the key that the reader follows, and `unknown` says why there is nothing about it.
 final class EventRoutes: Sendable {
     /// The maximum number of readers at a node.
     static let maximumReaders = 64
@@ -61,6 +61,9 @@ final class EventRoutes: Sendable {
                 news.writeImmutableBuffer(picture.traffic)
                 trafficDue = max(trafficDue + EventRoutes.trafficPeriod, .now)
             }
+            let known: Int = last.history.last?.number ?? 0
+            let samples: [Answers.Sample] = picture.history.drop { $0.number <= known }.map(Answers.Sample.init)
+            if !samples.isEmpty { news.writeImmutableBuffer(AdminJSON.event("history", ["samples": samples])) }
             last = picture
             if let key {
                 let state = await self.state(of: key)
@@ -75,21 +78,24 @@ final class EventRoutes: Sendable {
     /// The event about a followed key; empty if no node knows it yet.
     private func state(of key: FollowedKey) async -> ByteBuffer {
         guard !key.looksShortened else {
-            return EventText.unknown("keys of more than \(NodeObservation.maximumKeyBytes) bytes cannot be followed")
+            return EventRoutes.unknown("keys of more than \(NodeObservation.maximumKeyBytes) bytes cannot be followed")
         }
         let isAdHoc = key.rule == RuleDirectory.adHocName
         if !isAdHoc {
             guard let rule = await control.rules().first(where: { $0.rule.name == key.rule })?.rule else {
-                return EventText.unknown("there is no rule '\(key.rule)'")
+                return EventRoutes.unknown("there is no rule '\(key.rule)'")
             }
-            guard rule.limitsRate else { return EventText.unknown("the rule '\(key.rule)' has slots, but no tokens") }
+            guard rule.limitsRate else { return EventRoutes.unknown("the rule '\(key.rule)' has slots, but no tokens") }
         }
         let followed = ClusterTraffic(await control.observe(following: key)).followed
         guard let state = followed.first(where: { $0.rule == key.rule && $0.key == key.key }) else {
-            return isAdHoc ? EventText.unknown("a key without a rule is shown only while it is busy") : ByteBuffer()
+            return isAdHoc ? EventRoutes.unknown("a key without a rule is shown only while it is busy") : ByteBuffer()
         }
-        return EventText.event("key", EventText.json(state))
+        return AdminJSON.event("key", Answers.Key(state))
     }
+
+    /// The event that says why nothing is known about a followed key.
+    private static func unknown(_ reason: String) -> ByteBuffer { AdminJSON.event("unknown", ["reason": reason]) }
 
     private static func followedKey(_ query: [(name: String, value: String)]) throws(Problem) -> FollowedKey? {
         var (rule, key): (String?, String?)

@@ -63,6 +63,9 @@ public protocol NodeControl: SlotHandler {
     /// given, they also report its state.
     func observe(following key: FollowedKey?) async -> [NodeObservation]
 
+    /// The cluster's traffic in each second of the last minutes, oldest first.
+    func trafficHistory() async -> [ClusterHistory.Sample]
+
     /// The decisions of all nodes and embedded clients since the last call. They keep recording for a few seconds after
     /// each call.
     func record(_ request: RecordingRequest) async -> [RecordingDesk.Part]

@@ -4,7 +4,9 @@ import Holders
 import LimiterCore
 import NodeRuntime
 import Observations
+import Owners
 import PeerTransport
+import Raft
 import SystemTime
 import WriteAheadLog
 
@@ -13,6 +15,12 @@ struct NodeObserver {
     private let node: NodeID
     private var watch: Watch
     private var meter = TrafficMeter()
+    /// The meter's last result, and when it was read.
+    private var measured: (rules: [RuleTraffic], delays: DurationHistogram) = ([], DurationHistogram())
+    private var measuredAt: ClockTime?
+    /// How many new keys this node has refused, and when that number last grew.
+    private var refusedKeys: (count: UInt64, at: ClockTime?) = (0, nil)
+    private(set) var history = ClusterHistory()
     private var timeline: [TimelineEntry] = []
     private var isDiskSlow = false
     /// How long the decisions took that were not made in place.
@@ -20,6 +28,8 @@ struct NodeObserver {
 
     /// A sync that takes longer is an event, in nanoseconds.
     private static let slowSync: UInt64 = 500_000_000
+    /// How long a node still reports that it refuses new keys, in nanoseconds. Otherwise the warning would flicker.
+    private static let refusalMemory: Int64 = 10_000_000_000
 
     init(node: NodeID) {
         self.node = node
@@ -93,6 +103,7 @@ struct NodeObserver {
     mutating func receive(_ message: ArraySlice<UInt8>, from peer: NodeID, now: ClockTime) throws {
         let message = try WatchMessage(decoding: message)
         if case .trouble(let entry) = message { add(entry) }
+        if case .summary(let summary) = message { history.hear(summary, from: peer, now: now) }
         watch.receive(message, from: peer, now: now)
     }
 
@@ -101,6 +112,7 @@ struct NodeObserver {
         _ runtime: inout NodeRuntime<DecisionPath>, log: WriteAheadLog, transport: PeerTransport, now: ClockTime
     ) {
         checkDisk(log, transport)
+        if measuredAt.map({ now - $0 >= Watch.period }) ?? true { measure(runtime, transport: transport, now: now) }
         let work = watch.tick(now: now)
         if let question = work.question {
             transport.sendToAll(question.bytes)
@@ -113,14 +125,38 @@ struct NodeObserver {
         if work.question != nil || work.observes != nil { transport.flush() }
     }
 
+    /// Reads the counters, sends this node's summary to the others, and adds a second to the history.
+    private mutating func measure(
+        _ runtime: borrowing NodeRuntime<DecisionPath>, transport: PeerTransport, now: ClockTime
+    ) {
+        measuredAt = now
+        measured = meter.read(
+            TrafficMeter.Reading(
+                inPlace: runtime.store.decisionsByRule, asked: runtime.decisionsByRule, delays: delays.summary),
+            now: now)
+        let view: NodeView = runtime.view
+        if view.ownerCounters.refusedKeys > refusedKeys.count { refusedKeys = (view.ownerCounters.refusedKeys, now) }
+        var summary = NodeSummary(problem: runtime.notReadyReason(now: now))
+        let trials: Set<String> = Set(view.rules.lazy.filter { $0.rule.tries != nil }.map(\.rule.name))
+        summary.traffic = TrafficTotals(measured.rules, trials: trials)
+        summary.keyBudgetUsed = view.keyBudgetUsed
+        summary.refusesNewKeys = refusedKeys.at.map { now - $0 < NodeObserver.refusalMemory } ?? false
+        summary.votes = view.raft.isVoter
+        history.hear(summary, from: node, now: now)
+        history.sample(now: now)
+        let bytes: [UInt8] = WatchMessage.summary(summary).bytes
+        // Nodes of version 0.1 cannot read summaries.
+        for peer in transport.statistics.peers.keys where transport.hasIntroducedItself(peer) {
+            transport.send(bytes, to: peer)
+        }
+        transport.flush()
+    }
+
     private mutating func observe(
         _ runtime: inout NodeRuntime<DecisionPath>, following keys: [FollowedKey], now: ClockTime
     ) -> NodeObservation {
         var observation = NodeObservation(node: node)
-        (observation.rules, observation.delays) = meter.read(
-            TrafficMeter.Reading(
-                inPlace: runtime.store.decisionsByRule, asked: runtime.decisionsByRule, delays: delays.summary),
-            now: now)
+        (observation.rules, observation.delays) = measured
         observation.keys = runtime.hotKeys(NodeObservation.maximumKeys, rule: nil, now: now).filter {
             $0.admittedPerSecond + $0.refusedPerSecond > 0
         }.map(\.withShortKey)

@@ -145,14 +145,15 @@ extension MemberList {
     }
 
     var table: String {
-        let width = members.map(\.address.count).max() ?? 0
-        let lines = members.map { member in
-            let id = String(member.id).padding(toLength: 4, withPad: " ", startingAt: 0)
-            let address = member.address.padding(toLength: max(22, width), withPad: " ", startingAt: 0)
-            return "  \(id)  \(address)  \(member.stateText)\(member.id == leader ? ", leader" : "")"
+        let rows: [[String]] = members.map { member in
+            let isDown: Bool = member.reachable == false && member.state != .expected
+            let state: String =
+                isDown
+                ? "DOWN: does not answer" + (member.state == .leaving ? ", is leaving" : "")
+                : member.stateText + (member.id == leader ? ", leader" : "")
+            return [String(member.id), member.address, member.version ?? "unknown", state]
         }
-        return (["  NODE  ADDRESS" + String(repeating: " ", count: max(22, width) - 5) + "STATE"] + lines)
-            .joined(separator: "\n")
+        return TextTable(rows: [["NODE", "ADDRESS", "VERSION", "STATE"]] + rows).lines.joined(separator: "\n")
     }
 }
 

@@ -1,0 +1,100 @@
+/// The health of the whole cluster as one node sees it, in the words that the page and `millrace status` show.
+public struct ClusterCondition: Codable, Equatable, Sendable {
+    public enum State: String, Codable, Sendable {
+        /// Every member is up and can decide.
+        case healthy
+        /// Something needs attention, but the loss of a node would not stop the cluster.
+        case degraded
+        /// The loss of one more node would stop the cluster.
+        case atRisk
+        /// There is no majority or no leader.
+        case down
+    }
+
+    public var state: State
+    /// The state as a headline.
+    public var title: String
+    /// How many nodes are up and what follows from that, in one or two sentences.
+    public var summary: String
+    /// What is wrong, most urgent first. Each item is one or two sentences.
+    public var problems: [String]
+
+    /// Above this part of the budget for keys, there is a warning. The alert for Prometheus has the same threshold.
+    static let nearlyUsed: Double = 0.75
+
+    /// Judges a status. The cluster needs a majority in each group of `voters`; there are two while members change.
+    /// `abstaining` are voters that are up but whose votes do not count yet, such as a node with a new disk.
+    public init(of status: ClusterStatus, voters: [[Int]], abstaining: [Int] = []) {
+        let up: [Int] = status.members.filter(\.reachable).map(\.id)
+        let voting: [Int] = up.filter { !abstaining.contains($0) }
+        let spare: Int = voters.map { $0.count(where: voting.contains) - Self.majority(of: $0) }.min() ?? 0
+        let total: Int = status.members.count
+        let count: String = Self.count(up: up.count, of: total)
+        problems = Self.problems(of: status)
+        // Messages may go through third nodes. So a node that can decide has a majority, whatever it reaches itself.
+        if status.leader == nil || (spare < 0 && status.health != "ok") {
+            (state, title) = (.down, "Down")
+            let needed: Int = voters.map(Self.majority).max() ?? 1
+            let cause: String = spare < 0 ? "the cluster needs \(needed) that vote" : "there is no leader"
+            summary = "\(count), \(spare < 0 ? "and" : "but") \(cause). Requests that need the cluster fail."
+            if up.count < total {
+                problems.append("If the others are running, node \(status.node) is cut off from them: ask one of them.")
+            }
+        } else if spare <= 0, total > 1 {
+            (state, title) = (.atRisk, "One failure from stopping")
+            summary = "\(count). The cluster works, but stops if \(up.count < total ? "another" : "a") node fails."
+        } else {
+            (state, title) = problems.isEmpty ? (.healthy, "Healthy") : (.degraded, "Needs attention")
+            let others: String = "\(spare)\(up.count < total ? " more" : "")"
+            summary =
+                total == 1
+                ? "\(count). It has no spare."
+                : "\(count). The cluster keeps working if \(others) "
+                    + (spare == 1 ? "fails." : "fail.")
+        }
+    }
+
+    private static func majority(of group: [Int]) -> Int { group.count / 2 + 1 }
+
+    private static func count(up: Int, of total: Int) -> String {
+        if up < total { return "\(up) of \(total) nodes \(up == 1 ? "is" : "are") up" }
+        return total == 1 ? "The only node is up" : total == 2 ? "Both nodes are up" : "All \(total) nodes are up"
+    }
+
+    private static func problems(of status: ClusterStatus) -> [String] {
+        var problems: [String] = []
+        let gone: [ClusterStatus.Member] = status.members.filter { !$0.reachable }
+        let dead: [Int] = gone.filter { $0.state != .expected }.map(\.id)
+        if !dead.isEmpty {
+            let them: String = dead.count == 1 ? "it" : "them"
+            problems.append("\(subject(dead, "does", "do")) not answer. Start \(them), or check the network.")
+        }
+        let expected: [Int] = gone.filter { $0.state == .expected }.map(\.id)
+        if !expected.isEmpty { problems.append("\(subject(expected, "was", "were")) added, but did not connect yet.") }
+        // Most causes affect several nodes, and are named once.
+        var causes: [(text: String, nodes: [Int])] = status.health == "ok" ? [] : [(status.health, [status.node])]
+        for member in status.members where member.id != status.node {
+            guard let text = member.problem else { continue }
+            if !causes.contains(where: { $0.text == text }) { causes.append((text, [])) }
+            for i in causes.indices where causes[i].text == text { causes[i].nodes.append(member.id) }
+        }
+        problems += causes.map { "\(subject($0.nodes.sorted(), "is", "are")) not ready: \($0.text)." }
+        return problems + (memoryProblem(of: status.members).map { [$0] } ?? [])
+    }
+
+    private static func memoryProblem(of members: [ClusterStatus.Member]) -> String? {
+        let remedy: String = "Look for a flood of new keys, or give the nodes more memory for keys."
+        if members.contains(where: { $0.refusesNewKeys == true }) {
+            return "New keys are being refused, because the memory for keys is used up. \(remedy)"
+        }
+        guard let used = members.compactMap(\.keyBudgetUsed).max(), used > nearlyUsed else { return nil }
+        return "The memory for keys is \(Int((100 * min(1, used)).rounded())) % used. \(remedy)"
+    }
+
+    /// The beginning of a sentence, such as "Node 2 is" or "Nodes 2, 3 and 5 are".
+    private static func subject(_ nodes: [Int], _ singular: String, _ plural: String) -> String {
+        let names: [String] = nodes.map { String($0) }
+        guard names.count > 1, let last = names.last else { return "Node \(names.joined()) \(singular)" }
+        return "Nodes \(names.dropLast().joined(separator: ", ")) and \(last) \(plural)"
+    }
+}

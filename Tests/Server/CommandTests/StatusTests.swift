@@ -1,0 +1,93 @@
+import AdminAPI
+import Testing
+
+@testable import millrace
+
+/// What `status` and `member list` say about a cluster. The page shows the same condition.
+@Suite struct StatusTests {
+    private func status(of count: Int, dead: [Int] = [], leader: Int? = 1, health: String = "ok") -> ClusterStatus {
+        var status = ClusterStatus(node: 1, incarnation: 1, version: "0.2.0", health: health)
+        status.leader = leader
+        status.members = (1...count).map {
+            .init(id: $0, address: "h:\($0)", role: $0 == leader ? "leader" : "follower", reachable: !dead.contains($0))
+        }
+        return status
+    }
+
+    private func condition(_ status: ClusterStatus) -> ClusterCondition {
+        ClusterCondition(of: status, voters: [status.members.map(\.id)])
+    }
+
+    @Test("The state follows from how many more nodes may fail", arguments: 1...7)
+    func states(count: Int) {
+        for deaths in 0..<count {
+            let hasMajority: (Int) -> Bool = { 2 * (count - $0) > count }
+            let dead: [Int] = Array((1...count).suffix(deaths))
+            // A leader that has lost its majority has not always noticed it yet.
+            let state = condition(status(of: count, dead: dead, health: hasMajority(deaths) ? "ok" : "no")).state
+            let expected: ClusterCondition.State =
+                !hasMajority(deaths)
+                ? .down : !hasMajority(deaths + 1) && count > 1 ? .atRisk : deaths > 0 ? .degraded : .healthy
+            #expect(state == expected, "\(deaths) of \(count) are dead")
+        }
+        #expect(condition(status(of: count, leader: nil, health: "no leader")).state == .down)
+    }
+
+    @Test("Only votes that count are a spare")
+    func votes() {
+        #expect(ClusterCondition(of: status(of: 3), voters: [[1, 2, 3]], abstaining: [3]).state == .atRisk)
+        // Nodes 4 and 5 are joining.
+        #expect(ClusterCondition(of: status(of: 5, dead: [3]), voters: [[1, 2, 3]]).state == .atRisk)
+        #expect(
+            ClusterCondition(of: status(of: 5, dead: [3]), voters: [[1, 2, 3, 4, 5], [1, 2, 3]]).state == .atRisk)
+        #expect(ClusterCondition(of: status(of: 4, dead: [4]), voters: [[1, 2, 3]]).state == .degraded)
+    }
+
+    @Test("The problems of other nodes count, and one that several have is named once")
+    func problems() {
+        var status = status(of: 3)
+        status.members[0].keyBudgetUsed = 0.75
+        #expect(condition(status).state == .healthy)
+        status.members[1].keyBudgetUsed = 0.82
+        #expect(condition(status).state == .degraded)
+        #expect(condition(status).problems.first?.hasPrefix("The memory for keys is 82 % used.") == true)
+        status.members[2].refusesNewKeys = true
+        (status.members[1].problem, status.members[2].problem) = ("slow", "slow")
+        let problems: [String] = condition(status).problems
+        #expect(problems.count == 2 && problems[0] == "Nodes 2 and 3 are not ready: slow.")
+        #expect(problems.last?.hasPrefix("New keys are being refused") == true)
+    }
+
+    @Test("`status` begins with the cluster's state, and shows a dead node as dead")
+    func text() {
+        var status = status(of: 3, dead: [3])
+        (status.members[1].address, status.members[2].version) = ("\u{1B}[2J", "0.1.0")
+        let expected: String = #"""
+            One failure from stopping. 2 of 3 nodes are up. The cluster works, but stops if another node fails.
+              Node 3 does not answer. Start it, or check the network.
+
+            asked node 1: ok
+            leader 1, term 0, commit index 0
+
+              NODE  ADDRESS    STATE  ROLE      VERSION  RANGES
+              1     h:1        up     leader    0.2.0    0
+              2     \u{1b}[2J  up     follower  unknown  0
+              3     h:3        DOWN   -         0.1.0    0
+            """#
+        #expect(StatusCommand.text(status) == expected)
+    }
+
+    @Test("`member list` does not say that a dead node votes")
+    func members() {
+        var list = MemberList(members: (1...3).map { .init(id: $0, address: "h:\($0)", state: .voter) }, leader: 1)
+        (list.members[0].reachable, list.members[0].version, list.members[1].reachable) = (true, "0.2.0", false)
+        (list.members[2].reachable, list.members[2].state) = (false, .expected)
+        let expected: String = """
+              NODE  ADDRESS  VERSION  STATE
+              1     h:1      0.2.0    votes, leader
+              2     h:2      unknown  DOWN: does not answer
+              3     h:3      unknown  is not connected yet
+            """
+        #expect(list.table == expected)
+    }
+}
