@@ -1,216 +1,477 @@
 // Everything that comes from the node gets into the page as text, never as HTML.
 'use strict';
-const $ = id => document.getElementById(id);
-const steps = 120;
+
 // A node sends something every second. A stalled node keeps its connections open.
 const silentSeconds = 5;
-const past = {all: [], refused: [], tokens: []};
-let cluster, traffic, followed, followedState, reading, silence, rules = [], ruleChanges;
+const keptMs = 15 * 60000;
+// How many rows a table has before and after "Show more".
+const fewRows = 8, mostRules = 200, mostKeys = 32;
+
+// What the node has sent. While `outage` says why nothing arrives, none of it is shown as the present.
+let cluster, traffic, rules, samples = [], outage;
+// The key that was looked up: {rule, key, points}, with the node's `state` or the `reason` why there is none.
+let followed;
+// What the reader has chosen. The order of rows changes only when the reader asks for it.
+const view = {minutes: 5, ruleRows: fewRows, ruleRanks: undefined, keyRows: fewRows, keys: [], hasChosenRule: false};
 let token = sessionStorage.getItem('token') || '';
+
+// ---- Text
 
 // Keys are untrusted. Characters that are invisible or reorder a line are shown as code points.
 const hidden = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Co}\p{Cn}\p{Cs}]/gu;
 const shown = text => text.replace(hidden, c => '\\u{' + c.codePointAt(0).toString(16) + '}');
-const set = (element, text) => { if (element.textContent !== text) element.textContent = text; };
-const put = (id, text) => set($(id), text);
-const count = n => n >= 9999.5 ? Math.round(n / 1000).toLocaleString('en') + 'k'
-  : n >= 9.95 || Number.isInteger(n) ? Math.round(n).toLocaleString('en') : n.toFixed(1);
-const part = (a, b) => b > 0 ? (100 * a / b).toFixed(a > 0 && a < b / 10 ? 1 : 0) + ' %' : '–';
-const delay = ms => ms === null ? '–' : ms === 0 ? '< 1 µs' : ms < 1 ? Math.round(ms * 1000) + ' µs'
+const sentence = text => shown(text.charAt(0).toUpperCase() + text.slice(1));
+const exact = n => n.toLocaleString('en');
+const compact = new Intl.NumberFormat('en', {notation: 'compact', maximumSignificantDigits: 3}).format;
+const count = n => n >= 99999.5 ? compact(n) : n >= 9.95 ? exact(Math.round(n)) : String(Number(n.toFixed(1)));
+const percent = (a, b) => a > 0 && a < b / 1000 ? '< 0.1 %'
+  : (b > 0 ? 100 * a / b : 0).toFixed(a > 0 && (a < b / 10 || a > b * 0.99 && a < b) ? 1 : 0) + ' %';
+const delay = ms => ms === 0 ? '< 1 µs' : ms < 1 ? Math.round(ms * 1000) + ' µs'
   : ms < 1000 ? ms.toFixed(ms < 10 ? 1 : 0) + ' ms' : (ms / 1000).toFixed(1) + ' s';
-const colour = node => node === null ? 'none' : 'n' + node % 8;
-const owner = key => key.owner === null ? 'nobody' : 'node ' + key.owner;
-const sum = (items, field) => items.reduce((total, item) => total + item[field], 0);
+const clock = ms => new Date(ms).toTimeString().slice(0, 8);
+const plural = (n, word) => `${exact(n)} ${word}${n === 1 ? '' : 's'}`;
+const sum = (items, value) => items.reduce((total, item) => total + value(item), 0);
+const requestsOf = figures => figures.allowedPerSecond + figures.limitedPerSecond + figures.unavailablePerSecond
+  + (figures.shadowedPerSecond ?? 0);
 
-function make(tag, name) {
+// "1m" becomes "minute", and "30d" becomes "30 days".
+function period(text) {
+  const [, number, unit] = /^(\d+)([a-z]+)$/.exec(text) ?? [];
+  const name = {d: 'day', h: 'hour', m: 'minute', s: 'second', ms: 'millisecond'}[unit];
+  return !name ? text : number === '1' ? name : plural(Number(number), name);
+}
+
+// ---- Elements
+
+const $ = id => document.getElementById(id);
+
+function set(element, text, className) {
+  if (element.textContent !== text) element.textContent = text;
+  if (className !== undefined) element.className = className;
+}
+
+const put = (id, text, className) => set($(id), text, className);
+
+function make(tag, className, ...children) {
   const element = document.createElement(tag);
-  if (name) element.className = name;
+  if (className) element.className = className;
+  element.append(...children);
   return element;
 }
 
 // Reuses the elements of existing items, to preserve the keyboard focus.
-function list(parent, items, name, create, update) {
-  const old = new Map([...parent.children].map(child => [child.dataset.name, child]));
+function list(parent, items, name, create, update = () => {}) {
+  const names = new Set(items.map(name));
+  const old = new Map();
+  for (const child of [...parent.children]) {
+    if (names.has(child.dataset.name)) old.set(child.dataset.name, child); else child.remove();
+  }
   const focused = document.activeElement;
-  items.forEach((item, i) => {
-    const id = name(item);
-    let child = old.get(id);
-    if (!child) {
-      child = create(item);
-      child.dataset.name = id;
-    }
-    old.delete(id);
+  let next = parent.firstElementChild;
+  for (const item of items) {
+    const child = old.get(name(item)) ?? create(item);
+    child.dataset.name = name(item);
     update(child, item);
-    if (parent.children[i] !== child) parent.insertBefore(child, parent.children[i] || null);
-  });
-  for (const child of old.values()) child.remove();
+    if (child === next) next = next.nextElementSibling; else parent.insertBefore(child, next);
+  }
   // An element loses the focus when it moves.
   if (focused !== document.activeElement && parent.contains(focused)) focused.focus({preventScroll: true});
 }
 
-function showCluster() {
-  const wrong = cluster.health !== 'ok';
-  put('health', wrong ? `node ${cluster.node}: ${cluster.health}`
-    : `live from node ${cluster.node}, leader ${cluster.leader ?? 'unknown'}, term ${cluster.term}`);
-  $('health').className = wrong ? 'wrong' : '';
-  list($('members'), cluster.members, m => String(m.id), m => {
-    const item = make('li');
-    item.append(make('span', 'node ' + colour(m.id)), make('span'), make('span', 'quiet'));
-    return item;
-  }, (item, m) => {
-    const owned = cluster.ranges.filter(range => range.owner === m.id).length;
-    set(item.children[0], String(m.id));
-    set(item.children[1], m.reachable ? `${m.role}, ${owned} ranges` : `not reachable, ${owned} ranges`);
-    item.children[1].className = m.reachable ? '' : 'wrong';
-    set(item.children[2], shown(m.address));
+// A table cell with a rate, which is undefined if it is not known. Only rates above zero get a colour.
+function setRate(cell, rate, tone = '') {
+  if (rate === undefined) set(cell, '?', 'n unknown'); else set(cell, count(rate), 'n ' + (rate > 0 ? tone : 'zero'));
+}
+
+// ---- Charts
+
+// Draws `points` ({at, …}) of the last `ms` into `box`. Each of `series` is {label, tone, value}; a value is undefined
+// where it is not known. `caveat` says what is missing in a point.
+function drawChart(box, chart) {
+  box.chart = chart;
+  const {ms, series, least, caveat = () => ''} = chart;
+  const svg = box.firstElementChild, now = Date.now();
+  const points = chart.points.filter(point => point.at >= now - ms);
+  const highest = Math.max(least, ...series.flatMap(line => points.map(point => line.value(point) ?? 0)));
+  const levels = box.clientHeight < 120 ? [0, highest] : roundLevels(highest);
+  const left = 12 + 7.5 * Math.max(3, ...levels.map(level => compact(level).length));
+  const right = box.clientWidth - 2, top = 8, bottom = box.clientHeight - 22;
+  const x = at => Math.min(right, right - (right - left) * (now - at) / ms);
+  const y = value => bottom - (bottom - top) * value / levels.at(-1);
+  svg.replaceChildren();
+  const add = (tag, attributes, text = '') => {
+    const element = svg.appendChild(document.createElementNS(svg.namespaceURI, tag));
+    for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
+    element.textContent = text;
+  };
+  for (const run of runs(points, caveat)) {
+    add('path', {class: 'partial', d: `M${x(run[0].at)},${top}H${x(run.at(-1).at + 1000)}V${bottom}H${x(run[0].at)}`});
+  }
+  for (const level of levels) {
+    add('path', {class: 'grid', d: `M${left},${Math.round(y(level)) + 0.5}H${right}`});
+    add('text', {x: left - 8, y: y(level) + 4, 'text-anchor': 'end'}, compact(level));
+  }
+  const step = 1000 * ([15, 30, 60, 120, 300].find(seconds => (right - left) * seconds * 1000 / ms > 75) ?? 600);
+  for (let at = Math.ceil((now - ms) / step) * step; x(at) < right - 24; at += step) {
+    add('path', {class: 'grid', d: `M${Math.round(x(at)) + 0.5},${top}V${bottom + 4}`});
+    add('text', {x: x(at), y: bottom + 18, 'text-anchor': 'middle'}, clock(at).slice(0, step < 60000 ? 8 : 5));
+  }
+  for (const {value, tone} of series) {
+    // A red line along the axis would look like trouble.
+    const isDrawn = (point, i) => tone !== 'errors' ? value(point) !== undefined
+      : points.slice(Math.max(0, i - 1), i + 2).some(value);
+    for (const run of runs(points, isDrawn)) {
+      const d = 'M' + run.map(point => `${x(point.at).toFixed(1)},${y(value(point)).toFixed(1)}`).join('L') + 'h0';
+      add('path', {class: 'area ' + tone, d: `${d}V${bottom}H${x(run[0].at)}`});
+      add('path', {class: 'curve ' + tone, d});
+    }
+  }
+  const distance = point => Math.abs(x(point.at) - box.pointer);
+  const near = points.filter(point => distance(point) < 12).sort((a, b) => distance(a) - distance(b))[0];
+  const tip = box.lastElementChild;
+  tip.hidden = !near;
+  if (!near) return;
+  add('path', {class: 'cursor', d: `M${x(near.at)},${top}V${bottom}`});
+  const values = series.map(({label, value}) => `${label}: ${value(near) === undefined ? '?' : count(value(near))}`);
+  set(tip, [clock(near.at), ...values, caveat(near)].join('\n').trim());
+  tip.style.left = Math.max(0, x(near.at) + (x(near.at) > right / 2 ? -10 - tip.offsetWidth : 10)) + 'px';
+}
+
+// Round values for an axis, from 0 to at least `highest`.
+function roundLevels(highest) {
+  const unit = 10 ** Math.floor(Math.log10(highest / 4));
+  const step = unit * [1, 2, 5, 10].find(factor => 4 * factor * unit >= highest);
+  return Array.from({length: Math.ceil(highest / step) + 1}, (_, i) => i * step);
+}
+
+// The stretches of consecutive points that pass a test. A pause between two points also ends one.
+function runs(points, test) {
+  const found = [];
+  points.forEach((point, i) => {
+    if (!test(point, i)) return;
+    const last = found.at(-1)?.at(-1);
+    if (last && last === points[i - 1] && point.at - last.at < 3500) found.at(-1).push(point); else found.push([point]);
+  });
+  return found;
+}
+
+// ---- Health and nodes
+
+function showHealth({state, title, summary = '', problems = []}) {
+  const isNew = $('health').className !== state || $('icon').href === 'data:,';
+  $('health').className = state;
+  put('mark', {healthy: '✓', down: '✕', unknown: '?'}[state] ?? '!');
+  put('title', title);
+  put('summary', summary);
+  list($('problems'), problems, text => text, text => make('li', '', shown(text)));
+  put('source', cluster ? `${state === 'unknown' ? 'last seen' : 'live'} from node ${cluster.node}` : '');
+  document.title = `${title} · Millrace`;
+  if (!isNew) return;
+  // A tab in the background shows the state too.
+  const pen = Object.assign(make('canvas'), {width: 32, height: 32}).getContext('2d');
+  pen.fillStyle = {healthy: '#1f9d55', down: '#d92128', unknown: '#8a93a0'}[state] ?? '#f0a500';
+  pen.arc(16, 16, 14, 0, 2 * Math.PI);
+  pen.fill();
+  $('icon').href = pen.canvas.toDataURL();
+}
+
+const isUp = node => cluster.members.some(member => member.id === node && member.reachable);
+const isDown = () => cluster.condition.state === 'down';
+
+function stateOf(member) {
+  if (outage) return ['Unknown', ''];
+  if (!member.reachable) return member.state === 'expected' ? ['Expected', 'ill'] : ['✕ Down', 'dead'];
+  if (member.state !== 'voter') return [sentence(member.state), 'ill'];
+  return member.problem ? ['Not ready', 'ill'] : ['✓ Up', 'up'];
+}
+
+function showNodes() {
+  const owned = node => cluster.ranges.filter(range => range.owner === node).length;
+  list($('members'), cluster.members, member => String(member.id), () => make('tr', '',
+    make('td', '', make('span'), make('span', 'note')), make('td', '', make('span', 'state')),
+    make('td', '', make('span')), make('td', 'n'),
+  ), (row, member) => {
+    const [name, state, version, share] = row.children;
+    const [text, tone] = stateOf(member);
+    row.className = tone;
+    const leads = member.id === cluster.leader && member.reachable && !outage;
+    set(name.firstChild, `Node ${member.id}${leads ? ', leader' : ''}`);
+    set(name.lastChild, name.title = shown(member.address));
+    set(state.firstChild, text);
+    set(version.firstChild, shown(member.version ?? 'unknown'), member.version ? '' : 'unknown');
+    if (outage) setRate(share); else set(share, percent(owned(member.id), cluster.ranges.length), 'n');
   });
   list($('ranges'), cluster.ranges, range => String(range.id), () => make('span'), (cell, range) => {
-    set(cell, range.owner === null ? '?' : String(range.owner));
-    cell.className = colour(range.owner);
-    cell.title = 'range ' + range.id;
+    set(cell, outage ? '?' : String(range.owner ?? '–'), outage || isUp(range.owner) ? '' : 'dead');
+    cell.title = 'Range ' + range.id;
   });
-  $('ranges').setAttribute('aria-label', cluster.members.map(m =>
-    `node ${m.id} owns ${cluster.ranges.filter(range => range.owner === m.id).length}`).join(', ')
-    + `, nobody owns ${cluster.ranges.filter(range => range.owner === null).length} of the key ranges`);
+  $('ranges').setAttribute('aria-label', cluster.members.map(({id}) => `node ${id} owns ${owned(id)}`).join(', ')
+    + `, nobody owns ${owned(null)} of the key ranges`);
+  const used = cluster.members.flatMap(member => member.keyBudgetUsed ?? []);
+  put('key-memory', outage || !used.length ? '?' : Math.round(100 * Math.max(...used)) + ' %');
+  put('term', outage ? '?' : String(cluster.term));
 }
 
-function showTraffic() {
-  const inForce = traffic.rules.filter(rule => !rule.tries);
-  const requests = sum(inForce, 'allowedPerSecond') + sum(inForce, 'limitedPerSecond')
-    + sum(inForce, 'shadowedPerSecond') + sum(inForce, 'unavailablePerSecond');
-  const refused = sum(inForce, 'limitedPerSecond');
-  put('requests', count(requests));
-  put('refused', part(refused, requests));
-  put('inplace', part(sum(inForce, 'inPlacePerSecond'), requests));
-  put('median', delay(traffic.medianMs));
-  put('p99', delay(traffic.p99Ms));
-  if (followedState) {
-    past.tokens.push(Math.max(0, followedState.tokens));
-    draw('line-tokens', past.tokens, Math.max(1, followedState.limit));
-  }
-  past.all.push(requests);
-  past.refused.push(refused);
-  const top = Math.max(1, ...past.all.slice(-steps));
-  draw('line-all', past.all, top);
-  draw('line-refused', past.refused, top);
-  list($('keys'), traffic.keys, key => key.rule + ' ' + key.key, key => {
-    const row = make('tr');
-    for (const name of ['', '', 'n', 'n', '', 'n', 'n', 'n']) row.append(make('td', name));
-    const button = make('button');
-    button.title = 'Follow this key';
-    button.addEventListener('click', () => follow(key.rule, key.key));
-    row.children[0].append(button);
-    row.children[4].append(make('meter'), make('span'));
-    return row;
-  }, (row, key) => {
-    set(row.children[0].firstChild, shown(key.key) || '(empty)');
-    set(row.children[1], key.rule);
-    showRefused(row.children[2], key.refusedPerSecond);
-    set(row.children[3], count(key.admittedPerSecond));
-    const meter = row.children[4].firstChild;
-    meter.max = Math.max(1, key.limit);
-    meter.value = Math.max(0, key.tokens);
-    meter.setAttribute('aria-label', 'tokens left');
-    set(row.children[4].lastChild, `${count(Math.max(0, key.tokens))} of ${count(key.limit)}`);
-    set(row.children[5], String(key.holders));
-    set(row.children[6], String(key.range));
-    set(row.children[7], owner(key));
-  });
-  $('no-keys').hidden = traffic.keys.length > 0;
-  list($('timeline'), [...traffic.timeline].reverse(), entry => entry.atMs + entry.text, entry => {
-    const item = make('li');
-    const time = make('time');
-    time.dateTime = new Date(entry.atMs).toISOString();
-    set(time, new Date(entry.atMs).toLocaleTimeString());
-    item.append(time, shown(entry.text));
-    return item;
-  }, () => {});
-  // The newest change is not the last one if a node's clock is wrong.
-  const changes = traffic.timeline.filter(entry => entry.kind === 'rules').map(entry => entry.text).join();
-  if (changes !== ruleChanges) {
-    ruleChanges = changes;
-    loadRules();
-  }
-  showRules();
+// ---- Traffic
+
+function takeSamples(news) {
+  const now = Date.now();
+  const fresh = news.map(sample => ({...sample, at: now - sample.ageMs}));
+  // A new connection brings the past again. A node that has restarted brings only the end of it.
+  samples = [...samples.filter(old => old.at > now - keptMs && old.at < fresh[0].at - 500), ...fresh];
+  // A node is missing from the time when it first counted, until it is no longer a member.
+  let most = 0;
+  for (const sample of samples) sample.expected = most = Math.max(most, sample.nodes);
 }
 
-function showRefused(cell, number) {
-  set(cell, count(number));
-  cell.className = number > 0 ? 'n wrong' : 'n';
+function showFigures() {
+  const now = outage ? undefined : samples.at(-1);
+  const figure = (id, text) => put(id, text || 'unknown', text ? '' : 'unknown');
+  const requests = now && requestsOf(now), members = cluster.members.length;
+  figure('requests', now && count(requests) + '/s');
+  put('requests-note', !now ? '\u00a0' : now.nodes < members ? `at ${now.nodes} of ${members} nodes` : 'at all nodes');
+  figure('refused', now && count(now.limitedPerSecond) + '/s');
+  put('refused-note', now ? percent(now.limitedPerSecond, requests) + ' of requests' : '\u00a0');
+  const failed = samples.findLast(sample => sample.unavailablePerSecond > 0);
+  const isFailing = now?.unavailablePerSecond > 0;
+  figure('errors', now && count(now.unavailablePerSecond) + '/s');
+  put('errors-note', isFailing ? percent(now.unavailablePerSecond, requests) + ' of requests'
+    : failed ? 'last at ' + clock(failed.at) : now ? 'none since ' + clock(samples[0].at).slice(0, 5) : '\u00a0');
+  $('errors-card').classList.toggle('failing', isFailing);
+  // Errors are quick, and would make a cluster that is down look fast.
+  const timed = outage || isDown() ? undefined : traffic, isIdle = timed?.p99Ms === null;
+  figure('p99', timed && (isIdle ? '–' : delay(timed.p99Ms)));
+  put('median', !timed ? '\u00a0' : isIdle ? 'no requests' : 'median ' + delay(timed.medianMs));
+  const inForce = timed?.rules.filter(rule => !rule.tries);
+  put('inplace', inForce ? percent(sum(inForce, rule => rule.inPlacePerSecond), sum(inForce, requestsOf)) : '?');
 }
+
+function showChart() {
+  const caveat = ({nodes, expected}) => nodes < Math.min(expected, cluster.members.length)
+    ? `Only ${plural(nodes, 'node')} counted` : '';
+  drawChart($('chart'), {points: samples, ms: view.minutes * 60000, least: 4, caveat, series: [
+    {label: 'Allowed', tone: 'allowed', value: sample => sample.allowedPerSecond},
+    {label: 'Refused', tone: 'refused', value: sample => sample.limitedPerSecond},
+    {label: 'Errors', tone: 'errors', value: sample => sample.unavailablePerSecond},
+  ]});
+  $('legend-partial').hidden = !$('chart').querySelector('.partial');
+}
+
+function showTimeline() {
+  // Every node tells its part of a failover. Those entries share a line.
+  const groups = [];
+  for (const entry of traffic?.timeline ?? []) {
+    const group = ['connection', 'takeover'].includes(entry.kind)
+      && groups.findLast(([first]) => first.kind === entry.kind && entry.atMs - first.atMs < 3000);
+    if (group) group.push(entry); else groups.push([entry]);
+  }
+  list($('timeline'), groups.reverse(), group => group[0].atMs + group[0].text + group.length, group => {
+    const at = new Date(group[0].atMs), [last, ...others] = group.map(entry => sentence(entry.text)).reverse();
+    const day = at.toDateString() === new Date().toDateString() ? ''
+      : at.toLocaleDateString('en', {month: 'short', day: 'numeric'}) + ' ';
+    const time = Object.assign(make('time', '', day + clock(at)), {dateTime: at.toISOString()});
+    return make('li', group[0].kind, time, others.length === 0 ? make('span', '', last) : make('details', '',
+      make('summary', '', last + ' ', make('span', '', `+${others.length} more`)), make('div', '', others.join('\n'))));
+  });
+}
+
+// ---- Rules
+
+function limitOf(rule) {
+  const parts = [];
+  if (rule.rate) {
+    parts.push(`${exact(rule.rate.tokens)} per ${period(rule.rate.per)}`);
+    if (rule.burst !== rule.rate.tokens) parts.push(`burst ${exact(rule.burst)}`);
+  }
+  if (rule.concurrency) parts.push(`${exact(rule.concurrency)} at a time`);
+  const overrides = Object.keys(rule.overrides ?? {}).length;
+  if (overrides > 0) parts.push(plural(overrides, 'override'));
+  if (rule.shadow && !rule.tries) parts.push('only counts what it would refuse');
+  return parts.join(', ') || 'limit given by the caller';
+}
+
+function refusedByTrial(rule) {
+  if (outage || !traffic) return 'Trial';
+  const keys = traffic.trialKeys.filter(key => key.rule === rule.name);
+  return 'Trial: would refuse ' + (keys.map(key => `${shown(key.key)} (${count(key.refusedPerSecond)}/s)`).join(', ')
+    || 'nobody now');
+}
+
+function rankRules() {
+  view.ruleRanks = new Map(traffic?.rules.map((figures, rank) => [figures.rule, rank]));
+}
+
+// The names of rules that had traffic, but are not in the list: limits that callers give.
+const unlisted = new Set();
 
 function showRules() {
-  const busy = new Map(traffic ? traffic.rules.map(rule => [rule.rule, rule]) : []);
+  if (!rules) return;
+  const busy = new Map(traffic?.rules.map(figures => [figures.rule, figures]));
   const known = new Set(rules.map(rule => rule.name));
-  const others = [...busy.keys()].filter(name => !known.has(name)).map(name => ({name}));
-  // A trial rule is listed below the active one.
-  const all = [...rules, ...others];
-  const shownRules = all.filter(rule => !rule.tries)
-    .flatMap(rule => [rule, ...all.filter(trial => trial.tries === rule.name)]);
-  list($('rules'), shownRules, rule => rule.name, () => {
-    const row = make('tr');
-    for (const name of ['', 'n', 'n', 'n', '']) row.append(make('td', name));
-    return row;
-  }, (row, rule) => {
-    const now = busy.get(rule.name);
-    set(row.children[0], rule.tries ? '↳ ' + rule.name : rule.name);
-    showRefused(row.children[1], now ? now.limitedPerSecond + now.shadowedPerSecond : 0);
-    set(row.children[2], count(now ? now.allowedPerSecond : 0));
-    set(row.children[3], count(now ? now.unavailablePerSecond : 0));
-    const limits = [];
-    if (rule.rate) limits.push(`${count(rule.rate.tokens)} per ${rule.rate.per}, burst ${count(rule.burst)}`);
-    if (rule.concurrency) limits.push(`${rule.concurrency} in progress at a time`);
-    if (rule.tries) {
-      const keys = traffic ? traffic.trialKeys.filter(key => key.rule === rule.name) : [];
-      limits.push(`tried beside ${rule.tries}, would refuse ` + (keys.length === 0 ? 'nobody now'
-        : keys.map(key => `${shown(key.key)} (${count(key.refusedPerSecond)}/s)`).join(', ')));
-    } else if (rule.shadow) limits.push('refuses nobody, only counts');
-    set(row.children[4], limits.join('; ') || 'given by the caller');
+  for (const name of busy.keys()) if (!/^[a-z0-9._-]+$/.test(name)) unlisted.add(name);
+  const all = [...rules, ...[...unlisted].filter(name => !known.has(name)).map(name => ({name}))];
+  const isLong = all.length > fewRows;
+  if (isLong && !view.ruleRanks && traffic) rankRules();
+  const rank = rule => view.ruleRanks?.get(rule.name) ?? all.length;
+  const filter = isLong ? $('rule-filter').value.trim().toLowerCase() : '';
+  const trials = all.filter(rule => rule.tries);
+  const matching = all.filter(rule => !rule.tries && rule.name.includes(filter)).sort((a, b) => rank(a) - rank(b))
+    .flatMap(rule => [rule, ...trials.filter(trial => trial.tries === rule.name)]);
+  list($('rules'), matching.slice(0, view.ruleRows), rule => rule.name, () => make('tr', '',
+    make('td', '', make('span'), make('span', 'note limit'), make('span', 'note')), make('td'), make('td'), make('td'),
+  ), (row, rule) => {
+    const [name, allowed, refused, errors] = row.children;
+    const rate = field => outage || !traffic ? undefined : busy.get(rule.name)?.[field] ?? 0;
+    row.className = rule.tries ? 'trial' : '';
+    set(name.children[0], name.children[0].title = (rule.tries ? '↳ ' : '') + rule.name);
+    set(name.children[1], limitOf(rule));
+    set(name.children[2], name.children[2].title = rule.tries ? refusedByTrial(rule) : '');
+    setRate(allowed, rate('allowedPerSecond'));
+    setRate(refused, rate(rule.shadow || rule.tries ? 'shadowedPerSecond' : 'limitedPerSecond'),
+      rule.shadow || rule.tries ? 'zero' : 'refused');
+    setRate(errors, rate('unavailablePerSecond'), rule.tries ? 'zero' : 'errors');
   });
-  list($('rule-names'), rules, rule => rule.name, rule => new Option(rule.name), () => {});
+  $('rule-filter').hidden = $('sort-rules').hidden = !isLong;
+  $('no-rules').hidden = matching.length > 0;
+  put('no-rules', filter ? 'No rule has that in its name.' : 'No rules yet. Add some with “millrace rules apply FILE”.');
+  $('more-rules').hidden = matching.length <= fewRows;
+  put('more-rules', view.ruleRows === fewRows ? `Show more (${exact(matching.length)} rules)`
+    : matching.length > mostRules ? `Show fewer (the filter finds the other ${exact(matching.length - mostRules)})`
+    : 'Show fewer');
 }
 
-function draw(id, values, top) {
-  values.splice(0, values.length - steps);
-  $(id).setAttribute('points', values.map((value, i) =>
-    `${(600 * (i + steps - values.length) / (steps - 1)).toFixed(1)},${(78 - 76 * value / top).toFixed(1)}`
-  ).join(' '));
+function showRuleChoices() {
+  const names = rules.filter(rule => rule.rate && !rule.tries).map(rule => rule.name);
+  const choices = followed && !names.includes(followed.rule) ? [...names, followed.rule] : names;
+  list($('follow-rule'), choices, name => name, name => new Option('in ' + name, name));
+  list($('trial-rule'), names, name => name, name => new Option(name));
 }
 
-function showKey(key) {
-  $('followed').hidden = false;
-  put('follow-note', '');
-  put('followed-name', `${key.rule} ${shown(key.key)}`);
-  put('followed-tokens', `${count(Math.max(0, key.tokens))} of ${count(key.limit)} tokens left`);
-  put('followed-rates', `· ${count(key.admittedPerSecond)} tokens admitted and `
-    + `${count(key.refusedPerSecond)} requests refused a second, `
-    + `${key.holders} ${key.holders === 1 ? 'holder' : 'holders'}; `
-    + `${owner(key)} owns its range ${key.range}`);
-  followedState = key;
+// ---- Keys
+
+const nameOf = key => key.rule + ' ' + key.key;
+const loadOf = key => key.admittedPerSecond + key.refusedPerSecond;
+
+// Why nobody can say how many tokens a key has. Without its owner, the other nodes report old figures or a full bucket.
+function doubtAbout(key) {
+  if (outage) return 'There is no live data.';
+  if (isDown()) return 'The cluster is down.';
+  if (key.owner === null) return 'The key has no owner at the moment.';
+  return isUp(key.owner) && traffic?.nodes.includes(key.owner) ? '' : `Its owner, node ${key.owner}, does not answer.`;
 }
 
-function showNoKey(note) {
-  put('follow-note', note);
-  $('followed').hidden = true;
-  followedState = undefined;
+// Updates the rows of the busiest keys. A key keeps its row until another one has been much busier.
+function placeKeys() {
+  const current = new Map(traffic.keys.map(key => [nameOf(key), key]));
+  for (const row of view.keys) {
+    row.now = current.get(nameOf(row));
+    row.load = 0.8 * row.load + 0.2 * (row.now ? loadOf(row.now) : 0);
+    current.delete(nameOf(row));
+  }
+  const inUse = $('keys').querySelector('tr:hover, tr:focus-within')?.dataset.name;
+  for (const key of current.values()) {
+    const row = {rule: key.rule, key: key.key, now: key, load: loadOf(key)};
+    if (view.keys.length < view.keyRows) {
+      view.keys.push(row);
+      continue;
+    }
+    const [quietest] = view.keys.filter(other => nameOf(other) !== inUse).sort((a, b) => a.load - b.load);
+    if (row.load > 2 * quietest.load + 0.5) view.keys[view.keys.indexOf(quietest)] = row;
+  }
 }
 
+function showKeys() {
+  // While the reader types a key, the table has the busy keys that contain it.
+  const typed = $('follow-key').value, filter = typed === followed?.key ? '' : typed;
+  const rows = !filter ? view.keys : (traffic?.keys ?? []).filter(key => key.key.includes(filter))
+    .map(key => ({...key, now: key})).sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
+  list($('keys'), rows, nameOf, ({rule, key}) => {
+    const button = make('button', 'link', shown(key) || '(empty)');
+    button.title = shown(key);
+    button.addEventListener('click', () => follow(rule, key));
+    return make('tr', '', make('td', '', button, make('span', 'note', rule)), make('td'), make('td'),
+      make('td', 'n', make('span', '', make('span'), make('span', 'note of')), make('div', 'bar', make('div'))));
+  }, (row, {now}) => {
+    const [, spent, refused, left] = row.children, [text, bar] = left.children;
+    // A key that has left a full list may still have requests.
+    const rate = field => outage ? undefined : now?.[field] ?? (traffic.keys.length < mostKeys ? 0 : undefined);
+    setRate(spent, rate('admittedPerSecond'));
+    setRate(refused, rate('refusedPerSecond'), 'refused');
+    left.title = now ? doubtAbout(now) : 'The key is no longer busy. Select it to look it up.';
+    const isKnown = !left.title;
+    text.className = isKnown ? '' : 'unknown';
+    set(text.firstChild, isKnown ? count(Math.max(0, now.tokens)) : now || outage ? 'unknown' : 'quiet');
+    set(text.lastChild, isKnown ? ' of ' + count(now.limit) : '');
+    bar.firstChild.style.width = (isKnown ? Math.min(100, 100 * Math.max(0, now.tokens) / now.limit) || 0 : 0) + '%';
+  });
+  $('no-keys').hidden = rows.length > 0;
+  put('no-keys', outage || !traffic ? 'Unknown.' : filter ? `No busy key contains “${shown(filter)}”. `
+    + '“Look up” finds quiet keys too.' : 'No key has had a request in the last second.');
+  $('sort-keys').hidden = Boolean(filter) || rows.length < 2;
+  $('more-keys').hidden = Boolean(filter) || rows.length < fewRows;
+  put('more-keys', view.keyRows === fewRows ? 'Show more' : 'Show fewer');
+}
+
+// The tokens of the key that was looked up; undefined if they are not known.
+const followedTokens = () => followed.state && !doubtAbout(followed.state) ? Math.max(0, followed.state.tokens) : undefined;
+
+function showFollowed() {
+  $('followed').hidden = !followed;
+  if (!followed) return;
+  const {state, reason, points} = followed, tokens = followedTokens();
+  put('followed-name', shown(followed.key) || '(empty)');
+  put('followed-rule', 'in ' + followed.rule);
+  if (tokens === undefined) {
+    put('followed-tokens', state || reason ? 'Tokens unknown' : 'Looking …', 'unknown');
+    put('follow-note', state ? doubtAbout(state) : reason ? sentence(reason) + '.' : '\u00a0');
+  } else {
+    put('followed-tokens', `${exact(tokens)} of ${exact(state.limit)} tokens left`, '');
+    put('follow-note', `${count(state.admittedPerSecond)} tokens spent and ${count(state.refusedPerSecond)} requests `
+      + `refused a second. Node ${state.owner} owns the key (range ${state.range}).`
+      + (state.holders > 0 ? ` Nodes and clients with an allowance: ${state.holders}.` : ''));
+  }
+  $('followed-chart').hidden = Boolean(reason);
+  if (reason) return;
+  drawChart($('followed-chart'), {points, ms: 60000, least: Math.max(1, state?.limit ?? 0),
+    series: [{label: 'Tokens left', tone: 'allowed', value: point => point.tokens}]});
+}
+
+// Looks a key up and keeps following it. Without arguments, it stops that.
 function follow(rule, key) {
-  followed = rule === undefined ? undefined : {rule, key};
-  $('follow-rule').value = rule ?? '';
+  followed = rule === undefined ? undefined : {rule, key, points: []};
+  if (rules) showRuleChoices();
+  if (followed) $('follow-rule').value = rule;
   $('follow-key').value = key ?? '';
-  $('stop').hidden = !followed;
-  showNoKey(followed ? 'Waiting for the nodes …' : '');
-  past.tokens = [];
-  draw('line-tokens', past.tokens, 1);
-  if (reading) reading.abort();
+  show();
+  $('search-card').scrollIntoView({block: 'nearest'});
+  reading?.abort();
 }
+
+function show() {
+  if (outage) {
+    showHealth({state: 'unknown', title: 'No live data', summary: sentence(outage) + '. The cluster may be fine: '
+      + 'every other node has this page too. Trying again …'});
+  } else if (cluster) showHealth(cluster.condition);
+  if (!cluster) return;
+  $('all').hidden = false;
+  for (const part of [showFigures, showChart, showNodes, showRules, showKeys, showFollowed, showTimeline]) part();
+}
+
+// ---- Talking to the node
+
+let reading, silence, ruleChanges;
 
 const headers = () => token ? {Authorization: 'Bearer ' + token} : {};
 
 async function loadRules() {
   const response = await fetch('/v1/rules', {headers: headers(), cache: 'no-store'}).catch(() => undefined);
-  if (response && response.ok) rules = (await response.json()).rules;
+  if (!response?.ok) {
+    // The next event about the traffic tries again.
+    ruleChanges = undefined;
+    return;
+  }
+  rules = (await response.json()).rules;
+  showRuleChoices();
   showRules();
 }
 
@@ -239,61 +500,82 @@ async function endTrial(rule, trial) {
 // Calls `change` with the form's rule and its trial, and shows the result.
 async function changeTrial(change) {
   try {
+    const name = $('trial-rule').value;
     await loadRules();
-    const name = $('trial-rule').value.trim();
     const rule = rules.find(rule => rule.name === name && !rule.tries);
     if (!rule) throw new Error(`no rule '${name}' is in force`);
-    put('trial-result', await change(rule, rules.find(trial => trial.tries === name)));
-    $('trial-result').className = 'quiet';
+    put('trial-result', await change(rule, rules.find(trial => trial.tries === name)), 'note');
     await loadRules();
   } catch (error) {
-    put('trial-result', 'That did not work: ' + shown(error.message));
-    $('trial-result').className = 'wrong';
+    put('trial-result', 'That did not work: ' + shown(error.message), 'wrong');
   }
 }
 
+function takeTraffic(value) {
+  traffic = value;
+  placeKeys();
+  if (followed) followed.points = [...followed.points.slice(-60), {at: Date.now(), tokens: followedTokens()}];
+  // The newest change is not the last one if a node's clock is wrong.
+  const changes = traffic.timeline.filter(entry => entry.kind === 'rules').map(entry => entry.text).join();
+  if (changes === ruleChanges) return;
+  ruleChanges = changes;
+  loadRules();
+}
+
 function take(event) {
-  const data = /^data: (.*)$/m.exec(event);
-  if (!data) return;
-  const value = JSON.parse(data[1]);
-  if (event.startsWith('event: cluster')) { cluster = value; showCluster(); }
-  if (event.startsWith('event: traffic')) { traffic = value; showTraffic(); }
-  if (event.startsWith('event: key')) showKey(value);
-  if (event.startsWith('event: unknown')) showNoKey(`Nothing to show: ${shown(value.reason)}.`);
-  $('all').hidden = false;
+  const [, name, data] = /^event: (\w+)\ndata: (.*)$/m.exec(event) ?? [];
+  if (!name) return;
+  const value = JSON.parse(data);
+  if (name === 'cluster') {
+    // Behind a load balancer, a node of version 0.1 may answer. A node that is stopping does not judge either.
+    const condition = {state: 'unknown', title: 'Health unknown', summary: `Node ${value.node} says: ${value.health}.`};
+    cluster = {condition, ...value, members: value.members.map(member => ({state: 'voter', ...member}))};
+    outage = undefined;
+  }
+  if (name === 'traffic') takeTraffic(value);
+  if (name === 'history') takeSamples(value.samples);
+  if (name === 'key' && followed) Object.assign(followed, {state: value, reason: undefined});
+  if (name === 'unknown' && followed) Object.assign(followed, {state: undefined, reason: value.reason});
 }
 
 function expectNews() {
   clearTimeout(silence);
-  silence = setTimeout(() => reading.abort(new Error(`the node has been silent for ${silentSeconds} seconds`)),
+  silence = setTimeout(() => reading.abort(new Error(`this node has been silent for ${silentSeconds} seconds`)),
     1000 * silentSeconds);
 }
 
 async function read() {
   reading = new AbortController();
   expectNews();
-  const query = followed ? '?' + new URLSearchParams(followed) : '';
-  const response = await fetch('/v1/events' + query,
-    {headers: headers(), signal: reading.signal, cache: 'no-store'});
+  const query = followed && !followed.isRefused ? '?' + new URLSearchParams({rule: followed.rule, key: followed.key}) : '';
+  const response = await fetch('/v1/events' + query, {headers: headers(), signal: reading.signal, cache: 'no-store'});
   if (response.status === 401 || response.status === 403) return askForToken(await response.json());
-  if (!response.ok) throw new Error((await response.json()).detail);
-  loadRules();
+  if (!response.ok) {
+    const {detail = 'the answer has the status ' + response.status} = await response.json().catch(() => ({}));
+    if (!query || ![400, 414, 431].includes(response.status)) throw new Error(detail);
+    // Only the key is wrong.
+    Object.assign(followed, {reason: detail, isRefused: true});
+    return;
+  }
+  ruleChanges = undefined;
   const stream = response.body.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';
   for (;;) {
     const {value, done} = await stream.read();
-    if (done) throw new Error('the node has stopped');
+    if (done) throw new Error('this node has stopped');
     expectNews();
     const events = (rest + value).split('\n\n');
     rest = events.pop();
     events.forEach(take);
+    show();
   }
 }
 
 function askForToken(problem) {
   clearTimeout(silence);
-  put('refusal', token ? problem.detail : '');
-  put('health', 'waiting for a token');
+  cluster = outage = undefined;
+  put('refusal', token ? sentence(problem.detail) : '');
+  showHealth({state: 'unknown', title: 'Token needed', summary: 'The state of the cluster is shown after that.'});
   $('all').hidden = true;
   $('login').hidden = false;
   $('token').focus();
@@ -307,16 +589,55 @@ function askForToken(problem) {
   }, {once: true}));
 }
 
-$('follow').addEventListener('submit', event => {
-  event.preventDefault();
-  follow($('follow-rule').value, $('follow-key').value);
+// ---- Controls
+
+// Handles an event of an element, and shows the result.
+function on(id, type, handle) {
+  $(id).addEventListener(type, event => {
+    if (type === 'submit') event.preventDefault();
+    handle(event);
+    show();
+  });
+}
+
+function sortKeys() {
+  view.keys = [];
+  if (traffic) placeKeys();
+}
+
+on('follow', 'submit', () => follow($('follow-rule').value, $('follow-key').value));
+on('follow-rule', 'change', () => view.hasChosenRule = true);
+on('follow-key', 'input', () => {
+  const busy = traffic?.keys.find(key => key.key === $('follow-key').value && !unlisted.has(key.rule));
+  const option = [...$('follow-rule').options].find(option => option.value === busy?.rule);
+  if (option && !view.hasChosenRule) option.selected = true;
 });
-$('stop').addEventListener('click', () => follow());
-$('trial').addEventListener('submit', event => {
-  event.preventDefault();
-  changeTrial(beginTrial);
+on('stop', 'click', () => follow());
+on('trial', 'submit', () => changeTrial(beginTrial));
+on('end-trial', 'click', () => changeTrial(endTrial));
+on('rule-filter', 'input', showRules);
+on('sort-rules', 'click', rankRules);
+on('more-rules', 'click', () => view.ruleRows = view.ruleRows === fewRows ? mostRules : fewRows);
+on('sort-keys', 'click', sortKeys);
+on('more-keys', 'click', () => {
+  view.keyRows = view.keyRows === fewRows ? mostKeys : fewRows;
+  sortKeys();
 });
-$('end-trial').addEventListener('click', () => changeTrial(endTrial));
+on('spans', 'click', ({target}) => {
+  view.minutes = Number(target.value) || view.minutes;
+  for (const button of $('spans').children) button.ariaPressed = String(Number(button.value) === view.minutes);
+});
+for (const box of document.querySelectorAll('.chart')) {
+  const point = x => {
+    box.pointer = x;
+    if (box.chart) drawChart(box, box.chart);
+  };
+  for (const type of ['pointermove', 'pointerdown']) {
+    box.addEventListener(type, event => point(event.clientX - box.getBoundingClientRect().left));
+  }
+  box.addEventListener('pointerleave', () => point(undefined));
+  new ResizeObserver(() => point(undefined)).observe(box);
+}
 
 (async () => {
   if (!token && document.body.dataset.needsToken === 'true') await askForToken();
@@ -325,8 +646,10 @@ $('end-trial').addEventListener('click', () => changeTrial(endTrial));
       const cause = reading.signal.reason ?? error;
       // The reader has chosen another key.
       if (cause.name === 'AbortError' && reading.signal.aborted) continue;
-      put('health', `no live data: ${cause.message}. Trying again; every other node shows the same page.`);
-      $('health').className = 'wrong';
+      reading.abort();
+      // A browser reports every failure of the network as a TypeError.
+      outage = cause.name === 'TypeError' ? 'this node does not answer' : cause.message;
+      show();
       await new Promise(done => setTimeout(done, 1000));
     }
   }
