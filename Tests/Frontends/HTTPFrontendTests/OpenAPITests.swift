@@ -1,9 +1,13 @@
 import AccessTokens
 import Foundation
+import FrontendBudget
 import HTTPTypes
+import LimiterCore
+import RuleFiles
 import TestSupport
 import Testing
 
+@testable import EnvoyRateLimit
 @testable import HTTPFrontend
 
 /// `/openapi.json` describes what the server does.
@@ -50,6 +54,30 @@ import Testing
         let defined = ["schemas", "responses"].flatMap { kind in components[kind]!.keys.map { "\(kind)/\($0)" } }
         let used = Set(OpenAPI.text.matches(of: #/"#\/components\/([^"]+)"/#).map { String($0.1) })
         #expect(defined.sorted() == used.sorted())
+    }
+
+    @Test("Its limits are those of the code")
+    func limits() throws {
+        let schemas = try #require((try description()["components"] as? Object)?["schemas"] as? Object)
+        let expected: [(path: String, value: Int)] = [
+            ("Key/maxLength", Rule.maximumKeyBytes),
+            ("AcquireSeveral/properties/permits/maxItems", AcquireBody.maximumPermits),
+            ("Reserve/properties/ttlMs/maximum", Int(OpenReservations.maximumTTL)),
+            ("Reserve/properties/ttlMs/default", Int(OpenReservations.defaultTTL)),
+            ("Descriptors/properties/descriptors/maxItems", DescriptorCheck.maximumDescriptors),
+            ("RateLimits/properties/requests/maxItems", GubernatorRoutes.maximumRequests),
+            ("Rule/properties/burst/maximum", Int(RuleFile.maximumTokens)),
+            ("Rule/properties/concurrency/maximum", Int(Concurrency.maximumSlots)),
+            ("Rule/properties/weights/maxProperties", Concurrency.maximumWeights),
+            ("Rule/properties/weights/additionalProperties/maximum", Int(Concurrency.maximumWeight)),
+            ("Rule/properties/overrides/maxProperties", Rule.maximumOverrides),
+            ("RuleFile/properties/rules/maxItems", RuleDirectory.maximumRules),
+        ]
+        for (path, value) in expected {
+            let found = path.split(separator: "/").reduce(schemas as Any?) { ($0 as? Object)?[String($1)] }
+            #expect(found as? Int == value, "\(path)")
+        }
+        #expect((schemas["RuleName"] as? Object)?["pattern"] as? String == "^[a-z0-9._-]{1,\(Rule.maximumNameLength)}$")
     }
 
     @Test("Anybody can read it, without a token")
