@@ -12,7 +12,7 @@ enum LimitedResponse {
     private static let types = "https://iana.org/assignments/http-problem-types#"
 
     static func addFields(of decision: MillraceClient.Decision, to headers: inout HTTPFields) {
-        let wait = decision.isAllowed ? decision.resetAfter : decision.retryAfter ?? .seconds(1)
+        let wait = decision.isAllowed ? timeUntilMore(after: decision) : decision.retryAfter ?? .seconds(1)
         // Both fields are lists. Another middleware, nearer to the route, may have put its own rule into them.
         func add(_ item: String, to name: HTTPField.Name) {
             headers[name] = headers[name].map { "\($0), \(item)" } ?? item
@@ -21,13 +21,21 @@ enum LimitedResponse {
         add("\"\(decision.rule)\";r=\(decision.remaining);t=\(seconds(wait))", to: limit)
     }
 
+    /// A time after which the bucket has one token more. The missing tokens come back evenly and the first is already on
+    /// its way, so this is never too short, and at most the time of one token.
+    private static func timeUntilMore(after decision: MillraceClient.Decision) -> Duration {
+        let (missing, isOverflow) = decision.limit.subtractingReportingOverflow(decision.remaining)
+        return decision.resetAfter / (isOverflow ? 1 : max(1, missing))
+    }
+
     static func tooManyRequests(_ decision: MillraceClient.Decision) -> Response {
         // At least a second: 0 seconds would invite callers to retry at once.
         let after = max(1, seconds(decision.retryAfter ?? .seconds(1)))
+        let reason = decision.hasNoRoom ? "has no room for new keys" : "is reached"
         var response = problem(
             .tooManyRequests, type: "quota-exceeded", title: "Too many requests",
-            detail: "the limit of '\(decision.rule)' is reached: try again in \(after) s",
-            members: ",\"violated-policies\":[\"\(decision.rule)\"]")
+            detail: "the limit of '\(decision.rule)' \(reason): try again in \(after) s",
+            members: ",\"violated-policies\":[\"\(decision.rule)\"]" + (decision.hasNoRoom ? ",\"noRoom\":true" : ""))
         addFields(of: decision, to: &response.headers)
         response.headers[.retryAfter] = "\(after)"
         return response

@@ -27,7 +27,7 @@ struct RateLimitMiddlewareTests {
             _ rule: String, key: String, cost: Int, priority: MillraceClient.Priority
         ) async throws -> MillraceClient.Decision {
             switch key {
-            case "rich": .allowed(by: rule, limit: 10, remaining: 10 - cost, resetAfter: .milliseconds(1_500))
+            case "rich": .allowed(by: rule, limit: 10, remaining: 10 - cost, resetAfter: .milliseconds(1_500 * cost))
             case "poor": .limited(by: rule, limit: 10, retryAfter: .milliseconds(2_100))
             default: .unavailable(rule, limit: 10)
             }
