@@ -29,6 +29,8 @@ extension SystemTests {
                         "--exclude-path", "/v1/leader",
                         // Protobuf's JSON allows more than a schema can say, such as numbers in quotes and null.
                         "--exclude-path", "/json",
+                        // They take any method and any further path, which a description cannot say.
+                        "--exclude-path", "/v1/check/{rule}", "--exclude-path", "/v1/auth-request/{rule}",
                         // Its answer never ends.
                         "--exclude-path", "/v1/events", "--exclude-path", "/v1/record",
                     ], within: 480)

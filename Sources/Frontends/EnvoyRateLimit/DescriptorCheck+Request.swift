@@ -47,19 +47,21 @@ extension DescriptorCheck {
 
     /// The check against a limit of the domain.
     static func domain(_ match: DescriptorTree.Match, hits: Int64, in directory: RuleDirectory) -> Self {
-        var check = DescriptorCheck(target: .free, hits: hits, name: match.limit.name, isQuota: match.limit.isQuota)
+        var check = DescriptorCheck(target: .free, hits: hits, name: match.limit.name)
         switch match.limit.amount {
         case .unlimited: check.target = .unlimited
         case .nothing(let unit):
             check.target = .banned
             check.limit = CurrentLimit(requests: 0, unit: unit)
         case .rule(let name):
-            let key = shortened(match.key, in: directory)
+            let key = directory.shortened(match.key.bytes)
             // Somebody may have deleted the rule by its name.
             guard let bucket = directory.bucket(rule: name.utf8.span.bytes, key: key.span.bytes) else { break }
             check.target = .bucket(bucket.withoutWaiting, key: key)
             check.limit = CurrentLimit(directory.rules[Int(bucket.ruleIndex)].rule.limit)
         }
+        // A quota that cannot be used up would keep the request's other quotas from ever refusing it.
+        check.isQuota = match.limit.isQuota && check.limit != nil
         return check
     }
 
@@ -78,7 +80,7 @@ extension DescriptorCheck {
             key.append(entry.key)
             key.append(entry.value)
         }
-        let (bytes, tokens) = (shortened(key, in: directory), Int64(limit.requests))
+        let (bytes, tokens) = (directory.shortened(key.bytes), Int64(limit.requests))
         do {
             let bucket = directory.bucket(
                 limit: try Limit(tokens: tokens, per: unit.nanoseconds, burst: tokens), key: bytes.span.bytes)
@@ -86,17 +88,6 @@ extension DescriptorCheck {
         } catch {
             throw CallFailure(.invalidArgument, "a limit in the request: \(error)")
         }
-    }
-
-    /// The bytes of a key. The tail of an overlong key is replaced by a hash with the cluster's secret.
-    ///
-    /// The values come from untrusted requests, and by default Envoy lets a request pass if the call fails. So an error
-    /// would let a long path or header field bypass all limits.
-    private static func shortened(_ key: BucketKey, in directory: RuleDirectory) -> [UInt8] {
-        let bytes = key.bytes
-        guard bytes.count > Rule.maximumKeyBytes else { return bytes }
-        let hash = Array(String(directory.hash.hash(rule: 0, key: bytes.span.bytes), radix: 16).utf8)
-        return Array(bytes.prefix(Rule.maximumKeyBytes - hash.count)) + hash
     }
 }
 

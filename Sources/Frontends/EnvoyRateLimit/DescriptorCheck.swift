@@ -28,6 +28,10 @@ package struct DescriptorCheck {
     /// What was decided about its bucket.
     var decision: Decision?
 
+    /// Replaces the limit's name if the key finds no room. A status has no other place for a reason, and Envoy shows the
+    /// name in `X-RateLimit-Limit`.
+    static let noRoomName = "noRoom"
+
     /// Whether it is over its limit. Before its bucket has decided: whether it can never pass.
     var isOver: Bool {
         guard hits >= 0 else { return false }
@@ -47,7 +51,7 @@ package struct DescriptorCheck {
         var status = RateLimitResponse.DescriptorStatus()
         status.code = isOver ? .overLimit : .ok
         if case .unlimited = target { status.limitRemaining = .max }
-        if let limit { status.currentLimit = limit.message(name: name) }
+        if let limit { status.currentLimit = limit.message(name: decision?.hasNoRoom == true ? Self.noRoomName : name) }
         guard let decision else { return status }
         // The tokens of a request that was refused because of another limit have been put back.
         let returned = decision.isAllowed && !decision.isShadowed && !isCharged ? asked : 0

@@ -16,11 +16,28 @@ public struct RateLimitJSON: Sendable {
         case invalid(String)
         /// Nobody can decide now.
         case undecided(String)
+        /// A proxy's visitor can cause it, so the answer is ``RateLimitJSON/refusal``.
+        case causedByVisitor
 
         fileprivate init(_ failure: CallFailure) {
-            self = failure.code == .invalidArgument ? .invalid(failure.message) : .undecided(failure.message)
+            self =
+                if failure.isCausedByVisitor {
+                    .causedByVisitor
+                } else if failure.code == .invalidArgument {
+                    .invalid(failure.message)
+                } else {
+                    .undecided(failure.message)
+                }
         }
     }
+
+    /// Whether a request may pass, and the body of its answer.
+    public typealias Verdict = (isAdmitted: Bool, json: [UInt8])
+
+    /// The maximum length of a body, in bytes. It is the same as for a message over gRPC.
+    public static let maximumBytes = 1 << 20
+    /// The answer OVER_LIMIT, without the statuses of descriptors.
+    public static var refusal: Verdict { verdict(CallFailure.refusal) }
 
     private var check: RateLimitCheck
     /// The requests that only the runtime can decide. Each has its number for ``answer(_:_:_:)``.
@@ -29,7 +46,7 @@ public struct RateLimitJSON: Sendable {
     /// Decides what it can at once.
     public init(_ body: [UInt8], on path: DecisionPath) throws(Failure) {
         let request: RateLimitRequest
-        do { request = try RateLimitRequest(jsonUTF8Bytes: body) } catch { throw .malformed("\(error)") }
+        do { request = try RateLimitRequest(anyTextInJSON: body) } catch { throw .malformed("\(error)") }
         do throws(CallFailure) {
             guard let directory = path.directory else { throw CallFailure(.starting) }
             check = try RateLimitCheck(request, in: directory)
@@ -50,11 +67,14 @@ public struct RateLimitJSON: Sendable {
     }
 
     /// Call it once all requests are answered.
-    public mutating func finish(on path: DecisionPath) throws(Failure) -> (isAdmitted: Bool, json: [UInt8]) {
-        do throws(CallFailure) {
-            let response = try check.finish(on: path, now: path.clock())
-            // Encoding only fails for messages of type `Any`, and ours have none.
-            return (response.overallCode == .ok, (try? response.jsonUTF8Bytes()) ?? [])
-        } catch { throw Failure(error) }
+    public mutating func finish(on path: DecisionPath) throws(Failure) -> Verdict {
+        do { return RateLimitJSON.verdict(try check.finish(on: path, now: path.clock())) } catch {
+            throw Failure(error)
+        }
+    }
+
+    private static func verdict(_ response: RateLimitResponse) -> Verdict {
+        // Encoding only fails for messages of type `Any`, and ours have none.
+        (response.overallCode == .ok, (try? response.jsonUTF8Bytes()) ?? [])
     }
 }

@@ -21,6 +21,34 @@ extension RateLimitRequest {
         }
         try self.init(message: bytes)
     }
+
+    /// The same for JSON. Bytes that are not UTF-8, and escapes for half of a surrogate pair, count as U+FFFD.
+    init(anyTextInJSON body: [UInt8]) throws {
+        if let request = try? RateLimitRequest(jsonUTF8Bytes: body) {
+            self = request
+            return
+        }
+        var bytes = Array(String(decoding: body, as: UTF8.self).utf8)
+        var at = 0
+        while let escape = bytes[at...].firstIndex(of: UInt8(ascii: "\\")) {
+            at = Swift.min(escape + 2, bytes.count)
+            guard let unit = bytes.escapedUnit(at: escape), UTF16.isSurrogate(unit) else { continue }
+            if UTF16.isLeadSurrogate(unit), bytes.escapedUnit(at: escape + 6).map(UTF16.isTrailSurrogate) == true {
+                at = escape + 12
+            } else {
+                bytes.replaceSubrange(escape + 2..<escape + 6, with: "fffd".utf8)
+            }
+        }
+        try self.init(jsonUTF8Bytes: bytes)
+    }
+}
+
+extension [UInt8] {
+    /// The value of the escape `\uXXXX` that begins here; nil if there is none.
+    fileprivate func escapedUnit(at start: Int) -> UInt16? {
+        guard start + 6 <= count, self[start...].starts(with: #"\u"#.utf8) else { return nil }
+        return UInt16(String(decoding: self[start + 2..<start + 6], as: UTF8.self), radix: 16)
+    }
 }
 
 extension ArraySlice<UInt8> {

@@ -6,9 +6,12 @@ struct HealthService: Sendable {
     /// Whether the node is ready.
     let isReady: @Sendable () -> Bool
 
-    /// The status of a service, or of the whole server if the name is empty. Nil if there is no such service.
+    /// The empty name stands for the whole server. `ratelimit` is the name that envoyproxy/ratelimit has.
+    private static let names: [String] = ["", "ratelimit"] + Method.services
+
+    /// The status of a service. Nil if there is no such service.
     func status(of service: String) -> HealthCheckResponse.ServingStatus? {
-        guard service.isEmpty || !service.hasTooManyMarks && Method.services.contains(service) else { return nil }
+        guard !service.hasTooManyMarks, HealthService.names.contains(service) else { return nil }
         return isReady() ? .serving : .notServing
     }
 }

@@ -223,6 +223,17 @@ import Testing
         }
     }
 
+    @Test func anUnlimitedQuotaDoesNotLiftTheOthers() async throws {
+        try await TestServer.run { (server, client) async throws in
+            let unlimited = "\n  - {key: free_quota, quota_mode: true, rate_limit: {unlimited: true}}"
+            try TestServer.apply(TestServer.domain + unlimited, to: server.path)
+            let request = RateLimitRequest(["quota=1", "free_quota=1"])
+            #expect(try await client.ask(1, request).overallCode == .ok)
+            let second = try await client.ask(3, request)
+            #expect(second.overallCode == .overLimit && second.statuses[1].limitRemaining == .max)
+        }
+    }
+
     @Test func aReplacedLimitDoesNotCount() async throws {
         try await TestServer.run { (_, client) async throws in
             let response = try await client.ask(1, RateLimitRequest(["path=/a", "special=1"]))

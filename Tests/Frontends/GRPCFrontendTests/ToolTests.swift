@@ -31,6 +31,8 @@ import Testing
             isReady.withLock { $0 = true }
             #expect(try status(try await client.answer(5) { $0.messages.count == 2 }.messages.last) == .serving)
             #expect(try status(try await client.call(7, try question(""), to: check).messages.first) == .serving)
+            let named = try await client.call(9, try question("ratelimit"), to: check)
+            #expect(try status(named.messages.first) == .serving)
         }
     }
 

@@ -77,6 +77,31 @@ import Testing
         #expect(try await verdicts(RateLimitRequest(["user=1"]).bytes) { $0.handler.fail(.overloaded) } == refused)
     }
 
+    @Test func aKeyWithoutRoomIsRefusedWithItsReason() async throws {
+        try await TestServer.run { (server, client) async throws in
+            server.handler.runOutOfRoom()
+            for (stream, descriptors) in [(1, ["user=1"]), (3, ["user=1", "path=/a"])] {
+                let response = try await client.ask(stream, RateLimitRequest(descriptors))
+                #expect(response.overallCode == .overLimit && response.statuses[0].currentLimit.name == "noRoom")
+                #expect(response.statuses[0].durationUntilReset.seconds == 10)
+            }
+        }
+    }
+
+    @Test func ownersGetTheKeyThatWasHashed() async throws {
+        try await TestServer.run { (server, client) async throws in
+            var request = RateLimitRequest(["user=" + String(repeating: "x", count: 5_000), "user=1"])
+            request.descriptors += request.descriptors
+            for i in 2...3 {
+                (request.descriptors[i].limit.requestsPerUnit, request.descriptors[i].limit.unit) = (3, .second)
+            }
+            #expect(try await client.ask(1, request).overallCode == .ok)
+            let limit = try Limit(tokens: 3, per: 1_000_000_000, burst: 3)
+            #expect(server.handler.submitted.count == 4)
+            #expect(server.handler.keysMatchBuckets(in: try #require(server.path.directory), adHocLimit: limit))
+        }
+    }
+
     @Test func aRefusalCountsWhileAnotherLimitCannotBeDecided() async throws {
         let message = try RateLimitRequest(["user=1", "blocked=1"]).bytes
         #expect(try await verdicts(message) { $0.handler.fail(.isolated) } == refused)

@@ -38,9 +38,25 @@ import Testing
             bench.clock.advance(500_000_000)
             let sixth = try await bench.acquire(Self.call)
             #expect(sixth.status == 200)
-            #expect(sixth.headers["ratelimit"] == #""api";r=0;t=2"#)
+            #expect(sixth.headers["ratelimit"] == #""api";r=0;t=1"#)
             #expect(sixth.headers["retry-after"] == nil)
             #expect(sixth.headers["date"]?.hasSuffix(" GMT") == true)
+        }
+    }
+
+    @Test func theRateLimitFieldSaysWhenThereIsOneTokenMore() async throws {
+        try await Bench.run { bench in
+            let limit = try Limit(tokens: 10, per: 3_600_000_000_000, burst: 10)
+            let waiting = try Rule(name: "hour", limit: limit, onLimit: .delay(Rule.maximumDelay))
+            _ = try await bench.control.apply([waiting], by: "test")
+            for (seconds, cost, expected): (Int64, Int, String) in [
+                (0, 0, "r=10;t=0"), (0, 1, "r=9;t=360"), (100, 9, "r=0;t=260"), (300, 0, "r=1;t=320"),
+                (0, 2, "r=0;t=360"),
+            ] {
+                bench.clock.advance(seconds * 1_000_000_000)
+                let answer = try await bench.acquire(#"{"rule":"hour","key":"k","cost":\#(cost)}"#)
+                #expect(answer.headers["ratelimit"] == #""hour";"# + expected)
+            }
         }
     }
 

@@ -1,4 +1,5 @@
 import FrontendBudget
+import FrontendTestSupport
 import LimiterCore
 import NIOCore
 import NIOPosix
@@ -33,14 +34,18 @@ import Testing
     @Test func aLongHeadStillCountsWhenTheDecoderHasStopped() async throws {
         let budget = FrontendBudget()
         try await Bench.run(.init(port: 0, budget: budget)) { bench in
-            try await Client.connect(port: bench.port) { client in
-                let head = "GET /healthz HTTP/1.1\r\nHost: localhost\r\nX:" + String(repeating: " ", count: 60_000)
-                try await client.send(Array((head + "a\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\nx\n\n").utf8))
-                #expect(try await client.answer().status == 200)
-                // By the end of another request, the first one no longer counts for itself.
-                #expect(try await bench.call("GET", "/healthz").status == 200)
-                #expect(budget.heldBytes > 100_000)
-            }
+            // It never reads, so it does not close its side when the node does.
+            let client = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+                .channelOption(.autoRead, value: false).channelOption(.allowRemoteHalfClosure, value: true)
+                .connect(host: "127.0.0.1", port: bench.port).get()
+            let head = "GET /v1/check/api HTTP/1.1\r\nX:" + String(repeating: " ", count: 60_000)
+            try await client.writeAndFlush(
+                ByteBuffer(string: head + "a\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\nx\n\n"))
+            while bench.handler.submitted.isEmpty { try await Task.sleep(nanoseconds: 1_000_000) }
+            // By the end of another request, the first one no longer counts for itself.
+            #expect(try await bench.call("GET", "/healthz").status == 200)
+            #expect(budget.heldBytes > 100_000)
+            try await client.close()
         }
     }
 
@@ -93,7 +98,7 @@ import Testing
         try await Bench.run { bench in
             let type = "Content-Type: a" + String(repeating: "\u{301}", count: 31)
             let answer = try await bench.call("POST", "/v1/rules", headers: [type])
-            #expect(answer.status == 415 && answer.body.contains("'?'"))
+            #expect(answer.status == 415 && answer.body.contains("'a???"))
         }
     }
 
@@ -165,10 +170,11 @@ import Testing
 
     @Test func headersAtTheirLimitsAndPastThem() async throws {
         try await Bench.run { bench in
-            let most = "X: " + String(repeating: "x", count: 15 << 10)
+            let most = "X: " + String(repeating: "x", count: 63 << 10)
             let longest = try await bench.call("GET", "/healthz", headers: [most])
             #expect(longest.status == 200)
-            let tooLong = try await bench.call("GET", "/healthz", headers: [most + most])
+            let tooLong = try await bench.call(
+                "GET", "/healthz", headers: [most, "Y: " + String(repeating: "y", count: 1 << 10)])
             #expect(tooLong.status == 400)
         }
     }

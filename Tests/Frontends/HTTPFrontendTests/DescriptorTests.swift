@@ -1,6 +1,7 @@
 import FrontendTestSupport
 import EnvoyRateLimit
 import LimiterCore
+import Synchronization
 import TestSupport
 import Testing
 
@@ -44,8 +45,8 @@ import Testing
     @Test func wrongRequestsGetAReason() async throws {
         try await Self.run { (bench) async throws in
             for (body, status) in [
-                ("", 400), ("{", 400), (#"{"domain":1}"#, 400), (#"{"unknown":"1"}"#, 400), ("{}", 422),
-                (#"{"domain":"web"}"#, 422), (String(repeating: " ", count: 70_000), 413),
+                ("", 400), ("{", 400), (#"{"domain":1}"#, 400), (#"{"unknown":"1"}"#, 400), ("{}", 400),
+                (#"{"domain":"web"}"#, 400), (#"{"domain":"\"#, 400),
             ] {
                 let answer = try await bench.call("POST", "/json", body)
                 #expect(answer.status == status, "\(body.prefix(20)): \(answer)")
@@ -53,6 +54,31 @@ import Testing
             bench.handler.fail(.isolated)
             let answer = try await bench.call("POST", "/json", Self.body(("user", "cid")))
             #expect(answer.status == 503 && answer.headers["retry-after"] == "1")
+        }
+    }
+
+    /// Callers commonly let a request pass after an error.
+    @Test func whatAVisitorCanCauseIsLimitedOrRefused() async throws {
+        try await Self.run { (bench) async throws in
+            // `~` stands for a byte that is not UTF-8.
+            func status(_ body: String) async throws -> Int {
+                let bytes = body.utf8.map { $0 == UInt8(ascii: "~") ? 0xE9 : $0 }
+                return try await Client.connect(port: bench.port) { try await $0.call("POST", "/json", bytes).status }
+            }
+            let odd = ["~", #"\ud800"#, #"\udc00\ud83d\ude00\\ud800"#, String(repeating: "x", count: 70_000)]
+            for (i, value) in odd.enumerated() {
+                #expect(try await status(Self.body(("user", "é\(i)"), ("other", value), hits: 5)) == 200)
+                #expect(try await status(Self.body(("user", "é\(i)"))) == 429)
+            }
+            #expect(try await status(Self.body(("user", String(repeating: "x", count: 70_000)))) == 200)
+            #expect(bench.handler.keysMatchBuckets(in: try #require(bench.path.directory)))
+            let descriptors = Array(repeating: #"{"entries":[{"key":"a"}]}"#, count: 257).joined(separator: ",")
+            #expect(try await status(#"{"domain":"web","descriptors":[\#(descriptors)]}"#) == 429)
+            let long = Self.body(("user", String(repeating: "x", count: RateLimitJSON.maximumBytes)))
+            #expect(try await status(long) == 429)
+            bench.handler.fail(.overloaded)
+            let answer = try await bench.call("POST", "/json", Self.body(("user", "cid")))
+            #expect(answer.status == 429 && answer.body == #"{"overallCode":"OVER_LIMIT"}"#)
         }
     }
 
@@ -77,7 +103,10 @@ import Testing
 
     @Test func theHealthCheckFollowsTheNode() async throws {
         try await Bench.run { (bench) async throws in
-            #expect(try await bench.call("GET", "/healthcheck").status == 200)
+            let healthy = try await bench.call("GET", "/healthcheck")
+            #expect(healthy.status == 200 && healthy.body == "OK")
+            bench.control.state.withLock { $0.readiness = .notReady("no leader") }
+            #expect(try await bench.call("GET", "/healthcheck").status == 503)
         }
     }
 }

@@ -150,14 +150,30 @@ import Testing
         #expect(parsed > 0 && refused > 0)
     }
 
+    @Test("A new key without room is over the limit, with that reason")
+    func noRoom() async throws {
+        try await Bench.run { bench in
+            bench.handler.runOutOfRoom()
+            let body = #"{"requests":[{"name":"\u00e9","uniqueKey":"a\n","hits":1,"limit":3,"duration":1000}]}"#
+            let answer = try await bench.call("POST", "/v1/GetRateLimits", body).body
+            #expect(answer.contains(#""OVER_LIMIT""#) && answer.contains(#""error":"","metadata":{"noRoom":"true"}"#))
+            let (directory, limit) = (
+                try #require(bench.path.directory), try Limit(tokens: 3, per: 1_000_000_000, burst: 3)
+            )
+            #expect(bench.handler.keysMatchBuckets(in: directory, adHocLimit: limit))
+        }
+    }
+
     @Test("The health checks")
     func health() async throws {
         try await Bench.run { bench in
-            let healthy = try await bench.call("GET", "/v1/HealthCheck").body
-            #expect(healthy == #"{"status":"healthy","message":"","peer_count":1}"#)
+            let healthy = try await bench.call("GET", "/v1/HealthCheck")
+            #expect(healthy.status == 200)
+            #expect(healthy.body.hasPrefix(#"{"status":"healthy","message":"","peer_count":1,"#))
+            #expect(healthy.body.hasSuffix(#""local_peers":[],"region_peers":[]}"#))
             bench.control.state.withLock { $0.readiness = .notReady("no leader") }
-            let ill = try await bench.call("GET", "/v1/HealthCheck").body
-            #expect(ill.contains(#""unhealthy","message":"no leader""#))
+            let ill = try await bench.call("GET", "/v1/HealthCheck")
+            #expect(ill.status == 503 && ill.body.contains(#""unhealthy","message":"no leader","code":14"#))
             let live = try await bench.call("GET", "/v1/LiveCheck").body
             #expect(live == "{}")
         }

@@ -36,6 +36,11 @@ import Testing
             // Requests that wait, and several permits.
             acquire(#"{"rule":"slow","key":"k","cost":4}"#) + acquire(#"{"rule":"slow","key":"k","cost":1}"#) + plain,
             acquire(#"{"permits":[{"rule":"api","key":"m"},{"rule":"api","key":"n"}]}"#) + plain,
+            // Proxies.
+            String(repeating: "HEAD /v1/auth-request/api HTTP/1.1\r\nX-Forwarded-For: ::1, 192.0.2.7\r\n\r\n", count: 5)
+                + "GET /v1/check/api/a?b HTTP/1.1\r\nX-Forwarded-For: 192.0.2.7\r\nAccept: application/problem+json\r\n\r\n",
+            "POST /v1/check/api HTTP/1.1\r\nContent-Length: 2\r\n\r\n{}HEAD /v1/check/apu HTTP/1.1\r\n\r\n" + plain,
+            "GET /v1/check/slow HTTP/1.1\r\nUpgrade: h2c\r\n\r\n" + plain,
             // Mixed routes.
             plain + healthz + plain + "HEAD /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n" + plain,
             healthz + healthz + plain + "GET /v1/acquire HTTP/1.1\r\n\r\n" + "POST /v1/acquire?a=b HTTP/1.1\r\n\r\n",

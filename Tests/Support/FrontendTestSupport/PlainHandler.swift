@@ -6,6 +6,7 @@ package final class PlainHandler: PendingRequestHandler {
     private struct State {
         var tats: [BucketID: Int64] = [:]
         var answer: Decision.Cause?
+        var hasRoom = true
         var isHolding = false
         var held: [@Sendable () -> Void] = []
         var submitted: [PendingRequest] = []
@@ -19,6 +20,9 @@ package final class PlainHandler: PendingRequestHandler {
 
     /// From now on, requests get no decision, for this reason. Nil ends this.
     package func fail(_ cause: Decision.Cause?) { state.withLock { $0.answer = cause } }
+
+    /// From now on, all keys count as new ones that find no room.
+    package func runOutOfRoom() { state.withLock { $0.hasRoom = false } }
 
     /// From now on, decisions are held until ``release()``.
     package func hold() { state.withLock { $0.isHolding = true } }
@@ -35,6 +39,17 @@ package final class PlainHandler: PendingRequestHandler {
 
     /// All requests so far.
     package var submitted: [PendingRequest] { state.withLock { $0.submitted } }
+
+    /// Whether each request so far has the very key that was hashed for its bucket. Owners find a key's record by it.
+    package func keysMatchBuckets(in directory: RuleDirectory, adHocLimit: Limit? = nil) -> Bool {
+        submitted.allSatisfy { request in
+            guard request.bucket.ruleIndex < 0 else {
+                return directory.current(request.bucket, key: request.key) != nil
+            }
+            let key = request.key
+            return adHocLimit.map { directory.bucket(limit: $0, key: key.span.bytes).id } == request.bucket.id
+        }
+    }
 
     /// Where the decisions of each batch so far go.
     package var sinks: [any DecisionSink] { state.withLock { $0.sinks } }
@@ -72,6 +87,11 @@ package final class PlainHandler: PendingRequestHandler {
     private func decide(_ request: PendingRequest, _ state: inout State) -> Decision {
         let bucket = request.bucket
         if let cause = state.answer { return .unavailable(cause, limit: bucket.burst) }
+        guard state.hasRoom else {
+            var refusal = Decision(outcome: .limited, limit: bucket.burst, retryAfter: 10_000_000_000)
+            refusal.hasNoRoom = true
+            return refusal
+        }
         let now = clock.now.ns
         let tat = max(state.tats[request.bucket.id] ?? now, now)
         let time = request.purpose == .giveBack ? max(now - tat, -request.time!) : request.time!

@@ -6,18 +6,24 @@ import NIOCore
 
 extension Acquirer {
     /// Answers `POST /json`: an Envoy rate limit request in the format of envoyproxy/ratelimit.
-    func shouldRateLimit(_ body: ByteBuffer) async throws(Problem) -> Response {
-        do throws(RateLimitJSON.Failure) {
-            var check = try RateLimitJSON(Array(body.readableBytesView), on: path)
+    ///
+    /// `body` reads the body of the request. Its argument is the maximum length.
+    func shouldRateLimit(_ body: (Int) async throws -> ByteBuffer) async throws -> Response {
+        let verdict: RateLimitJSON.Verdict
+        do {
+            let bytes = try await body(RateLimitJSON.maximumBytes)
+            var check = try RateLimitJSON(Array(bytes.readableBytesView), on: path)
             await decide(check.missing, of: &check)
             await decide(check.returnIfRefused(on: path), of: &check)
-            let (isAdmitted, json) = try check.finish(on: path)
-            var response = AdminRoutes.ok(ByteBuffer(bytes: json), type: "application/json")
-            if !isAdmitted { response.status = .tooManyRequests }
-            return response
-        } catch {
-            throw Acquirer.problem(error)
+            verdict = try check.finish(on: path)
+        } catch let failure as RateLimitJSON.Failure {
+            verdict = try Acquirer.verdict(after: failure)
+        } catch is NIOTooManyBytesError {
+            verdict = RateLimitJSON.refusal
         }
+        var response = AdminRoutes.ok(ByteBuffer(bytes: verdict.json), type: "application/json")
+        if !verdict.isAdmitted { response.status = .tooManyRequests }
+        return response
     }
 
     private func decide(_ requests: [PendingRequest], of check: inout RateLimitJSON) async {
@@ -33,18 +39,20 @@ extension Acquirer {
         }
     }
 
-    private static func problem(_ failure: RateLimitJSON.Failure) -> Problem {
+    /// Callers commonly let a request pass after an error, as Envoy does. So what a visitor can cause is a refusal.
+    private static func verdict(after failure: RateLimitJSON.Failure) throws(Problem) -> RateLimitJSON.Verdict {
         switch failure {
+        case .causedByVisitor: return RateLimitJSON.refusal
         case .malformed(let detail):
-            .malformed(
+            throw .malformed(
                 detail,
                 remedy: "send JSON such as {\"domain\":\"web\",\"descriptors\":[{\"entries\":[{\"key\":\"user\","
                     + "\"value\":\"42\"}]}]}")
         case .invalid(let detail):
-            Problem(
-                status: .unprocessableContent, name: "invalid-descriptors", title: "The request can never succeed",
+            throw Problem(
+                status: .badRequest, name: "invalid-descriptors", title: "The request can never succeed",
                 detail: detail, remedy: "the page docs/guides/ratelimit.md has an example")
-        case .undecided(let detail): .unavailable(detail, remedy: "try again, or ask another node")
+        case .undecided(let detail): throw .unavailable(detail, remedy: "try again, or ask another node")
         }
     }
 }

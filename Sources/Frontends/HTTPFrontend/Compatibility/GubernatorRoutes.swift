@@ -187,18 +187,27 @@ struct GubernatorRoutes: Sendable {
     /// Answers `GET /v1/HealthCheck`.
     func healthCheck() async -> Response {
         let peers = await control.members().members.count
+        let readiness = control.isReady
         var json = JSONText()
         json.object { json in
-            if case .notReady(let reason) = control.isReady {
+            if case .notReady(let reason) = readiness {
                 json.field("status", "unhealthy")
                 json.field("message", reason)
+                // gRPC's UNAVAILABLE, as in gubernator's errors.
+                json.field("code", raw: "14")
             } else {
                 json.field("status", "healthy")
                 json.field("message", "")
             }
             json.field("peer_count", peers)
+            // The call needs no token, so it tells no addresses.
+            json.field("advertise_address", "")
+            json.field("local_peers", raw: "[]")
+            json.field("region_peers", raw: "[]")
         }
-        return AdminRoutes.ok(json)
+        var response = AdminRoutes.ok(json)
+        if readiness != .ready { response.status = .serviceUnavailable }
+        return response
     }
 
     /// Answers `GET /v1/LiveCheck`.

@@ -35,7 +35,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     /// The request that is being read, if it may be answered here.
     private var request: PlainRequest?
     /// The request that the runtime decides.
-    private var asked: (question: Question, answer: DecisionAnswer, acceptsProblem: Bool)?
+    private var asked: (question: Question, answer: DecisionAnswer, form: ResponseText.Form)?
     /// The number of requests that Hummingbird has not answered yet.
     private var passed = 0
     /// Whether Hummingbird gets all further requests, because it may close the connection.
@@ -65,7 +65,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     /// The number of bytes that are decoded at a time.
     static let portionBytes = 1 << 10
     /// The maximum for ``undecodedBytes``. The decoder keeps white space, but does not count it against its limits.
-    static let maximumUndecodedBytes = 64 << 10
+    static let maximumUndecodedBytes = HTTPServer.maximumHeadBytes + 16 << 10
     /// The number of unanswered requests at Hummingbird at which no further portion is decoded.
     static let maximumPassed = 4
     /// The memory that a short decoded request needs, in bytes.
@@ -158,13 +158,13 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
         hasHeard = true
         var part = unwrapInboundIn(data)
         if case .head(var head) = part, head.headers.contains(where: { $0.value.hasTooManyMarks }) {
-            // No field that the node reads can have such a value, so any other invalid one gets the same answer.
-            head.headers = HTTPHeaders(head.headers.map { ($0.name, $0.value.hasTooManyMarks ? "?" : $0.value) })
+            // The rest of the value stays: a proxy may have appended its visitor's address to the visitor's own text.
+            head.headers = HTTPHeaders(head.headers.map { ($0.name, $0.value.withoutTooManyMarks) })
             part = .head(head)
         }
         longestHead = max(longestHead, undecodedBytes)
         undecodedBytes = 0
-        if strangerSeat != nil, case .head(let head) = part, router.knows(head.headers.first(name: "authorization")) {
+        if strangerSeat != nil, case .head(let head) = part, router.knows(head.headers) {
             strangerSeat.take()?.recognize()
         }
         take(.part(part), context)
@@ -205,8 +205,8 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
                 return
             }
             passed += 1
-            if !head.isKeepAlive { passesAll = true }
-            if passesAll || head.method == .CONNECT || head.headers.contains(name: "upgrade") { mayHaveStopped = true }
+            if head.isLast { passesAll = true }
+            if passesAll { mayHaveStopped = true }
         case .body(var part):
             if request != nil { return request!.add(&part) }
         case .end:
@@ -279,12 +279,17 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     // MARK: Answering
 
     private func decide(_ request: PlainRequest, _ context: ChannelHandlerContext) {
-        let acceptsProblem = request.accept.map { Problem.isAccepted(by: $0) } ?? false
-        switch try? router.acquirer.step(request.body) {
+        let step: Acquirer.Step? =
+            if let check = request.check {
+                try? router.checker.step(check, from: context.channel.remoteAddress)
+            } else {
+                try? router.acquirer.step(request.body)
+            }
+        switch step {
         case .decided(let decision, let answer):
-            write(answer.text(decision, acceptsProblem: acceptsProblem, date: date.now))
+            write(answer.text(decision, form: request.form, date: date.now))
         case .undecided(let question, let pending, let answer) where pending.maximumWait == 0:
-            asked = (question, answer, acceptsProblem)
+            asked = (question, answer, request.form)
             mailbox.submit(pending, for: self)
         case .undecided, .permits, nil:
             // Nothing has been spent, so it may be decided again.
@@ -296,12 +301,12 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     /// Answers the request that the runtime has decided.
     func decided(_ decision: Decision) {
         // The client may have disconnected meanwhile.
-        guard let context, let (question, answer, acceptsProblem) = asked.take() else { return }
+        guard let context, let (question, answer, form) = asked.take() else { return }
         let decision = question.answer(decision)
         if decision.outcome == .unavailable {
-            write(Acquirer.problem(decision.cause).text(date: date.now))
+            write(answer.problem(decision.cause).text(form: form, date: date.now))
         } else {
-            write(answer.text(decision, acceptsProblem: acceptsProblem, date: date.now))
+            write(answer.text(decision, form: form, date: date.now))
         }
         lastActive = .now()
         resume(context)
@@ -349,6 +354,16 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
         }
         context.write(data, promise: promise)
         readIfWanted(context)
+    }
+}
+
+extension String {
+    /// The same text, or one with question marks in place of its combining marks if it has too many.
+    fileprivate var withoutTooManyMarks: String {
+        guard hasTooManyMarks else { return self }
+        let marks: [Unicode.GeneralCategory] = [.nonspacingMark, .spacingMark]
+        return String(
+            UnicodeScalarView(unicodeScalars.map { marks.contains($0.properties.generalCategory) ? "?" : $0 }))
     }
 }
 

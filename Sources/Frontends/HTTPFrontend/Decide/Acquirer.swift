@@ -34,11 +34,17 @@ struct Acquirer: Sendable {
 
     /// Answers a request. Throws `Problem`, or `CancellationError` if the client has disconnected.
     func respond(to head: HTTPRequest, _ body: ByteBuffer, client channel: any Channel) async throws -> Response {
-        switch try step(body) {
+        try await finish(step(body), for: head, client: channel)
+    }
+
+    /// Does what is left after a step, and returns the answer.
+    func finish(_ step: Step, for head: HTTPRequest, client channel: any Channel) async throws -> Response {
+        switch step {
         case .decided(let decision, let answer):
             return answer.response(decision, to: head)
         case .undecided(let question, let request, let answer):
             let decision = question.answer(await pending.decide(request, by: handler).0)
+            if decision.outcome == .unavailable { throw answer.problem(decision.cause) }
             let waited = try await waitForTurn(decision, client: channel)
             return answer.response(decision, to: head, waited: waited)
         case .permits(let requests):
@@ -93,17 +99,23 @@ struct Acquirer: Sendable {
         if let waitMs = request.waitMs, bucket.mayWait {
             // `waitMs` replaces the delay that the rule allows.
             bucket.maximumWait = min(waitMs, Acquirer.maximumWait / 1_000_000) * 1_000_000
+            answer.bucket = bucket
         }
+        return step(taking: request.cost, key: request.key.bytes(in: bytes), drift: directory.drift, answer: answer)
+    }
+
+    /// Takes tokens of the answer's bucket from the table, or says what to ask its owner.
+    @inline(__always)
+    func step(taking cost: Int64, key: @autoclosure () -> [UInt8], drift: DriftBound, answer: DecisionAnswer) -> Step {
+        let bucket = answer.bucket
         // The request is admitted at this instant, so the clock must be read after the request has arrived.
         let now = path.clock()
-        if let decision = path.decide(bucket, cost: request.cost, drift: directory.drift, now: now) {
-            path.tell(decision, about: bucket, key: request.key.bytes(in: bytes), cost: request.cost, at: now)
+        if let decision = path.decide(bucket, cost: cost, drift: drift, now: now) {
+            path.tell(decision, about: bucket, key: key(), cost: cost, at: now)
             return .decided(decision, answer)
         }
-        let question = Question(of: request.cost, from: bucket)
-        let pending = question.request(
-            for: request.cost, from: bucket, key: request.key.bytes(in: bytes), maximumWait: bucket.maximumWait,
-            number: 0)
+        let question = Question(of: cost, from: bucket)
+        let pending = question.request(for: cost, from: bucket, key: key(), maximumWait: bucket.maximumWait, number: 0)
         return .undecided(question, pending, answer)
     }
 
@@ -159,10 +171,8 @@ struct Acquirer: Sendable {
         return directory.bucket(rule: rule.span.bytes, key: key.span.bytes)
     }
 
-    /// Waits if the request is admitted but its turn has not come. Returns how long, in nanoseconds. Throws if there is
-    /// no decision.
+    /// Waits if the request is admitted but its turn has not come. Returns how long, in nanoseconds.
     private func waitForTurn(_ decision: Decision, client channel: any Channel) async throws -> Int64 {
-        if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }
         guard decision.isAllowed, decision.dueIn > 0 else { return 0 }
         switch await turn.wait(decision.dueIn, client: channel) {
         case .come: return decision.dueIn

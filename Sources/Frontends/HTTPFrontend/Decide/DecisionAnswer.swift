@@ -12,12 +12,24 @@ struct DecisionAnswer {
     var bucket: RequestedBucket
     /// Whether to add the `X-RateLimit` fields.
     var hasLegacyHeaders: Bool
+    /// The status that refuses a proxy's visitor; nil if the caller is no proxy.
+    var visitorRefusal: HTTPResponse.Status?
 
     static let policyName = HTTPField.Name("RateLimit-Policy")!
     static let rateLimitName = HTTPField.Name("RateLimit")!
     static let legacyLimitName = HTTPField.Name("X-RateLimit-Limit")!
     static let legacyRemainingName = HTTPField.Name("X-RateLimit-Remaining")!
     static let legacyResetName = HTTPField.Name("X-RateLimit-Reset")!
+
+    private var refusal: HTTPResponse.Status { visitorRefusal ?? .tooManyRequests }
+
+    /// The response to a request that nobody could decide.
+    func problem(_ cause: Decision.Cause) -> Problem {
+        var problem = Acquirer.problem(cause)
+        // A flood of new keys fills the queue, and a proxy may take an error for a pass.
+        if cause == .overloaded, !bucket.isShadow, let visitorRefusal { problem.status = visitorRefusal }
+        return problem
+    }
 
     /// The response to a request. A refusal is a problem (RFC 9457) if the request accepts that.
     ///
@@ -33,16 +45,16 @@ struct DecisionAnswer {
         addFields(of: decision, isProblem: isProblem, to: &fields)
         let body = body(decision, isProblem: isProblem, waited: waited, rule: decidedBy, reservation: reservation)
         return Response(
-            status: decision.isAllowed ? .ok : .tooManyRequests, headers: fields,
+            status: decision.isAllowed ? .ok : refusal, headers: fields,
             body: ResponseBody(byteBuffer: body.buffer))
     }
 
     /// The same response as text, for a request that neither waited nor had several permits.
-    func text(_ decision: Decision, acceptsProblem: Bool, date: String) -> ByteBuffer {
-        let isProblem = !decision.isAllowed && acceptsProblem
-        var text = ResponseText(decision.isAllowed ? .ok : .tooManyRequests)
+    func text(_ decision: Decision, form: ResponseText.Form, date: String) -> ByteBuffer {
+        let isProblem = !decision.isAllowed && form.acceptsProblem
+        var text = ResponseText(decision.isAllowed ? .ok : refusal)
         addFields(of: decision, isProblem: isProblem, to: &text)
-        return text.end(body(decision, isProblem: isProblem), date: date)
+        return text.end(body(decision, isProblem: isProblem), form: form, date: date)
     }
 
     private func body(
@@ -71,7 +83,7 @@ struct DecisionAnswer {
     /// The members of the problem type `quota-exceeded` in draft-ietf-httpapi-ratelimit-headers.
     private func writeProblem(into body: inout TextBytes) {
         body.add(#""type":"#, quoted: Problem.registered + "quota-exceeded")
-        body.add(#","title":"The request is over the limit","status":429"#)
+        body.add(#","title":"The request is over the limit","status":"#, Int64(refusal.code))
         body.add(#","violated-policies":["#, quoted: rule)
         body.add("],")
     }
@@ -91,7 +103,7 @@ struct DecisionAnswer {
         fields.add(Self.rateLimitName) { value in
             value.add("", quoted: rule)
             value.add(";r=", decision.remaining)
-            value.add(";t=", decision.isAllowed ? resetSeconds : retrySeconds)
+            value.add(";t=", decision.isAllowed ? secondsUntilMore(after: decision) : retrySeconds)
         }
         if hasLegacyHeaders {
             fields.add(Self.legacyLimitName) { $0 += decision.limit }
@@ -99,6 +111,14 @@ struct DecisionAnswer {
             fields.add(Self.legacyResetName) { $0 += resetSeconds }
         }
         if !decision.isAllowed { fields.add(.retryAfter) { $0 += retrySeconds } }
+    }
+
+    /// The seconds until the bucket has one token more than an admitted request is told; 0 if it is full.
+    private func secondsUntilMore(after decision: Decision) -> Int64 {
+        guard let needed = bucket.time(of: (Amount(decision.remaining) + 1).value) else { return 0 }
+        // The answer to a request that waits for its turn is sent after that.
+        let time = Amount(decision.resetAfter) - (bucket.room - needed) - decision.dueIn
+        return DecisionAnswer.ceiling(time.value, 1_000_000_000)
     }
 
     /// `value / unit`, rounded up; 0 if `value` is negative.

@@ -58,8 +58,8 @@ public final class HTTPServer: Service {
         }
     }
 
-    /// The maximum length of all header fields of a request, in bytes.
-    static let maximumHeadBytes = 16 << 10
+    /// The maximum length of the path and all header fields of a request, in bytes. Envoy takes 60 KiB from a visitor.
+    static let maximumHeadBytes = 64 << 10
     /// The maximum number of header fields of a request.
     static let maximumHeaderFields = 100
 
@@ -99,6 +99,8 @@ public final class HTTPServer: Service {
         self.mailboxes = hasQuickPath ? Dictionary(uniqueKeysWithValues: mailboxes) : nil
         router = Router(
             acquirer: acquirer, reserver: Reserver(acquirer: acquirer), admin: AdminRoutes(control: control),
+            checker: Checker(
+                acquirer: acquirer, access: configuration.access, proxies: configuration.trustedProxies, logger: logger),
             gubernator: GubernatorRoutes(acquirer: acquirer, control: control),
             slots: SlotRoutes(handler: control), events: EventRoutes(control: control),
             recording: RecordRoute(control: control), access: configuration.access,
@@ -188,6 +190,8 @@ public final class HTTPServer: Service {
         // Once the connection has taken the response, its `InputPacer` counts it.
         if requests.channel.isWritable { memory.end() }
         response.headers.append(HTTPField(name: .date, value: date.now))
+        // Otherwise the client may send its next request before it sees that the connection is closed.
+        if head.headerFields[.connection] == "close" { response.headers[.connection] = "close" }
         try await requests.write(response)
     }
 

@@ -9,10 +9,18 @@ final class LastRequestMarker: ChannelInboundHandler {
     typealias InboundOut = HTTPServerRequestPart
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        guard case .head(var head) = unwrapInboundIn(data), !head.isKeepAlive || head.version == .http1_0 else {
+        guard case .head(var head) = unwrapInboundIn(data), head.isLast else {
             return context.fireChannelRead(data)
         }
         head.headers.replaceOrAdd(name: "Connection", value: "close")
         context.fireChannelRead(wrapInboundOut(.head(head)))
     }
+}
+
+extension HTTPRequestHead {
+    /// Whether the connection must close after this request.
+    ///
+    /// NIO's decoder ignores all that follows a request for another protocol. Proxies pass on their visitors' requests
+    /// for WebSockets, and their next question on that connection would never be answered.
+    var isLast: Bool { !isKeepAlive || version == .http1_0 || method == .CONNECT || headers.contains(name: "upgrade") }
 }

@@ -3,16 +3,19 @@ import HTTPTypes
 import NIOCore
 import NIOHTTP1
 
-/// A `POST /v1/acquire` that uses no special HTTP features: no chunks, no `Expect`, no foreign origin.
+/// A request for tokens that uses no special HTTP features, such as chunks or `Expect`: a `POST /v1/acquire` without an
+/// origin, or a proxy's check without a body.
 ///
 /// The event loop of the connection can answer it. Hummingbird handles all other requests.
 struct PlainRequest {
     let head: HTTPRequestHead
+    /// Nil for `POST /v1/acquire`.
+    let check: CheckRequest?
     /// The part of the body that has arrived.
     private(set) var body = ByteBuffer()
     private(set) var host: String?
     private(set) var authorization: String?
-    private(set) var accept: String?
+    private var accept: String?
     private var length: Int?
 
     /// The maximum length of its body, in bytes. Up to this, a request needs no share of the budget.
@@ -20,10 +23,18 @@ struct PlainRequest {
 
     /// Nil if the request is not plain.
     init?(_ head: HTTPRequestHead) {
-        guard case .POST = head.method, head.uri == PlainRequest.path, head.version == .http1_1 else { return nil }
+        guard head.version == .http1_1, head.method != .CONNECT else { return nil }
+        let isAcquire = head.method == .POST && head.uri == PlainRequest.path
+        check = isAcquire ? nil : CheckRequest(head)
+        guard isAcquire || check != nil else { return nil }
         self.head = head
         for (name, value) in head.headers where !read(name, value) { return nil }
-        guard let length, length <= PlainRequest.maximumBytes else { return nil }
+        guard isAcquire ? length ?? .max <= PlainRequest.maximumBytes : length ?? 0 == 0 else { return nil }
+    }
+
+    var form: ResponseText.Form {
+        ResponseText.Form(
+            acceptsProblem: accept.map { Problem.isAccepted(by: $0) } ?? false, hasBody: head.method != .HEAD)
     }
 
     private static let path = Route.acquire.rawValue
@@ -34,7 +45,8 @@ struct PlainRequest {
         switch name.utf8.count {
         case 4 where name.isField("host"): return PlainRequest.set(&host, value)
         case 6 where name.isField("accept"): return PlainRequest.set(&accept, value)
-        case 6: return !name.isField("origin") && !name.isField("expect")
+        case 6 where name.isField("origin"): return check != nil
+        case 6: return !name.isField("expect")
         case 7: return !name.isField("upgrade")
         case 10 where name.isField("connection"): return value.isField("keep-alive")
         case 13 where name.isField("authorization"): return PlainRequest.set(&authorization, value)

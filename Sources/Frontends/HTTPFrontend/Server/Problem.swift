@@ -31,13 +31,13 @@ struct Problem: Error, Equatable {
     }
 
     /// The same response as text.
-    func text(date: String) -> ByteBuffer {
+    func text(form: ResponseText.Form, date: String) -> ByteBuffer {
         var text = ResponseText(status)
         text.add(.contentType) { $0 += Problem.contentType }
         for field in headers { text.add(field.name) { $0 += field.value } }
         var content = TextBytes(capacity: 512)
         content += String(buffer: body)
-        return text.end(content, date: date)
+        return text.end(content, form: form, date: date)
     }
 
     /// The complete response as text, for connections that are refused and closed.

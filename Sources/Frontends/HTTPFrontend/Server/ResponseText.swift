@@ -17,6 +17,14 @@ extension HTTPFields: FieldWriter {
 
 /// Writes a response with the same bytes as NIO's encoder would, but without its objects.
 struct ResponseText: ~Copyable, FieldWriter {
+    /// What a request says about the form of its response.
+    struct Form {
+        /// Whether a refusal is a problem document.
+        var acceptsProblem: Bool
+        /// False for HEAD.
+        var hasBody: Bool
+    }
+
     private var text = TextBytes(capacity: 512)
 
     init(_ status: HTTPResponse.Status) {
@@ -35,12 +43,12 @@ struct ResponseText: ~Copyable, FieldWriter {
     }
 
     /// Adds the last fields, which all responses have, and the body. Returns the whole response.
-    consuming func end(_ body: consuming TextBytes, date: String) -> ByteBuffer {
+    consuming func end(_ body: consuming TextBytes, form: Form, date: String) -> ByteBuffer {
         let length = Int64(body.count)
         add(.contentLength) { $0 += length }
         add(.date) { $0 += date }
         text.add("\r\n")
-        text += body
+        if form.hasBody { text += body }
         return text.buffer
     }
 }

@@ -3,6 +3,8 @@ import HTTPTypes
 /// A path of the HTTP server. The OpenAPI description has the same paths and methods, which a test checks.
 enum Route: String, CaseIterable {
     case acquire = "/v1/acquire"
+    case check = "/v1/check/{rule}"
+    case authRequest = "/v1/auth-request/{rule}"
     case reserve = "/v1/reserve"
     case commit = "/v1/reserve/{id}/commit"
     case cancel = "/v1/reserve/{id}/cancel"
@@ -37,6 +39,8 @@ enum Route: String, CaseIterable {
     var methods: [HTTPRequest.Method] {
         switch self {
         case .acquire, .reserve, .commit, .cancel, .charge, .descriptors, .rateLimits, .slots: [.post]
+        // Proxies may use any other method, too: see ``CheckRequest``.
+        case .check, .authRequest: [.get]
         case .rules: [.get, .put, .post]
         case .rule: [.get, .put, .delete]
         case .member, .slot: [.put, .delete]

@@ -5,6 +5,7 @@ import FrontendBudget
 import HTTPTypes
 import HummingbirdCore
 import NIOCore
+import NIOHTTP1
 import Wire
 
 /// Checks the token of a request, and passes the request on to the function that answers it.
@@ -12,6 +13,7 @@ struct Router: Sendable {
     let acquirer: Acquirer
     let reserver: Reserver
     let admin: AdminRoutes
+    let checker: Checker
     let gubernator: GubernatorRoutes
     let slots: SlotRoutes
     let events: EventRoutes
@@ -28,6 +30,7 @@ struct Router: Sendable {
     func respond(
         _ head: HTTPRequest, client channel: any Channel, body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
+        let response: Response
         do {
             // Nearly all requests are of this kind, so the path is not taken apart.
             if head.path == Route.acquire.rawValue, head.method == .post {
@@ -35,13 +38,17 @@ struct Router: Sendable {
                 return try await acquirer.respond(
                     to: head, try await body(AcquireBody.maximumBytes), client: channel)
             }
-            let response = try await route(head, client: channel, body: body)
-            return head.method == .head ? response.createHeadResponse() : response
+            if let check = CheckRequest(head) {
+                response = try await checker.respond(to: check, head, client: channel)
+            } else {
+                response = try await route(head, client: channel, body: body)
+            }
         } catch let problem as Problem {
-            return problem.response
+            response = problem.response
         } catch let error as NIOTooManyBytesError {
-            return Problem.tooLarge("the body", maximum: error.maxBytes ?? AcquireBody.maximumBytes).response
+            response = Problem.tooLarge("the body", maximum: error.maxBytes ?? AcquireBody.maximumBytes).response
         }
+        return head.method == .head ? response.createHeadResponse() : response
     }
 
     private func route(
@@ -112,7 +119,8 @@ struct Router: Sendable {
     /// Answers a request that needs no token.
     private func answerPublic(_ route: Route) async throws(Problem) -> Response {
         switch route {
-        case .readyz, .envoyHealth: try admin.readyz()
+        case .readyz: try admin.readyz()
+        case .envoyHealth: try admin.rateLimitHealth()
         case .healthCheck: await gubernator.healthCheck()
         case .liveCheck: gubernator.liveCheck()
         case .description: OpenAPI.response
@@ -134,7 +142,7 @@ struct Router: Sendable {
         case .cancel: return try reserver.cancel(id)
         case .charge:
             return try await Charger(acquirer: acquirer).charge(try await body(AcquireBody.maximumBytes), for: head)
-        case .descriptors: return try await acquirer.shouldRateLimit(try await body(AcquireBody.maximumBytes))
+        case .descriptors: return try await acquirer.shouldRateLimit(body)
         case .rateLimits: return try await gubernator.getRateLimits(try await body(GubernatorRoutes.maximumBytes))
         default: throw Problem.malformed("this path takes no query", remedy: "POST \(Route.acquire.rawValue)")
         }
@@ -224,12 +232,15 @@ struct Router: Sendable {
         return access.token(authorization.utf8.dropFirst(scheme.utf8.count))
     }
 
-    /// Whether the field `Authorization` has a valid token, or none is needed.
-    func knows(_ authorization: String?) -> Bool { access.isOpen || token(authorization) != nil }
+    /// Whether the header fields have a valid token, or none is needed.
+    func knows(_ fields: HTTPHeaders) -> Bool {
+        access.isOpen || token(fields.first(name: "authorization")) != nil || checker.token(in: fields) != nil
+    }
 
-    /// Whether the sender of a plain request, which has no `Origin`, may take tokens. ``respond(_:client:body:)`` says
-    /// why not.
+    /// Whether the sender of a plain request may take tokens. ``respond(_:client:body:)`` says why not.
     func allowsDecision(_ request: PlainRequest) -> Bool {
+        // ``Checker`` looks at a proxy's token itself.
+        if request.check != nil { return true }
         guard access.isOpen else { return token(request.authorization)?.allows(.decide) ?? false }
         return !isLoopback || BrowserCheck.isOwn(request.host ?? "", names: names)
     }

@@ -1,0 +1,43 @@
+import HTTPTypes
+import NIOHTTP1
+
+/// A reverse proxy's question about a visitor: a request for `/v1/check/{rule}` or `/v1/auth-request/{rule}`.
+///
+/// Its method, the rest of its path, its query and most of its header fields are the visitor's. So they are not
+/// decoded, and cannot be invalid.
+struct CheckRequest {
+    let rule: String
+    /// The status that refuses the visitor.
+    let refusal: HTTPResponse.Status
+    let fields: HTTPHeaders
+
+    /// The header field with the proxy's token. `Authorization` is the visitor's.
+    static let tokenField = "Millrace-Token"
+
+    /// nginx takes any refusal other than 401 and 403 for an error.
+    private static let paths: [(prefix: String, refusal: HTTPResponse.Status)] = [
+        ("/v1/check/", .tooManyRequests), ("/v1/auth-request/", .forbidden),
+    ]
+
+    /// Nil if the request is for another path.
+    init?(_ head: HTTPRequestHead) { self.init(target: head.uri, fields: head.headers) }
+
+    /// The same for a request that has come through Hummingbird.
+    init?(_ head: HTTPRequest) {
+        let host = head.authority.map { [("Host", $0)] } ?? []
+        self.init(
+            target: head.path ?? "", fields: HTTPHeaders(host + head.headerFields.map { ($0.name.rawName, $0.value) }))
+    }
+
+    private init?(target: String, fields: @autoclosure () -> HTTPHeaders) {
+        guard let path = CheckRequest.paths.first(where: { target.utf8.starts(with: $0.prefix.utf8) }) else {
+            return nil
+        }
+        let name = target.utf8.dropFirst(path.prefix.utf8.count).prefix {
+            $0 != UInt8(ascii: "/") && $0 != UInt8(ascii: "?")
+        }
+        rule = String(decoding: name, as: UTF8.self)
+        refusal = path.refusal
+        self.fields = fields()
+    }
+}

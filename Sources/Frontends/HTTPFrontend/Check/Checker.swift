@@ -1,0 +1,86 @@
+import AccessTokens
+import EnvoyRateLimit
+import HTTPTypes
+import HummingbirdCore
+import LimiterCore
+import Logging
+import NIOCore
+import NIOHTTP1
+import Synchronization
+
+/// Answers reverse proxies: takes one token for the visitor of a ``CheckRequest``.
+///
+/// A proxy may let a visitor pass if its question fails. So errors are only for what the operator has set up, and for
+/// nodes that cannot decide. Whatever a visitor can cause is counted or refused.
+final class Checker: Sendable {
+    private let acquirer: Acquirer
+    private let access: PortAccess
+    private let proxies: TrustedProxies
+    private let logger: Logger
+    private let hasWarned = Atomic(false)
+
+    init(acquirer: Acquirer, access: PortAccess, proxies: TrustedProxies, logger: Logger) {
+        self.acquirer = acquirer
+        self.access = access
+        self.proxies = proxies
+        self.logger = logger
+    }
+
+    /// Answers a request that the event loop has passed on. Throws as ``Acquirer`` does.
+    func respond(to request: CheckRequest, _ head: HTTPRequest, client channel: any Channel) async throws -> Response {
+        try await acquirer.finish(step(request, from: channel.remoteAddress), for: head, client: channel)
+    }
+
+    /// Finds the visitor's bucket, and decides from the table if possible, without suspension.
+    func step(_ request: CheckRequest, from peer: SocketAddress?) throws(Problem) -> Acquirer.Step {
+        try authorize(request.fields)
+        guard let directory = acquirer.path.directory else { throw Acquirer.problem(.starting) }
+        // Visitors see the answer, so it does not suggest other rules.
+        var unknown: Problem { .unknownRule(request.rule, near: []) }
+        guard Rule.isName(request.rule), let place = directory.rules.place(ofRule: request.rule) else { throw unknown }
+        let source = directory.rules[place].rule.keySource
+        let visitor = Visitor(fields: request.fields, peer: peer, proxies: proxies)
+        if visitor.hasUntrustedProxy { warn(about: peer) }
+        let key = directory.shortened(visitor.key(from: source))
+        guard let bucket = directory.bucket(rule: request.rule.utf8.span.bytes, key: key.span.bytes) else {
+            throw unknown
+        }
+        let answer = DecisionAnswer(
+            rule: request.rule, bucket: bucket, hasLegacyHeaders: acquirer.hasLegacyHeaders,
+            visitorRefusal: request.refusal)
+        if visitor.isAmbiguous(for: source), !bucket.isShadow {
+            throw Problem(
+                status: request.refusal, name: "ambiguous-key", title: "The request has several keys",
+                detail: "the header field by which requests are counted has different values",
+                remedy: "send the field once", headers: [HTTPField(name: .retryAfter, value: "1")])
+        }
+        return acquirer.step(taking: 1, key: key, drift: directory.drift, answer: answer)
+    }
+
+    /// The proxy's token; nil if the node knows none of those in the request.
+    func token(in fields: HTTPHeaders) -> AccessToken? {
+        // A proxy may add its own field beside one that the visitor has sent.
+        fields[CheckRequest.tokenField].lazy.compactMap { self.access.token($0.utf8) }.first
+    }
+
+    private func authorize(_ fields: HTTPHeaders) throws(Problem) {
+        guard !access.isOpen else { return }
+        guard let token = token(in: fields) else {
+            throw Problem(
+                status: .unauthorized, name: "unauthorized", title: "The proxy needs a token",
+                detail: "the header field '\(CheckRequest.tokenField)' is missing, or the node does not know its token",
+                remedy: "let the proxy set that field to a token with the scope 'decide'",
+                headers: [HTTPField(name: .wwwAuthenticate, value: "\(CheckRequest.tokenField) realm=\"millrace\"")])
+        }
+        try Caller(token: token).need(.decide)
+    }
+
+    private func warn(about peer: SocketAddress?) {
+        guard !hasWarned.exchange(true, ordering: .relaxed) else { return }
+        logger.warning(
+            """
+            ignoring X-Forwarded-For from an untrusted address, so all its visitors share that address: if it is your \
+            proxy, add it to --trusted-proxies
+            """, metadata: ["address": "\(peer?.ipAddress ?? "")"])
+    }
+}
