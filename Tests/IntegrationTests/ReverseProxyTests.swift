@@ -1,0 +1,137 @@
+import Foundation
+import TestSupport
+import Testing
+
+extension SystemTests {
+    /// nginx, Caddy, Traefik and Envoy's `ext_authz` limit their visitors with the configurations of the guides.
+    @Suite(.timeLimit(.minutes(5)))
+    struct ReverseProxyTests {
+        /// Answers with the header fields that it has got.
+        private static let app = """
+            import sys
+            from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+            class App(BaseHTTPRequestHandler):
+                def do_GET(self):
+                    self.rfile.read(int(self.headers.get("Content-Length", 0)))
+                    body = b"app " + self.headers.as_bytes()
+                    self.send_response(200)
+                    self.send_header("Content-Length", len(body))
+                    self.end_headers()
+                    self.wfile.write(body)
+
+                do_POST = do_GET
+
+            ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), App).serve_forever()
+            """
+
+        @Test("Visitors are limited by address and by a header field, whatever they send, and after a node is lost")
+        func limits() throws {
+            let (folder, port) = (try TemporaryFolder(), try FreePorts.take(1)[0])
+            let app = try ChildProcess(
+                Tool.path("python3"), ["-c", Self.app, "\(port)"], output: "/dev/null", errors: "/dev/null")
+            defer { app.destroy() }
+            let (admin, web) = (try TokenTests.newToken("admin", "admin"), try TokenTests.newToken("web", "decide"))
+            let tokens = try folder.write("tokens", admin.line + web.line)
+            try ClusterHarness.run(nodes: 3, with: ["--tokens", tokens], prepare: { $0.token = admin.secret }) {
+                cluster in
+                try setKey(#""address""#, in: cluster)
+                let proxies = try ReverseProxy.Kind.allCases.map {
+                    try ReverseProxy($0, nodes: cluster.nodes.map(\.httpPort), token: web.secret, app: port)
+                }
+                for proxy in proxies {
+                    let isUp = eventually(within: 60) { (try? proxy.ask(from: visitor(9, proxy)))?.status == 200 }
+                    try #require(isUp, "\(proxy.log)")
+                    try limitsByAddress(proxy, token: web.secret)
+                    try refusesOddRequests(proxy)
+                }
+                try setKey(#"{"header":"X-Api-Key"}"#, in: cluster)
+                for proxy in proxies { try limitsByHeader(proxy) }
+
+                cluster.kill(cluster.nodes[0])
+                try cluster.waitUntilWhole()
+                for proxy in proxies {
+                    // Each proxy would choose the lost node for one of these.
+                    for _ in 0..<4 { #expect(try status(proxy, key: "a") == 429, "\(proxy)\n\(proxy.log)") }
+                    #expect(try status(proxy, key: "new") == 200, "\(proxy)")
+                }
+
+                for node in cluster.nodes { cluster.kill(node) }
+                for proxy in proxies {
+                    let status = try status(proxy, key: "a")
+                    #expect(proxy.kind == .lenientEnvoy ? status == 200 : (500...504).contains(status), "\(proxy)")
+                }
+            }
+        }
+
+        private func setKey(_ source: String, in cluster: ClusterHarness) throws {
+            let answer = try HTTPCall.send(
+                "PUT /v1/rules/web", port: cluster.nodes[0].httpPort,
+                headers: ["Authorization": "Bearer \(cluster.nodes[0].token ?? "")"],
+                body: #"{"rate":{"tokens":3,"per":"1d"},"key":\#(source)}"#)
+            try #require(answer.status == 200, "\(answer)")
+            // This call waits for all changes so far.
+            for node in cluster.nodes { _ = try node.get("/v1/rules") }
+        }
+
+        /// The address of a visitor. Each proxy has its own, since all share the buckets.
+        private func visitor(_ number: Int, _ proxy: ReverseProxy) -> String {
+            "127.0.\(ReverseProxy.Kind.allCases.firstIndex(of: proxy.kind)! + 1).\(number)"
+        }
+
+        private func fields(_ lines: String...) -> [String] { lines.flatMap { ["-H", $0] } }
+
+        private func status(_ proxy: ReverseProxy, key: String, from number: Int = 1) throws -> Int {
+            try proxy.ask(from: visitor(number, proxy), "/", fields("X-Api-Key: \(proxy)-\(key)")).status
+        }
+
+        private func limitsByAddress(_ proxy: ReverseProxy, token: String) throws {
+            let foreign = fields(
+                "Host: shop.example", "Origin: https://other.example", "Authorization: Bearer mine",
+                "Millrace-Token: mine", "User-Agent: Mozilla/5.0")
+            let requests: [(path: String, options: [String])] = [
+                ("/", foreign), ("/a?rule=other", ["-d", "a body"]),
+                ("/", fields("Connection: Upgrade", "Upgrade: h2c")), ("/", foreign), ("/", ["--head"]),
+            ]
+            let answers = try requests.enumerated().map { i, request in
+                let lies = fields("X-Forwarded-For: 192.0.2.\(i)", "X-Real-IP: 192.0.2.\(i)", "X-Api-Key: \(i)")
+                return try proxy.ask(from: visitor(1, proxy), request.path, request.options + lies)
+            }
+            #expect(answers.map(\.status) == [200, 200, 200, 429, 429], "\(proxy)\n\(proxy.log)")
+            #expect(answers[0].body.contains("Bearer mine") && !answers[0].body.contains(token), "\(proxy)")
+            if proxy.kind != .traefik {
+                #expect(answers[0].headers["ratelimit"]?.hasPrefix(#""web";r=2;"#) == true, "\(proxy)")
+            }
+            // A token comes back every eight hours.
+            #expect((28_000...28_800).contains(Int(answers[3].headers["retry-after"] ?? "") ?? 0), "\(proxy)")
+            #expect(answers[3].headers["ratelimit"]?.hasPrefix(#""web";r=0;"#) == true, "\(proxy)")
+            #expect(try proxy.ask(from: visitor(2, proxy)).status == 200, "\(proxy)")
+        }
+
+        /// The visitor has no tokens left. The proxy may reject a request by itself, but none may pass or be an error.
+        private func refusesOddRequests(_ proxy: ReverseProxy) throws {
+            let long = String(repeating: "x", count: 55_000)
+            for (path, options): (String, [String]) in [
+                ("/?" + long, []), ("/", fields("X-Api-Key: " + long)), ("/", fields("Authorization: " + long)),
+                ("/%zz%00", []), ("/../../../healthz", []), ("/", ["-X", "BREW"]),
+                ("/", fields("X-Forwarded-For: a" + String(repeating: "\u{301}", count: 99))),
+                ("/", fields("Connection: X-Forwarded-For, Millrace-Token")),
+                ("/", fields("Connection: Upgrade", "Upgrade: websocket")),
+                ("/", fields("Expect: 100-continue", "Transfer-Encoding: chunked") + ["-d", "a"]),
+            ] {
+                let status = try proxy.ask(from: visitor(1, proxy), path, options).status
+                #expect((400..<500).contains(status), "\(proxy): \(path.prefix(20)) \(options.map { $0.prefix(40) })")
+            }
+            #expect(try proxy.ask(from: visitor(1, proxy)).status == 429, "\(proxy)")
+        }
+
+        private func limitsByHeader(_ proxy: ReverseProxy) throws {
+            #expect(try (1...4).map { try status(proxy, key: "a", from: $0) } == [200, 200, 200, 429], "\(proxy)")
+            #expect(try status(proxy, key: "b") == 200, "\(proxy)")
+            let repeated = fields("X-Api-Key: \(proxy)-a", "X-Api-Key: \(proxy)-c")
+            #expect(try proxy.ask(from: visitor(1, proxy), "/", repeated).status == 429, "\(proxy)")
+            let without = try (0..<4).map { _ in try proxy.ask(from: visitor(5, proxy)).status }
+            #expect(without == [200, 200, 200, 429], "\(proxy)")
+        }
+    }
+}
