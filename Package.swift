@@ -84,7 +84,7 @@ let sources: [Target] = [
     library("Sources/Platform/SystemTime", "LimiterCore"),
     library("Sources/Platform/Wire", "Basics", nioCore),
     library("Sources/Platform/FrontendBudget", "LimiterCore", "Wire"),
-    library("Sources/Platform/PeerTransport", "Discovery", "FrontendBudget", logging, nioPosix),
+    library("Sources/Platform/PeerTransport", "FrontendBudget", logging, nioPosix),
     library("Sources/Platform/PeerSecurity", "PeerTransport", asn1, crypto, nioSSL, x509),
     library("Sources/Platform/WriteAheadLog", "Raft"),
 
@@ -107,7 +107,8 @@ let sources: [Target] = [
         "Sources/Frontends/HTTPFrontend", "AccessTokens", "AdminAPI", "EnvoyRateLimit", "Observations", "RuleFiles",
         "Slots", httpTypes, hummingbirdCore, lifecycle, logging, nioHTTP1, nioHTTPTypes, nioPosix,
         embed: ["Page/page.html", "Page/page.css", "Page/page.js", "OpenAPI/openapi.json"]),
-    library("Sources/Frontends/RESPFrontend", "AccessTokens", "FrontendBudget", "Slots", lifecycle, logging, nioPosix),
+    library(
+        "Sources/Frontends/RESPFrontend", "AccessTokens", "FrontendBudget", "Slots", crypto, lifecycle, logging, nioPosix),
 
     library(
         "Sources/Server/MillraceServer", "Discovery", "GRPCFrontend", "HTTPFrontend", "NodeRuntime", "PeerSecurity",
