@@ -124,7 +124,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
         guard let idleTimeout else { return }
         idleCheck = context.eventLoop.assumeIsolated().scheduleTask(in: idleTimeout) { [self] in
             guard let context = self.context else { return }
-            if !hasHeard, session.isSettled {
+            if !hasHeard, session.isSettled, session.subscriptions.isEmpty {
                 session.counts.add(.idleConnections)
                 context.close(promise: nil)
             } else {
@@ -327,6 +327,13 @@ final class ConnectionHandler: ChannelDuplexHandler {
         if wait > 0, let context { due[place] = context.eventLoop.now + .nanoseconds(wait) }
         defer { isTouched = true }
         return !isTouched
+    }
+
+    /// Tells a client that has subscribed to it that the primary has moved.
+    func announce(_ move: SentinelView.Move) {
+        guard !isClosing, !session.subscriptions.isEmpty else { return }
+        // Messages must not pile up for a client that does not read. It asks for the primary when it connects again.
+        if isWritable, session.announce(move) { proceed() } else { abandon() }
     }
 
     /// Accepts no more commands, and closes the connection when all earlier ones are answered.

@@ -10,6 +10,7 @@ final class Gate: Sendable {
     private let options: RESPServer.Options
     private let path: DecisionPath
     private let totals: SharedCounts
+    private let state: ServerState
     private let mailboxes: [ObjectIdentifier: ConnectionMailbox]
     private let slots: any SlotHandler
     private let logger: Logger
@@ -21,12 +22,14 @@ final class Gate: Sendable {
     static let refusal = "-ERR max number of clients reached\r\n"
 
     init(
-        options: RESPServer.Options, path: DecisionPath, totals: SharedCounts, mailboxes: [ConnectionMailbox],
+        options: RESPServer.Options, path: DecisionPath, totals: SharedCounts, state: ServerState,
+        mailboxes: [ConnectionMailbox],
         slots: any SlotHandler, logger: Logger
     ) {
         self.options = options
         self.path = path
         self.totals = totals
+        self.state = state
         self.mailboxes = Dictionary(uniqueKeysWithValues: mailboxes.map { (ObjectIdentifier($0.eventLoop), $0) })
         self.slots = slots
         self.logger = logger
@@ -35,12 +38,14 @@ final class Gate: Sendable {
 
     func setPort(_ port: Int) { self.port.store(port, ordering: .relaxed) }
 
+    var isOpen: Bool { !isClosed.load(ordering: .sequentiallyConsistent) }
+
     /// Refuses all further connections.
     func close() { isClosed.store(true, ordering: .sequentiallyConsistent) }
 
     /// Sets up a new connection. Called on its event loop.
     func admit(_ channel: any Channel) throws {
-        guard !isClosed.load(ordering: .sequentiallyConsistent) else { throw ChannelError.ioOnClosedChannel }
+        guard isOpen else { throw ChannelError.ioOnClosedChannel }
         let (totals, budget) = (totals, options.budget)
         try options.prepareConnection?(channel)
         try ReadBuffers.use(for: channel, keptBytes: 2 << 10)
@@ -60,11 +65,12 @@ final class Gate: Sendable {
         }
         var options = options
         options.port = port.load(ordering: .relaxed)
+        // The server may listen on all addresses, and a Sentinel must name one that the client can reach.
+        options.host = channel.localAddress?.ipAddress ?? options.host
         let peer = channel.remoteAddress.map { "\($0.ipAddress ?? ""):\($0.port ?? 0)" } ?? ""
         let session = Session(
             number: mailbox.newNumber(), clientID: lastClient.add(1, ordering: .relaxed).newValue, peer: peer,
-            options: options,
-            path: path, totals: totals)
+            options: options, path: path, totals: totals, state: state)
         let handler = ConnectionHandler(
             session: session, mailbox: mailbox, slots: slots, totals: totals, options: options, logger: logger)
         handler.strangerSeat = seat

@@ -27,7 +27,7 @@ public final class RESPServer: Service {
     private let mailboxes: [ConnectionMailbox]
     private let gate: Gate
     private let totals = SharedCounts()
-    private let sentinel: SharedSentinelView
+    private let state: ServerState
     private let port = ListeningPort<RESPServerError>()
     private let logger: Logger
 
@@ -39,9 +39,11 @@ public final class RESPServer: Service {
         self.options = options
         self.group = group
         self.logger = logger
-        sentinel = SharedSentinelView(options.topology)
+        state = ServerState(options.topology)
         mailboxes = group.makeIterator().map { ConnectionMailbox(eventLoop: $0, handler: handler) }
-        gate = Gate(options: options, path: path, totals: totals, mailboxes: mailboxes, slots: handler, logger: logger)
+        gate = Gate(
+            options: options, path: path, totals: totals, state: state, mailboxes: mailboxes, slots: handler,
+            logger: logger)
     }
 
     /// The current values of all counters.
@@ -51,7 +53,12 @@ public final class RESPServer: Service {
     ///
     /// Call it from one thread, about every 100 ms or more often, also if nothing has changed. That is cheap.
     public func update(_ topology: Topology) {
-        _ = sentinel.update(topology, now: Int64(clamping: NIODeadline.now().uptimeNanoseconds))
+        let now = Int64(clamping: NIODeadline.now().uptimeNanoseconds)
+        guard let move = state.update(topology, now: now), gate.isOpen else { return }
+        logger.debug("naming a primary to Sentinel clients", metadata: ["node": "\(move.to.id)"])
+        for mailbox in mailboxes {
+            mailbox.eventLoop.execute { for connection in mailbox.all() { connection.announce(move) } }
+        }
     }
 
     // MARK: Running

@@ -5,8 +5,13 @@ extension Session {
     /// Answers all commands except requests for tokens.
     mutating func other(_ command: CommandName, _ bytes: UnsafeRawBufferPointer) {
         switch command {
-        case .throttle, .acquire, .gcra, .enter, .renew, .leave:
+        case .throttle, .acquire, .gcra, .enter, .renew, .leave, .eval, .evalSHA:
             preconditionFailure("requests for tokens and slots are handled elsewhere")
+        case .multi:
+            transaction = Transaction()
+            output.simple("OK")
+        case .exec, .discard: fail("ERR \(command.text.uppercased()) without MULTI")
+        case .script: script(bytes)
         case .ping: ping(bytes)
         case .echo: output.bulk(parser.argument(1, in: bytes))
         case .hello: hello(bytes)
@@ -19,6 +24,11 @@ extension Session {
         case .client: client(bytes)
         case .info: info(bytes)
         case .select: select(bytes)
+        case .role: role()
+        case .readOnly, .readWrite: output.simple("OK")
+        case .sentinel: sentinel(bytes)
+        case .subscribe, .patternSubscribe: subscribe(command, bytes)
+        case .unsubscribe, .patternUnsubscribe: unsubscribe(command, bytes)
         case .post, .host:
             // A browser sends an HTTP request because of a web page. Its lines must not be executed as commands.
             counts.add(.protocolErrors)
@@ -31,12 +41,16 @@ extension Session {
         output.error(text)
     }
 
-    private func argument(_ index: Int, _ bytes: UnsafeRawBufferPointer) -> String {
+    func argument(_ index: Int, _ bytes: UnsafeRawBufferPointer) -> String {
         String(decoding: parser.argument(index, in: bytes), as: UTF8.self)
     }
 
     private mutating func ping(_ bytes: UnsafeRawBufferPointer) {
         switch parser.argumentCount {
+        case 1...2 where onlyListens:
+            output.array(count: 2)
+            output.bulk("pong")
+            if parser.argumentCount == 2 { output.bulk(parser.argument(1, in: bytes)) } else { output.bulk("") }
         case 1: output.simple("PONG")
         case 2: output.bulk(parser.argument(1, in: bytes))
         default: fail(wrongNumberText(.ping))
@@ -44,15 +58,18 @@ extension Session {
     }
 
     private mutating func select(_ bytes: UnsafeRawBufferPointer) {
-        switch Decimal.parse(parser.argument(1, in: bytes)) {
-        case 0: output.simple("OK")
-        case nil: fail("ERR value is not an integer or out of range")
-        default: fail("ERR DB index is out of range")
+        guard let number = Decimal.parse(parser.argument(1, in: bytes)) else {
+            return fail("ERR value is not an integer or out of range")
         }
+        guard let database = Database(number) else {
+            return fail("ERR DB index is out of range; use 0 to \(Database.count - 1)")
+        }
+        self.database = database
+        output.simple("OK")
     }
 
     private mutating func reset() {
-        identity = Identity()
+        (identity, database, transaction, subscriptions) = (Identity(), .first, nil, Subscriptions())
         output.version = .resp2
         logOut()
         output.simple("RESET")
@@ -163,63 +180,5 @@ extension Session {
         output.bulk("master")
         output.bulk("modules")
         output.array(count: 0)
-    }
-
-    // MARK: CLIENT
-
-    /// The maximum length of the name of a client or its library, in bytes.
-    private static let maximumNameLength = 1024
-
-    private static func isName(_ name: String) -> Bool {
-        name.utf8.count <= maximumNameLength && name.utf8.allSatisfy { (0x21...0x7e).contains($0) }
-    }
-
-    private static func badNameText(_ what: String) -> String {
-        "ERR \(what) cannot contain spaces, newlines or special characters."
-    }
-
-    private mutating func client(_ bytes: UnsafeRawBufferPointer) {
-        let given = Session.text(parser.argument(1, in: bytes))
-        let subcommand = given.lowercased()
-        let wanted: Int? =
-            switch subcommand {
-            case "setinfo": 4
-            case "setname": 3
-            case "getname", "id", "info": 2
-            default: nil
-            }
-        guard let wanted else {
-            return fail(
-                "ERR unknown subcommand '\(Session.text(parser.argument(1, in: bytes)))'. Try CLIENT HELP.",
-                .unknownCommands)
-        }
-        guard parser.argumentCount == wanted else {
-            return fail("ERR wrong number of arguments for 'client|\(subcommand)' command")
-        }
-        switch subcommand {
-        case "setinfo": setInfo(bytes)
-        case "setname":
-            let name = argument(2, bytes)
-            guard Session.isName(name) else { return fail(Session.badNameText("Client names")) }
-            identity.name = name
-            output.simple("OK")
-        case "getname": if identity.name.isEmpty { output.null() } else { output.bulk(identity.name) }
-        case "id": output.integer(Int64(clientID))
-        default:
-            output.verbatim(
-                "id=\(clientID) addr=\(peer) name=\(identity.name) db=0 resp=\(output.version.rawValue) user=default "
-                    + "lib-name=\(identity.libraryName) lib-ver=\(identity.libraryVersion)\n")
-        }
-    }
-
-    private mutating func setInfo(_ bytes: UnsafeRawBufferPointer) {
-        let attribute = Session.text(parser.argument(2, in: bytes)).lowercased()
-        let value = argument(3, bytes)
-        guard attribute == "lib-name" || attribute == "lib-ver" else {
-            return fail("ERR Unrecognized option '\(Session.text(parser.argument(2, in: bytes)))'")
-        }
-        guard Session.isName(value) else { return fail(Session.badNameText(attribute)) }
-        if attribute == "lib-name" { identity.libraryName = value } else { identity.libraryVersion = value }
-        output.simple("OK")
     }
 }

@@ -3,6 +3,44 @@ import LimiterCore
 
 /// The commands that describe the server.
 extension Session {
+    /// The version of Redis that `INFO` shows. Clients choose their commands by it, and health checks need it.
+    private static let redisVersion = "7.2.0"
+
+    /// Every node is a primary without replicas, since it answers all commands for all keys.
+    private var infoSections: [(name: String, lines: [String])] {
+        let statistics = totals.snapshot
+        return [
+            (
+                "Server",
+                [
+                    "redis_version:\(Session.redisVersion)", "redis_mode:standalone", "server_name:millrace",
+                    "millrace_version:\(options.version)", "tcp_port:\(options.port)",
+                ]
+            ),
+            (
+                "Clients",
+                [
+                    "connected_clients:\(statistics[.openConnections])",
+                    "maxclients:\(options.budget.maximumConnections)",
+                ]
+            ),
+            ("Persistence", ["loading:0"]),
+            ("Stats", RESPCounter.allCases.map { "\($0.name):\(statistics[$0])" }),
+            ("Replication", ["role:master", "connected_slaves:0"]),
+            ("Cluster", ["cluster_enabled:0"]),
+            ("Sentinel", sentinelInfo),
+            ("Millrace", ["cluster_formed:\(directory == nil ? 0 : 1)", "rules:\(directory?.rules.count ?? 0)"]),
+        ]
+    }
+
+    /// `ROLE`: the role, the position in the replication stream, and the replicas.
+    mutating func role() {
+        output.array(count: 3)
+        output.bulk("master")
+        output.integer(0)
+        output.array(count: 0)
+    }
+
     /// `INFO [section ...]`
     mutating func info(_ bytes: UnsafeRawBufferPointer) {
         var wanted: Set<String> = []
@@ -10,26 +48,8 @@ extension Session {
             wanted.insert(Session.text(parser.argument(i, in: bytes)).lowercased())
         }
         let isAll = wanted.isEmpty || !wanted.isDisjoint(with: ["all", "default", "everything"])
-        let statistics = totals.snapshot
-        var sections: [(name: String, lines: [String])] = []
-        sections.append(
-            ("Server", ["server_name:millrace", "millrace_version:\(options.version)", "tcp_port:\(options.port)"]))
-        sections.append(
-            (
-                "Clients",
-                [
-                    "connected_clients:\(statistics[.openConnections])",
-                    "maxclients:\(options.budget.maximumConnections)",
-                ]
-            ))
-        sections.append(("Stats", RESPCounter.allCases.map { "\($0.name):\(statistics[$0])" }))
-        sections.append(
-            (
-                "Millrace",
-                ["cluster_formed:\(directory == nil ? 0 : 1)", "rules:\(directory?.rules.count ?? 0)"]
-            ))
         var text = ""
-        for section in sections where isAll || wanted.contains(section.name.lowercased()) {
+        for section in infoSections where isAll || wanted.contains(section.name.lowercased()) {
             if !text.isEmpty { text += "\r\n" }
             text += "# \(section.name)\r\n"
             for line in section.lines { text += line + "\r\n" }
@@ -37,7 +57,12 @@ extension Session {
         output.verbatim(text)
     }
 
-    /// `COMMAND [COUNT | LIST | DOCS [name ...] | INFO [name ...]]`
+    private static let commandSubcommands: [Subcommand] = [
+        Subcommand("COUNT"), Subcommand("LIST [filter ...]"), Subcommand("DOCS [name ...]"),
+        Subcommand("INFO [name ...]"),
+    ]
+
+    /// `COMMAND [subcommand]`
     mutating func describeCommands(_ bytes: UnsafeRawBufferPointer) {
         let commands = CommandName.allCases.filter { $0 != .post && $0 != .host }
         guard parser.argumentCount > 1 else {
@@ -45,7 +70,7 @@ extension Session {
             for command in commands { describe(command) }
             return
         }
-        let subcommand = Session.text(parser.argument(1, in: bytes)).lowercased()
+        guard let subcommand = subcommand(of: .command, among: Session.commandSubcommands, bytes) else { return }
         switch subcommand {
         case "count": output.integer(Int64(commands.count))
         case "list":
@@ -53,7 +78,7 @@ extension Session {
             for command in commands { output.bulk(command.text) }
         // An empty answer is enough: clients only use it to show hints to people.
         case "docs": output.map(count: 0)
-        case "info":
+        default:
             let named = parser.argumentCount - 2
             output.array(count: named == 0 ? commands.count : named)
             if named == 0 { for command in commands { describe(command) } }
@@ -64,10 +89,6 @@ extension Session {
                     output.null()
                 }
             }
-        default:
-            fail(
-                "ERR unknown subcommand '\(Session.text(parser.argument(1, in: bytes)))'. Try COMMAND HELP.",
-                .unknownCommands)
         }
     }
 

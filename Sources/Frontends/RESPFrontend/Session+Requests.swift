@@ -15,13 +15,21 @@ extension Session {
             quantity = given
         }
         // A negative quantity gives tokens back.
-        guard isAcceptable(key: key, cost: max(0, quantity), called: "quantity") else { return }
+        guard isAcceptable(key: key, prefixBytes: database.prefix.count, cost: max(0, quantity), called: "quantity")
+        else { return }
         let (period, overflow) = seconds.multipliedReportingOverflow(by: 1_000_000_000)
         guard !overflow else {
             return refuse(.badArguments, "ERR a period of \(seconds) seconds is too long: shorten it")
         }
-        guard let limit = limit(maxBurst: maxBurst, tokens: tokens, period: period) else { return }
-        throttle(limit, key: key, cost: quantity)
+        guard let limit = limit(maxBurst: maxBurst == -1 ? 0 : maxBurst, tokens: tokens, period: period) else { return }
+        if maxBurst == -1 { answerForEmptyBucket(cost: quantity) } else { throttle(limit, key: key, cost: quantity) }
+    }
+
+    /// Callers send their limit less one as `max_burst`, so -1 is a limit of 0. It does not depend on the key's usage.
+    private mutating func answerForEmptyBucket(cost: Int64) {
+        counts.add(.decidedHere)
+        counts.add(cost > 0 ? .limited : .allowed)
+        reply { $0.throttle(ThrottleReply(isLimited: cost > 0, limit: 0, remaining: 0, retryAfter: -1, resetAfter: 0)) }
     }
 
     /// `GCRA key max_burst tokens_per_period period [TOKENS count]`, where the period may have fractional seconds.
@@ -43,7 +51,7 @@ extension Session {
             guard let given = integer(6, bytes) else { return }
             count = given
         }
-        guard isAcceptable(key: key, cost: count, called: "count"),
+        guard isAcceptable(key: key, prefixBytes: database.prefix.count, cost: count, called: "count"),
             let limit = limit(maxBurst: maxBurst, tokens: tokens, period: period)
         else { return }
         throttle(limit, key: key, cost: count)
@@ -61,7 +69,16 @@ extension Session {
 
     private mutating func throttle(_ limit: Limit, key: UnsafeRawBufferPointer, cost: Int64) {
         guard let directory else { return refuse(.starting, Decision.Cause.starting.errorText) }
-        ask(directory.bucket(limit: limit, key: key.bytes), key: key, cost: cost, drift: directory.drift)
+        guard database.number != 0 else {
+            return ask(directory.bucket(limit: limit, key: key.bytes), key: key, cost: cost, drift: directory.drift)
+        }
+        let prefix = database.prefix
+        withUnsafeTemporaryAllocation(byteCount: prefix.count + key.count, alignment: 1) { memory in
+            memory.copyBytes(from: prefix)
+            UnsafeMutableRawBufferPointer(rebasing: memory[prefix.count...]).copyMemory(from: key)
+            let key = UnsafeRawBufferPointer(rebasing: memory[..<(prefix.count + key.count)])
+            ask(directory.bucket(limit: limit, key: key.bytes), key: key, cost: cost, drift: directory.drift)
+        }
     }
 
     /// `MR.ACQUIRE rule key [cost [CRITICAL]]`
@@ -79,7 +96,7 @@ extension Session {
             guard let given = self.priority(4, bytes) else { return }
             priority = given
         }
-        guard isAcceptable(key: key, cost: cost, called: "cost") else { return }
+        guard isAcceptable(key: key, prefixBytes: 0, cost: cost, called: "cost") else { return }
         guard let directory else { return refuse(.starting, Decision.Cause.starting.errorText) }
         guard let bucket = directory.bucket(rule: name.bytes, key: key.bytes)?.with(priority) else {
             return refuse(
@@ -109,11 +126,14 @@ extension Session {
         return nil
     }
 
-    private mutating func isAcceptable(key: UnsafeRawBufferPointer, cost: Int64, called name: String) -> Bool {
-        guard key.count <= Rule.maximumKeyBytes else {
+    private mutating func isAcceptable(key: UnsafeRawBufferPointer, prefixBytes: Int, cost: Int64, called name: String)
+        -> Bool
+    {
+        let maximum = Rule.maximumKeyBytes &- prefixBytes
+        guard key.count <= maximum else {
             refuse(
                 .longKeys,
-                "ERR the key is \(key.count) bytes long, but the maximum is \(Rule.maximumKeyBytes); send a hash of it instead"
+                "ERR the key is \(key.count) bytes long, but the maximum is \(maximum); send a hash of it instead"
             )
             return false
         }

@@ -22,6 +22,7 @@ package struct Session: ~Copyable {
     let options: RESPServer.Options
     let path: DecisionPath
     let totals: SharedCounts
+    let state: ServerState
 
     var parser = CommandParser()
     /// Replies that can be sent now.
@@ -34,6 +35,12 @@ package struct Session: ~Copyable {
     package var slotRequests: [(reply: UInt32, request: SlotRequest)] = []
     package var counts = LocalCounts()
     var identity = Identity()
+    var database = Database.first
+    /// The commands since `MULTI`; nil outside a transaction.
+    var transaction: Transaction?
+    /// The commands that `EXEC` has not yet executed, because the session is blocked.
+    var unexecuted: ArraySlice<UInt8> = []
+    var subscriptions = Subscriptions()
     var isAuthenticated: Bool
     /// The token that the client has logged in with.
     var token: AccessToken?
@@ -50,7 +57,7 @@ package struct Session: ~Copyable {
 
     package init(
         number: UInt32, clientID: Int, peer: String, options: RESPServer.Options, path: DecisionPath,
-        totals: SharedCounts
+        totals: SharedCounts, state: ServerState = ServerState(.alone)
     ) {
         self.number = number
         self.clientID = clientID
@@ -58,6 +65,7 @@ package struct Session: ~Copyable {
         self.options = options
         self.path = path
         self.totals = totals
+        self.state = state
         replies = ReplyQueue(capacity: options.maximumWaiting)
         tokenGeneration = options.access.generation
         isAuthenticated = options.access.isOpen
@@ -69,11 +77,14 @@ package struct Session: ~Copyable {
     /// Whether so many replies are waiting that no more commands may be consumed.
     package var isBlocked: Bool { replies.isFull || output.count + replies.heldBytes >= options.maximumOutput }
 
-    /// The memory of the replies that are not sent yet, in bytes.
-    package var heldBytes: Int { output.count + replies.heldBytes + replies.waitingBytes }
+    /// The memory of the replies that are not sent yet and of the commands of a transaction, in bytes.
+    package var heldBytes: Int {
+        output.count + replies.heldBytes + replies.waitingBytes + (transaction?.commands.count ?? 0)
+            + unexecuted.endIndex
+    }
 
     /// Whether all commands are answered.
-    package var isSettled: Bool { replies.isEmpty && requests.isEmpty && slotRequests.isEmpty }
+    package var isSettled: Bool { replies.isEmpty && requests.isEmpty && slotRequests.isEmpty && unexecuted.isEmpty }
 
     /// Executes the commands at the beginning of `bytes`, until none is left or the session is blocked. Returns the
     /// number of bytes that were consumed. Pass the others again, with further input appended.
@@ -85,13 +96,22 @@ package struct Session: ~Copyable {
             generation = current
             directory = path.directory
         }
-        if tokenGeneration != options.access.generation { checkTokenAgain() }
+        checkToken()
         var taken = 0
-        while !isEnding, !isBlocked {
+        while !isBlocked {
+            // A transaction has begun its reply, so it is completed even if the session is ending.
+            if !unexecuted.isEmpty {
+                continueTransaction()
+                continue
+            }
+            if isEnding { break }
             let rest = UnsafeRawBufferPointer(rebasing: bytes[taken...])
             switch parser.next(rest) {
             case .command(let length):
-                if parser.argumentCount > 0 { execute(rest) }
+                if parser.argumentCount > 0 {
+                    counts.add(.commands)
+                    execute(UnsafeRawBufferPointer(rebasing: rest[..<length]))
+                }
                 taken += length
             case .incomplete: return taken
             case .failed(let error):
@@ -153,27 +173,49 @@ package struct Session: ~Copyable {
     package mutating func end() { isEnding = true }
 
     /// Logs the client out if its token was removed from the node's file, or has changed.
-    private mutating func checkTokenAgain() {
-        tokenGeneration = options.access.generation
-        if let token, !options.access.isValid(token) { logOut() }
+    mutating func checkToken() {
+        let generation = options.access.generation
+        guard generation != tokenGeneration else { return }
+        tokenGeneration = generation
+        guard let token, !options.access.isValid(token) else { return }
+        logOut()
+        // In these states, a client cannot log in again.
+        if transaction != nil || !subscriptions.isEmpty { end() }
     }
 
     // MARK: Commands
 
+    /// Executes the first of some commands that the session has stored or made itself, and returns its length. They
+    /// must be within ``ParserLimits/standard``. The arguments of the current command are lost.
+    mutating func execute(stored bytes: UnsafeRawBufferPointer) -> Int {
+        let limits = parser.limits
+        parser.limits = .standard
+        let outcome = parser.next(bytes)
+        parser.limits = limits
+        guard case .command(let length) = outcome else { preconditionFailure("a stored command is \(outcome)") }
+        execute(UnsafeRawBufferPointer(rebasing: bytes[..<length]))
+        return length
+    }
+
+    /// Executes the command that the parser has just found in `bytes`, or adds it to the transaction.
     private mutating func execute(_ bytes: UnsafeRawBufferPointer) {
-        counts.add(.commands)
-        let name = parser.argument(0, in: bytes)
-        guard let command = CommandName(name) else {
-            counts.add(.unknownCommands)
-            let text = unknownCommandText(name, bytes)
-            return reply { $0.error(text) }
+        guard let command = CommandName(parser.argument(0, in: bytes)) else {
+            return reject(.unknownCommands, unknownCommandText(bytes))
         }
         let arity = command.arity
         guard arity >= 0 ? parser.argumentCount == arity : parser.argumentCount >= 0 &- arity else {
-            return refuse(.badArguments, wrongNumberText(command))
+            return reject(.badArguments, wrongNumberText(command))
         }
         guard isAuthenticated || command == .auth || command == .hello || command == .quit || command == .reset else {
-            return refuse(.notAuthenticated, "NOAUTH Authentication required.")
+            let advice = command == .sentinel ? " Give your client the same password for Sentinels." : ""
+            return reject(.notAuthenticated, "NOAUTH Authentication required." + advice)
+        }
+        if transaction != nil, !command.endsSession { return handleInTransaction(command, bytes) }
+        if onlyListens, !(command.changesSubscriptions || command.endsSession || command == .ping) {
+            return refuse(
+                .badArguments,
+                "ERR Can't execute '\(command.text)': this connection has subscribed; use another one, or HELLO 3 first"
+            )
         }
         switch command {
         case .throttle: throttle(bytes)
@@ -181,6 +223,7 @@ package struct Session: ~Copyable {
         case .gcra: gcra(bytes)
         case .enter: enter(bytes)
         case .renew, .leave: slot(command, bytes)
+        case .eval, .evalSHA: evaluate(command, bytes)
         default:
             let mark = output.count
             other(command, bytes)
@@ -190,7 +233,7 @@ package struct Session: ~Copyable {
     }
 
     /// Adds a reply, behind those that are still waiting.
-    private mutating func reply(_ write: (inout ReplyBuffer) -> Void) {
+    mutating func reply(_ write: (inout ReplyBuffer) -> Void) {
         let mark = output.count
         write(&output)
         if !replies.isEmpty { replies.append(.bytes(output.cut(from: mark))) }
@@ -201,18 +244,16 @@ package struct Session: ~Copyable {
         reply { $0.error(text) }
     }
 
+    /// Refuses a command that could not even be started. A transaction with such a command executes nothing.
+    mutating func reject(_ counter: RESPCounter, _ text: String) {
+        transaction?.abort()
+        refuse(counter, text)
+    }
+
     func wrongNumberText(_ command: CommandName) -> String {
         command == .throttle
             ? "ERR Usage: cl.throttle <key> <max_burst> <count per period> <period> [<quantity>]"
             : "ERR wrong number of arguments for '\(command.text)' command"
-    }
-
-    private func unknownCommandText(_ name: UnsafeRawBufferPointer, _ bytes: UnsafeRawBufferPointer) -> String {
-        var text = "ERR unknown command '\(Session.text(name))', with args beginning with: "
-        for i in 1..<max(1, parser.argumentCount) where text.utf8.count < 256 {
-            text += "'\(Session.text(parser.argument(i, in: bytes)))' "
-        }
-        return text
     }
 
     /// The beginning of what a client sent, for error messages.

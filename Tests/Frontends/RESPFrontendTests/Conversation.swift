@@ -8,10 +8,11 @@ struct Conversation: ~Copyable {
     let totals = SharedCounts()
     private var unread: [UInt8] = []
 
-    init(_ node: TestNode, _ options: RESPServer.Options = .init()) {
+    init(_ node: TestNode, _ options: RESPServer.Options = .init(), state: ServerState = ServerState(.alone)) {
         self.node = node
         session = Session(
-            number: 7, clientID: 1, peer: "127.0.0.1:1", options: options, path: node.path, totals: totals)
+            number: 7, clientID: 1, peer: "127.0.0.1:1", options: options, path: node.path, totals: totals, state: state
+        )
     }
 
     /// Sends commands, separated by line breaks, and returns their replies. The limiter decides all requests at once.
@@ -26,6 +27,12 @@ struct Conversation: ~Copyable {
             feed([])
         }
         return take()
+    }
+
+    /// Sends one command as clients do, so that its arguments may contain anything.
+    mutating func send(words: [String]) -> String {
+        feed(Array(("*\(words.count)\r\n" + words.map { "$\($0.utf8.count)\r\n\($0)\r\n" }.joined()).utf8))
+        return send("")
     }
 
     /// Adds input to what was not consumed.

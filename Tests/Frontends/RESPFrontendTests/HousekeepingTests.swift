@@ -14,9 +14,13 @@ import Testing
         ("PING", "+PONG"), ("ping \"a b\"", "$3|a b"),
         ("PING a b", "-ERR wrong number of arguments for 'ping' command"),
         ("ECHO x", "$1|x"), ("ECHO", "-ERR wrong number of arguments for 'echo' command"),
-        ("SELECT 0", "+OK"), ("SELECT 1", "-ERR DB index is out of range"),
+        ("SELECT 0", "+OK"), ("SELECT 15", "+OK"), ("SELECT 16", "-ERR DB index is out of range; use 0 to 15"),
+        ("SELECT -1", "-ERR DB index is out of range; use 0 to 15"),
         ("SELECT x", "-ERR value is not an integer or out of range"),
-        ("GET a b", "-ERR unknown command 'GET', with args beginning with: 'a' 'b' "),
+        ("ROLE", "*3|$6|master|:0|*0"), ("READONLY", "+OK"), ("CLIENT TRACKING ON OPTIN", "+OK"),
+        ("CLIENT NO-EVICT ON", "+OK"), ("CLIENT NO-TOUCH ON", "+OK"), ("CLIENT CAPA redirect", "+OK"),
+        ("CLIENT TRACKING", "-ERR wrong number of arguments for 'client|tracking' command"),
+        ("CLIENT ID 1", "-ERR wrong number of arguments for 'client|id' command"),
         ("CLIENT ID", ":1"), ("CLIENT GETNAME", "$-1"),
         ("CLIENT SETNAME", "-ERR wrong number of arguments for 'client|setname' command"),
         ("CLIENT SETNAME \"a b\"", "-ERR Client names cannot contain spaces, newlines or special characters."),
@@ -24,7 +28,7 @@ import Testing
         ("CLIENT SETINFO LIB-NAME \"x y\"", "-ERR lib-name cannot contain spaces, newlines or special characters."),
         ("CLIENT SETINFO other x", "-ERR Unrecognized option 'other'"),
         ("CLIENT LIST", "-ERR unknown subcommand 'LIST'. Try CLIENT HELP."),
-        ("COMMAND COUNT", ":16"), ("COMMAND DOCS", "*0"), ("COMMAND INFO nope", "*1|$-1"),
+        ("COMMAND COUNT", ":30"), ("COMMAND DOCS", "*0"), ("COMMAND INFO nope", "*1|$-1"),
         ("COMMAND INFO ping", "*1|*10|$4|ping|:-1|*1|+fast|:0|:0|:0|*0|*0|*0|*0"),
         ("COMMAND NOPE", "-ERR unknown subcommand 'NOPE'. Try COMMAND HELP."),
         ("RESET", "+RESET"), ("HELLO 4", "-NOPROTO unsupported protocol version"),
@@ -41,6 +45,37 @@ import Testing
     func answers(command: String, answer: String) throws {
         var conversation = Conversation(try TestNode())
         #expect(conversation.send(command) == answer)
+    }
+
+    @Test(arguments: ["CLIENT", "COMMAND", "SCRIPT", "SENTINEL"])
+    func theHelpThatErrorsNameExists(command: String) throws {
+        var conversation = Conversation(try TestNode())
+        #expect(conversation.send("\(command) NOPE").hasSuffix("Try \(command) HELP."))
+        let help = conversation.send("\(command) help")
+        #expect(help.hasPrefix("*") && help.contains("|\(command) "), "\(help)")
+    }
+
+    @Test(arguments: [
+        ("DEL", "a negative quantity"), ("unlink", "a negative quantity"), ("GETDEL", "a negative quantity"),
+        ("EXPIRE", "a negative quantity"), ("FLUSHDB", "a negative quantity"), ("TTL", "a quantity of 0"),
+        ("INCR", "CL.THROTTLE key"), ("WATCH", "without WATCH"), ("FCALL", "EVAL"), ("SCAN", "millrace top"),
+        ("CLUSTER", "This instance has cluster support disabled"), ("LPUSH", "COMMAND LIST"),
+    ])
+    func aMissingCommandNamesTheWayThatWorks(command: String, way: String) throws {
+        var conversation = Conversation(try TestNode())
+        let answer = conversation.send("\(command) k")
+        #expect(answer.hasPrefix("-ERR unknown command '\(command)'; ") && answer.contains(way), "\(answer)")
+    }
+
+    @Test(arguments: [
+        ("server", "redis_version:7.2.0"), ("server", "redis_mode:standalone"), ("REPLICATION", "role:master"),
+        ("persistence", "loading:0"), ("cluster", "cluster_enabled:0"),
+        ("sentinel", "master0:name=millrace,status=ok,address=127.0.0.1:6380,slaves=0,sentinels=1"),
+    ])
+    func infoHasWhatClientsRead(section: String, line: String) throws {
+        var conversation = Conversation(try TestNode())
+        #expect(conversation.send("INFO \(section)").contains("|\(line)|"))
+        #expect(conversation.send("INFO").contains("|\(line)|"))
     }
 
     @Test func helloChoosesTheProtocolVersion() throws {

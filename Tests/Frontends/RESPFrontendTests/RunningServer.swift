@@ -28,6 +28,8 @@ struct RunningServer: Sendable {
 
     var statistics: RESPStatistics { server.statistics }
 
+    func update(_ topology: Topology) { server.update(topology) }
+
     /// Shuts the server down gracefully. Returns when all connections are closed.
     func stop() async {
         await group.triggerGracefulShutdown()

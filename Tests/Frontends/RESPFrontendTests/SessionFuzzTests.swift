@@ -24,6 +24,13 @@ import TestSupport
         array("COMMAND", "INFO", "PING", "X") + array("INFO", "stats"),
         array("ECHO", "") + array("RESET") + array("QUIT"),
         "cl.throttle a 1 2 3\r\nping \"a\\x41\\n\" \r\nselect 0\n", "mr.acquire vip 'boss' 100\r\nhello 3\r\ninfo\r\n",
+        "multi\r\n" + String(repeating: "cl.throttle a 1 2 3\r\n", count: 9) + "select 3\r\nexec\r\n",
+        array("MULTI") + array("MR.ENTER", "render", "gpu") + array("HELLO", "3") + array("EXEC") + array("DISCARD"),
+        array("EVAL", "return redis.call('cl.throttle', KEYS[1], unpack(ARGV))", "1", "k", "4", "5", "60"),
+        #"eval "local k = [[a]] --[[b]] return redis.pcall('gcra', k, tonumber(ARGV[1]), 1, -1.5);" 0 4"# + "\r\n",
+        "script load \"return redis.call('mr.acquire', 'a\\\\'', KEYS[1])\"\r\nscript exists a\r\nevalsha a 0\r\n",
+        "sentinel masters\r\nsentinel sentinels millrace\r\nrole\r\n",
+        "subscribe a +switch-master\r\npsubscribe *\r\nping\r\nunsubscribe\r\npunsubscribe\r\nreset\r\n",
         "*0\r\n*-1\r\n\r\n*1\r\n$4\r\nping\r\n",
     ]
 

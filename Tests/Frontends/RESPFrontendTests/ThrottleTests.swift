@@ -97,7 +97,8 @@ import Testing
         ("CL.THROTTLE a 4 1 1 9223372036854775808", "Couldn't parse as integer: 9223372036854775808"),
         ("CL.THROTTLE a 4 0 1", "Zero rates are not supported"),
         ("CL.THROTTLE a 4 1 0", "Zero rates are not supported"),
-        ("CL.THROTTLE a -1 1 1", "max_burst must be 0 or more, not -1"),
+        ("CL.THROTTLE a -2 1 1", "max_burst must be 0 or more, not -2"),
+        ("CL.THROTTLE a -1 0 1", "Zero rates are not supported"),
         ("CL.THROTTLE a 4 -1 1", "the rate's tokens must be at least 1, not -1"),
         ("CL.THROTTLE a 4 1 -1", "the rate's period must be longer than 0, not -1000000000 ns"),
     ])
@@ -242,5 +243,11 @@ import Testing
         #expect(conversation.session.requests.count == 1)
         #expect(conversation.session.requests.first?.key == Array("a".utf8))
         #expect(conversation.session.requests.first?.cost == 1)
+    }
+
+    @Test func aMaxBurstOfMinusOneRefusesEverything() throws {
+        var conversation = Conversation(try TestNode())
+        #expect(conversation.send("CL.THROTTLE a -1 1 1") == "*5|:1|:0|:0|:-1|:0")
+        #expect(conversation.send("CL.THROTTLE a -1 1 1 0") == "*5|:0|:0|:0|:-1|:0")
     }
 }

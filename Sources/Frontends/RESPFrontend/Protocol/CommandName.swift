@@ -1,7 +1,9 @@
 /// The commands that the server knows.
 public enum CommandName: UInt8, CaseIterable, Sendable {
     case throttle, acquire, gcra, enter, renew, leave
-    case ping, echo, hello, auth, quit, reset, command, client, info, select
+    case evalSHA, eval, multi, exec, discard, script
+    case ping, echo, hello, auth, quit, reset, command, client, info, select, role, readOnly, readWrite
+    case sentinel, subscribe, unsubscribe, patternSubscribe, patternUnsubscribe
     /// `POST` and `Host:`, the first words of a browser that a web page tricked into sending commands.
     case post, host
 
@@ -14,6 +16,12 @@ public enum CommandName: UInt8, CaseIterable, Sendable {
         case .enter: "mr.enter"
         case .renew: "mr.renew"
         case .leave: "mr.leave"
+        case .evalSHA: "evalsha"
+        case .eval: "eval"
+        case .multi: "multi"
+        case .exec: "exec"
+        case .discard: "discard"
+        case .script: "script"
         case .ping: "ping"
         case .echo: "echo"
         case .hello: "hello"
@@ -24,6 +32,14 @@ public enum CommandName: UInt8, CaseIterable, Sendable {
         case .client: "client"
         case .info: "info"
         case .select: "select"
+        case .role: "role"
+        case .readOnly: "readonly"
+        case .readWrite: "readwrite"
+        case .sentinel: "sentinel"
+        case .subscribe: "subscribe"
+        case .unsubscribe: "unsubscribe"
+        case .patternSubscribe: "psubscribe"
+        case .patternUnsubscribe: "punsubscribe"
         case .post: "post"
         case .host: "host:"
         }
@@ -33,13 +49,24 @@ public enum CommandName: UInt8, CaseIterable, Sendable {
     public var arity: Int {
         switch self {
         case .throttle, .gcra: -5
-        case .acquire, .enter: -3
+        case .acquire, .enter, .evalSHA, .eval: -3
         case .renew, .leave: 2
-        case .ping, .hello, .quit, .reset, .command, .info, .post, .host: -1
+        case .ping, .hello, .quit, .reset, .command, .info, .unsubscribe, .patternUnsubscribe, .post, .host: -1
+        case .multi, .exec, .discard, .role, .readOnly, .readWrite: 1
         case .echo, .select: 2
-        case .auth, .client: -2
+        case .auth, .client, .script, .sentinel, .subscribe, .patternSubscribe: -2
         }
     }
+
+    /// Whether it is about tokens or slots. Only these commands can be called by a script.
+    var isRequest: Bool { [.throttle, .acquire, .gcra, .enter, .renew, .leave].contains(self) }
+
+    var changesSubscriptions: Bool {
+        [.subscribe, .unsubscribe, .patternSubscribe, .patternUnsubscribe].contains(self)
+    }
+
+    /// Whether it ends the connection or all of its state. Nothing delays or forbids that.
+    var endsSession: Bool { [.quit, .reset, .post, .host].contains(self) }
 
     /// The command with this name, in upper or lower case.
     public init?(_ name: UnsafeRawBufferPointer) {

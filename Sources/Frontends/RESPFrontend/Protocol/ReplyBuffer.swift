@@ -86,6 +86,12 @@ public struct ReplyBuffer: ~Copyable {
         }
     }
 
+    /// Begins a message that answers no command. RESP2 has no such type and gets an array.
+    public mutating func push(count: Int) { header(UInt8(ascii: version == .resp3 ? ">" : "*"), Int64(count)) }
+
+    /// Adds the null that stands for a missing array.
+    public mutating func nullArray() { if version == .resp2 { array(count: -1) } else { null() } }
+
     public mutating func bulk(_ bytes: UnsafeRawBufferPointer) {
         header(UInt8(ascii: "$"), Int64(bytes.count))
         append(bytes)

@@ -5,6 +5,15 @@ import Basics
 /// The primary is the leader of the log, because all nodes agree on it, and because it stays when another node returns.
 /// If clients cannot use the leader for longer than an election takes, it is the first node that they can use.
 package struct SentinelView: Equatable, Sendable {
+    /// A change of the primary. For the first primary, both nodes are the same.
+    package struct Move: Equatable, Sendable {
+        package var from: Topology.Node
+        package var to: Topology.Node
+    }
+
+    /// The name by which clients ask for the primary.
+    static let name = "millrace"
+
     package private(set) var topology: Topology
     /// The node that was chosen last, which may be down by now. Nil until one is chosen.
     package private(set) var primary: Topology.Node?
@@ -25,9 +34,9 @@ package struct SentinelView: Equatable, Sendable {
         (topology.others.filter { $0.address != nil } + [topology.own]).sorted { $0.id < $1.id }
     }
 
-    /// Takes a new topology at the time `now`, in nanoseconds. Returns whether the primary has moved.
-    package mutating func update(_ topology: Topology, now: Int64) -> Bool {
-        if topology == self.topology, leaderlessSince == nil, primary != nil { return false }
+    /// Takes a new topology at the time `now`, in nanoseconds. Returns how the primary has moved, if it has.
+    package mutating func update(_ topology: Topology, now: Int64) -> Move? {
+        if topology == self.topology, leaderlessSince == nil, primary != nil { return nil }
         self.topology = topology
         let (nodes, former) = (nodes, primary)
         if let leader = nodes.first(where: { $0.id == topology.leader && $0.isUp }) {
@@ -39,6 +48,7 @@ package struct SentinelView: Equatable, Sendable {
             let standIn = now - since >= SentinelView.electionTime ? nodes.first(where: \.isUp) : nil
             primary = standIn ?? nodes.first { $0.id == former?.id } ?? primary
         }
-        return primary?.id != former?.id || primary?.address != former?.address
+        guard let primary, primary.id != former?.id || primary.address != former?.address else { return nil }
+        return Move(from: former ?? primary, to: primary)
     }
 }
