@@ -70,16 +70,18 @@ extension Owner {
     }
 
     /// What the owner knows of a bucket: its `tat` and how many holders share it.
-    public func inspect(_ bucket: RequestedBucket, key: KeyIdentity?, at now: ClockTime) -> (
-        tat: AxisTime, axis: AxisTime, holders: Int
-    )? {
+    public func inspect(
+        _ bucket: RequestedBucket, key: KeyIdentity?, state: borrowing ReplicatedState, at now: ClockTime
+    ) -> (tat: AxisTime, axis: AxisTime, holders: Int)? {
         let (range, named) = (bucket.range, NamedBucket(id: bucket.id, key: key, terms: bucket.terms))
-        guard tenures[range].phase == .serving, let id = tenures[range].recordID(of: named),
-            let at = tenures[range].buckets.find(id)
-        else { return nil }
-        let axis = tenures[range].axis(at: now)
+        guard tenures[range].phase == .serving, let id = tenures[range].recordID(of: named) else { return nil }
+        let (axis, tag) = (tenures[range].axis(at: now), LimitTag(rule: key?.rule ?? 0, terms: bucket.terms))
+        guard let at = tenures[range].buckets.find(id) else {
+            // After a takeover, only the log knows a key until it is used.
+            guard !tenures[range].isLegacy, let bound = state[range].bounds[id], bound.time > axis else { return nil }
+            return (axis + bound.tag.convert(bound.time - axis, to: tag), axis, 0)
+        }
         let owned = OwnedBucket(id: id, terms: bucket.terms, record: tenures[range].buckets[at])
-        let tag = LimitTag(rule: key?.rule ?? 0, terms: bucket.terms)
         let tat =
             tenures[range].tags[owned.record.tag].hasSameRate(as: tag)
             ? tenures[range].shownTat(of: owned, axis: axis)

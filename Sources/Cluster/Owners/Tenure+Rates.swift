@@ -52,7 +52,7 @@ extension Tenure {
         var taken = 0
         while taken < steps, hasRoomForBounds, let id = outdated.popLast() {
             taken += 1
-            guard let record = buckets.find(id).map({ buckets[$0] }) ?? load(id, log: log, axis: axis) else { continue }
+            guard let record = record(of: id, log: log, axis: axis) else { continue }
             let old = tags[record.tag]
             guard let terms = rules.terms(of: id, limit: old.limit) else { continue }
             let tag = LimitTag(rule: old.limit, terms: terms)

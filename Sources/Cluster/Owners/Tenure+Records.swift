@@ -33,7 +33,7 @@ extension Tenure {
         _ named: NamedBucket, id: BucketID, to intent: Intent, budget: Int, log: borrowing RangeState, axis: AxisTime
     ) -> Opening {
         let tag = LimitTag(rule: named.key?.rule ?? 0, terms: named.terms)
-        let known = buckets.find(id).map { buckets[$0] } ?? load(id, log: log, axis: axis)
+        let known = record(of: id, log: log, axis: axis)
         // Where a key starts depends on its limit. Anybody can look with numbers that the key has never had.
         if known == nil, intent == .look, !isLegacy, tag.isOfCaller { return .absent(tat: start(of: named, log: log)) }
         guard let record = known ?? add(named, id, tag, budget, log: log, axis: axis) else {
@@ -79,9 +79,10 @@ extension Tenure {
         return record
     }
 
-    /// Creates the record of a key from its bound, which includes what was carried over; nil if it has none. Such a key
-    /// is live, so it needs no room.
-    mutating func load(_ id: BucketID, log: borrowing RangeState, axis: AxisTime) -> BucketRecord? {
+    /// The record of a live key; nil for any other. After a takeover, it is created from the key's bound, which includes
+    /// what was carried over.
+    mutating func record(of id: BucketID, log: borrowing RangeState, axis: AxisTime) -> BucketRecord? {
+        if let at = buckets.find(id) { return buckets[at] }
         guard !isLegacy, let bound = log.bounds[id], bound.time + parameters.margin > axis else { return nil }
         var record = BucketRecord(tat: bound.time + parameters.margin, proposed: bound.time)
         (record.tag, record.isEstimate, record.carriedOver) = (tags.add(bound.tag), true, AxisTime(ns: 0))

@@ -103,6 +103,10 @@ struct Tenure: ~Copyable {
         return (tats, isLegacy ? log.bounds.floors : [])
     }
 
+    /// The bound of a quiet, slow key is at most this far ahead, in nanoseconds. A large table does not correct that in
+    /// its release, which would otherwise list millions of keys and not end in time.
+    private static let negligibleLookAhead: Int64 = 2 * Owner.maximumCommitTime
+
     /// Most keys of a large table are quiet, and the log has their `tat` already.
     private func hasExactBound(
         _ id: BucketID, _ record: BucketRecord, log: borrowing RangeState, axis: AxisTime
@@ -110,6 +114,7 @@ struct Tenure: ~Copyable {
         guard record.loweredAt <= log.appliedBounds else { return false }
         let bound = log.bounds.bound(id)
         guard record.tat > axis else { return max(bound, record.proposed) <= axis - parameters.margin }
-        return record.proposed == bound && (record.tat == bound || record.tat == bound + parameters.margin)
+        let ahead = buckets.count > Command.maximumBounds ? Tenure.negligibleLookAhead : 0
+        return record.proposed == bound && (-parameters.margin...ahead).contains(bound - record.tat)
     }
 }

@@ -76,6 +76,14 @@ struct KeyUsageTests {
         #expect(cluster.remaining("k", rule: "sped") == 10)
     }
 
+    @Test func operatorsSeeTheUsageOfAKeyThatOnlyTheLogKnows() throws {
+        let cluster = cluster(seed: 9, [try rule("r", 10, per: day)])
+        _ = cluster.decide(0, rule: "r", key: "k", cost: 7)
+        cluster.crash(cluster.owner(rule: "r", key: "k"), parts: 3)
+        cluster.run(for: 2 * second)
+        #expect(cluster.act(cluster.owner(rule: "r", key: "k")) { $0.key("k", ofRule: "r", now: $1)?.tokens } == 3)
+    }
+
     @Test func whatWasOnlyLentTakesNoKeyIntoDebt() throws {
         let cluster = cluster(seed: 6, [try rule("r", 1_000_000, per: second)])
         for i in 0..<3 { cluster.load(i, rule: "r", key: "k", perSecond: 200, until: cluster.time + second) }

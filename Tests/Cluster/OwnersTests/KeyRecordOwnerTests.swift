@@ -177,6 +177,18 @@ struct KeyRecordOwnerTests {
         #expect(bench.admitted(of: 100..<200) { _ in once(every: 6) } == 80)
     }
 
+    @Test(arguments: [(100, 100), (8_200, 0)])
+    func onlyASmallTableListsQuietKeysInItsRelease(keys: UInt64, listed: Int) throws {
+        let bench = try Bench(.keys)
+        for first in stride(from: 0, to: keys, by: 4_000) {
+            _ = bench.admitted(of: first..<min(keys, first + 4_000)) { _ in once(every: 1_000) }
+        }
+        bench.owner.release(bench.bucket.range, state: bench.state, now: bench.now)
+        var tats: [Int] = []
+        for case .release(let chunk) in bench.proposals() { tats.append(chunk.tats.count) }
+        #expect(bench.admitted == keys && tats == [listed])
+    }
+
     @Test func anUpgradeKeepsTheUsageAndCostsNothing() throws {
         let bench = try Bench(.misses)
         bench.spend(300)
