@@ -122,10 +122,14 @@ extension Owner {
 
     mutating func batchApplied(_ number: UInt64, state: borrowing ReplicatedState, now: ClockTime) {
         guard let at = inFlight.firstIndex(where: { $0.number == number }) else { return }  // it was proposed twice
-        // It has overtaken a batch that was lost. Both will be repeated.
-        guard !inFlight[at].covers.contains(where: { lacksBounds(of: $0, state: state) }) else { return }
+        guard !inFlight[at].covers.contains(where: { lacksBounds(of: $0, state: state) }) else {
+            inFlight[at].wasEarly = true
+            return
+        }
         commitTime = max(min(now - inFlight[at].since, Owner.maximumCommitTime), commitTime - commitTime / 16)
         inFlight.remove(at: at)
+        for i in inFlight.indices where inFlight[i].wasEarly { repeatBatch(at: i, now: now) }
+        inFlight.removeAll { $0.covers.isEmpty }
         stalledSince = inFlight.isEmpty ? nil : now
     }
 
@@ -166,23 +170,7 @@ extension Owner {
     /// proposing it twice is harmless.
     private mutating func repeatLostProposals(state: borrowing ReplicatedState, now: ClockTime) {
         let timeout = min(max(Owner.proposalTimeout, 4 * commitTime), Owner.maximumProposalTimeout)
-        for i in inFlight.indices where now - inFlight[i].proposedAt > timeout {
-            // The same bounds with fresh stamps, for those tenures that still exist.
-            var covers: [Cover] = []
-            for var cover in inFlight[i].covers where isOfTenure(cover) {
-                cover.stamp = tenures[cover.range].axis(at: now)
-                cover.horizon = cover.stamp + parameters.horizon
-                covers.append(cover)
-            }
-            inFlight[i].covers = covers
-            inFlight[i].proposedAt = now
-            // The number stays the same, so the first copy that is applied counts. Otherwise a log that is slower than
-            // the timeout would never seem to answer.
-            if !covers.isEmpty {
-                proposals.append(
-                    .covers(covers, RequestID(incarnation: tenant.incarnation, number: inFlight[i].number)))
-            }
-        }
+        for i in inFlight.indices where now - inFlight[i].proposedAt > timeout { repeatBatch(at: i, now: now) }
         inFlight.removeAll { $0.covers.isEmpty }
         if inFlight.isEmpty { stalledSince = nil }
         guard !releases.isEmpty else { return }
@@ -193,6 +181,21 @@ extension Owner {
                 proposals.append(.release(chunk))
             }
         }
+    }
+
+    /// Proposes the same bounds with fresh stamps, for those tenures that still exist.
+    private mutating func repeatBatch(at i: Int, now: ClockTime) {
+        var covers: [Cover] = []
+        for var cover in inFlight[i].covers where isOfTenure(cover) {
+            cover.stamp = tenures[cover.range].axis(at: now)
+            cover.horizon = cover.stamp + parameters.horizon
+            covers.append(cover)
+        }
+        (inFlight[i].covers, inFlight[i].proposedAt, inFlight[i].wasEarly) = (covers, now, false)
+        guard !covers.isEmpty else { return }
+        // The number stays the same, so the first copy that is applied counts. Otherwise a log that is slower than the
+        // timeout would never seem to answer.
+        proposals.append(.covers(covers, RequestID(incarnation: tenant.incarnation, number: inFlight[i].number)))
     }
 
     private mutating func giveUpWaiters(now: ClockTime) {

@@ -130,9 +130,9 @@ struct KeyRecordOwnerTests {
         #expect(bench.admitted == 120)
         // The raise overtakes the lowering, and does not count.
         bench.commit(raise + lowering)
-        _ = bench.proposals()
+        let repeated = bench.proposals()
         #expect(bench.admitted == 120 && bench.covered == 120)
-        bench.commit(bench.nextBounds() + lowering)
+        bench.commit(repeated + lowering)
         _ = bench.proposals()
         #expect(bench.admitted == 121 && bench.covered == 121)
     }

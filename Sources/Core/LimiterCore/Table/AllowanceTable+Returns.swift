@@ -54,11 +54,19 @@ extension AllowanceTable {
     /// Returns the reservations that have ended since the last call.
     public mutating func takeSettled() -> [SettledReservation] { settled.isEmpty ? [] : settled.takeAll() }
 
-    /// Takes out what is left of a span that was put back. Nil if nothing is left, or if it lies in the middle of
-    /// another one.
+    /// Takes out what is left of a span, to return it to its owner. Nil if nothing is left, or if it lies in the middle
+    /// of another one.
     public mutating func takeOut(_ span: HeldSpan, of id: BucketID, scaled: Int64) -> HeldSpan? {
         guard span.generation == generation, let at = table.find(id) else { return nil }
         table[at].wasOnlySpent = false
+        guard let rest = cut(span, at: at, scaled: scaled) else { return nil }
+        // The owner's `tat` will fall by as much. The old one would refuse requests that fit.
+        if table[at].heard != 0 { table[at].tat = max(.never, AxisTime(ns: table[at].tat) - rest.time).ns }
+        return rest
+    }
+
+    /// Takes the overlap out of the first of a record's spans that has one.
+    private mutating func cut(_ span: HeldSpan, at: Int, scaled: Int64) -> HeldSpan? {
         if table[at].tag == span.tag {
             var own = (start: table[at].start, end: table[at].end)
             let rest = AllowanceTable.cut(span, outOf: &own, after: table[at].base &+ scaled)
