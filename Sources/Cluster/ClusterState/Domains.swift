@@ -1,5 +1,6 @@
 import Basics
 import Descriptors
+import LimiterCore
 
 /// The domains of Envoy's rate limit service, and their recent history. The rules for their limits are stored with all
 /// other rules.
@@ -7,6 +8,8 @@ struct Domains: Hashable, Sendable {
     struct Change: Hashable, Sendable {
         var version: UInt64
         var name: String
+        /// Unknown before ``Format/keys``, whose snapshots are the first that keep it.
+        var origin: ChangeOrigin
         /// Nil if the change added the domain.
         var before: Domain?
     }
@@ -28,7 +31,7 @@ struct Domains: Hashable, Sendable {
     subscript(name: String) -> Domain? { current.first { $0.hasName(name) } }
 
     /// Adds, replaces or deletes a domain.
-    mutating func set(_ name: String, to domain: Domain?, version: UInt64) {
+    mutating func set(_ name: String, to domain: Domain?, version: UInt64, origin: ChangeOrigin) {
         let before = self[name]
         guard before != domain else { return }
         current.removeAll { $0.hasName(name) }
@@ -36,7 +39,7 @@ struct Domains: Hashable, Sendable {
             let place = current.firstIndex { name.utf8.lexicographicallyPrecedes($0.name.utf8) } ?? current.endIndex
             current.insert(domain, at: place)
         }
-        changes.append(Change(version: version, name: name, before: before))
+        changes.append(Change(version: version, name: name, origin: origin, before: before))
         forgetOldest()
     }
 
@@ -51,14 +54,25 @@ struct Domains: Hashable, Sendable {
 
     /// Rolls a domain back to `version` if all its rule names begin with `prefix`. The version must still be in the
     /// history.
-    mutating func rollBack(to wanted: UInt64, prefix: String, version: UInt64) {
+    mutating func rollBack(to wanted: UInt64, prefix: String, version: UInt64, origin: ChangeOrigin) {
         var then: [(name: String, before: Domain?)] = []
         for change in changes.reversed() where change.version > wanted {
             guard Domain.ruleNamePrefix(of: change.name).hasPrefix(prefix) else { continue }
             then.removeAll { $0.name == change.name }
             then.append((change.name, change.before))
         }
-        for (name, before) in then { set(name, to: before, version: version) }
+        for (name, before) in then { set(name, to: before, version: version, origin: origin) }
+    }
+
+    /// The remembered changes, newest first.
+    var pastChanges: [PastDomainChange] {
+        var after = Dictionary(current.map { (Array($0.name.utf8), $0) }) { first, _ in first }
+        return changes.reversed().map { change in
+            let name: [UInt8] = Array(change.name.utf8)
+            defer { after[name] = change.before }
+            return PastDomainChange(
+                version: change.version, origin: change.origin, before: change.before, after: after[name])
+        }
     }
 
     /// The reason why the domains exceed a limit; nil if they do not.
@@ -89,12 +103,13 @@ extension Domain {
 // MARK: Bytes
 
 extension ByteWriter {
-    mutating func write(_ domains: Domains) {
+    mutating func write(_ domains: Domains, as format: Format) {
         write(each: domains.current) { $0.write($1) }
         write(domains.forgotten)
         write(each: domains.changes) { writer, change in
             writer.write(change.version)
             writer.write(change.name)
+            if format >= .keys { writer.write(change.origin) }
             writer.write(change.before != nil)
             if let before = change.before { writer.write(before) }
         }
@@ -102,7 +117,7 @@ extension ByteWriter {
 }
 
 extension Domains {
-    init(from reader: inout ByteReader) throws(DecodingFailure) {
+    init(from reader: inout ByteReader, format: Format) throws(DecodingFailure) {
         current = try reader.readEach(limit: Domain.maximumDomains, bytesEach: 8) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Domain in try reader.readDomain()
         }
@@ -111,6 +126,7 @@ extension Domains {
             (reader: inout ByteReader) throws(DecodingFailure) -> Change in
             Change(
                 version: try reader.read(), name: try reader.readString(limit: Domain.maximumNameBytes),
+                origin: format >= .keys ? try reader.readOrigin() : .unknown,
                 before: try reader.readBool() ? try reader.readDomain() : nil)
         }
     }

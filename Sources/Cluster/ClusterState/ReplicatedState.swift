@@ -59,6 +59,9 @@ public struct ReplicatedState: ~Copyable {
     /// The domains of Envoy's rate limit service, sorted by name.
     public var domains: [Domain] { domainHistory.current }
 
+    /// The last changes of the domains, newest first.
+    public var domainChanges: [PastDomainChange] { domainHistory.pastChanges }
+
     public var parameters: ClusterParameters { genesis?.parameters ?? ClusterParameters() }
 
     // MARK: What the log's state says about a range
@@ -205,6 +208,7 @@ public struct ReplicatedState: ~Copyable {
     ) -> [Effect] {
         var (next, deleted, domains) = (rules, deletedRules, domainHistory)
         let axis = latestAxis
+        let domainOrigin: ChangeOrigin = format >= .keys ? origin : .unknown
         var rest = changes[...]
         while let change = rest.popFirst() {
             switch change {
@@ -226,17 +230,17 @@ public struct ReplicatedState: ~Copyable {
                 guard version < index, version >= domains.forgotten,
                     let back = history.changes(of: next, backTo: version, prefix: prefix)
                 else { return [.done(request, refusal: refusal(ofVersion: version))] }
-                domains.rollBack(to: version, prefix: prefix, version: index)
+                domains.rollBack(to: version, prefix: prefix, version: index, origin: domainOrigin)
                 rest = back[...] + rest
             case .putDomain(let domain, let new):
                 let old = domains[domain.name]
-                domains.set(domain.name, to: domain, version: index)
+                domains.set(domain.name, to: domain, version: index, origin: domainOrigin)
                 rest = ReplicatedState.replace(old, by: new, among: next)[...] + rest
             case .deleteDomain(let name):
                 guard let old = domains[name] else {
                     return [.done(request, refusal: "there is no domain '\(name)'")]
                 }
-                domains.set(name, to: nil, version: index)
+                domains.set(name, to: nil, version: index, origin: domainOrigin)
                 rest = ReplicatedState.replace(old, by: [], among: next)[...] + rest
             }
         }
@@ -343,7 +347,7 @@ public struct ReplicatedState: ~Copyable {
         maximumKeys = parameters.initialKeys
         if format >= .keys { (lastLegacyEntry, maximumKeys) = (try reader.read(), Int(try reader.read(UInt32.self))) }
         if format >= .slots { slots = try reader.readSlotTable() }
-        if reader.remaining > 0 { domainHistory = try Domains(from: &reader) }
+        if reader.remaining > 0 { domainHistory = try Domains(from: &reader, format: format) }
         try reader.finish()
     }
 }

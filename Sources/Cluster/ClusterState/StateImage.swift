@@ -68,7 +68,7 @@ public struct StateImage: Sendable {
         }
         if format >= .slots { writer.write(slots) }
         // Omitted where there never was a domain, so that earlier versions can read the snapshot.
-        if domains != Domains() { writer.write(domains) }
+        if domains != Domains() { writer.write(domains, as: format) }
         return writer.bytes
     }
 

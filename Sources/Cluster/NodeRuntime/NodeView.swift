@@ -1,4 +1,5 @@
 public import ClusterState
+public import Descriptors
 public import Holders
 public import LimiterCore
 public import Owners
@@ -45,6 +46,12 @@ extension NodeRuntime {
 
     /// The recent rule changes, newest first.
     public var ruleChanges: [PastRuleChange] { state.ruleChanges }
+
+    /// The domains of Envoy's rate limit service, sorted by name.
+    public var domains: [Domain] { state.domains }
+
+    /// The recent changes of domains, newest first.
+    public var domainChanges: [PastDomainChange] { state.domainChanges }
 
     public var view: NodeView {
         NodeView(

@@ -105,4 +105,23 @@ struct DomainTests {
         let refusal = change(&state, .putDomain(Domain(name: "x", descriptors: descriptors), rules: []), at: 100)
         #expect(refusal?.contains("and the maximum is \(Domains.maximumBytes)") == true)
     }
+
+    @Test("The history has a change that touches no rule, and snapshots keep it", arguments: [Format.members, .newest])
+    func history(format: Format) throws {
+        var state = ReplicatedState()
+        _ = state.apply(.upgrade(to: format), at: 1)
+        let (open, origin) = (Domain(name: "web", descriptors: []), ChangeOrigin(author: "ann", wallTimeMs: 7))
+        let closed = Domain(name: "web", descriptors: [Descriptor(key: "user", limit: .init(.nothing(per: .hour)))])
+        for (index, domain) in [(2, open), (3, closed)] as [(LogIndex, Domain)] {
+            let request = RequestID(incarnation: 1, number: index)
+            _ = state.apply(.rules([.putDomain(domain, rules: [])], request, by: origin), at: index)
+        }
+        let known: ChangeOrigin = format == .newest ? origin : .unknown
+        let expected: [PastDomainChange] = [
+            .init(version: 3, origin: known, before: open, after: closed),
+            .init(version: 2, origin: known, before: nil, after: open),
+        ]
+        let (changes, restored) = (state.domainChanges, try ReplicatedState(snapshot: state.snapshot()).domainChanges)
+        #expect(changes == expected && restored == expected)
+    }
 }
