@@ -88,10 +88,8 @@ struct ReplayTrafficCommand: AsyncParsableCommand {
 
     /// The new rules that concern recorded keys.
     private func readRules(_ path: String, for recording: Recording) throws -> [Rule] {
-        guard let data = FileManager.default.contents(atPath: path), let text = String(data: data, encoding: .utf8)
-        else { throw stop("\(path) cannot be read as text", code: 78) }
         let rules: [Rule]
-        do { rules = try RuleFile.contents(text, file: path).rules } catch { throw stop("\(error)", code: 78) }
+        do { rules = try RuleSet(loading: [path]).rules } catch { throw stop("\(error)", code: 78) }
         let recorded = Set(recording.rules.map(\.name))
         guard rules.contains(where: { recorded.contains($0.tries ?? $0.name) }) else {
             throw stop(

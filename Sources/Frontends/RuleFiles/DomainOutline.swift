@@ -26,6 +26,18 @@ public struct DomainOutline: Equatable, Sendable, Decodable {
         }
     }
 
+    /// The descriptors that a list of rules does not show, below the domain's name: bans and exemptions.
+    package var linesWithoutRules: [String] {
+        let next: [Line?] = descriptors.dropFirst().map(Optional.some) + [nil]
+        let shown = zip(descriptors, next).filter { line, next in
+            // A descriptor that only leads to others exempts nobody on purpose.
+            !line.effect.hasPrefix("rule ")
+                && !(line.effect.hasPrefix("no limit") && next?.descriptor.hasPrefix(line.descriptor + " > ") == true)
+        }
+        if shown.isEmpty, !descriptors.isEmpty { return [] }
+        return ["domain \(DomainOutline.word(domain))"] + shown.map { "    \($0.0.descriptor): \($0.0.effect)" }
+    }
+
     /// A text as it is if it cannot be misread, and otherwise in quotes.
     package static func word(_ text: String) -> String {
         let isPlain: Bool = text.utf8.allSatisfy { (0x21...0x7E).contains($0) && !#""=>,"#.utf8.contains($0) }

@@ -28,6 +28,8 @@ extension RuleReader {
     mutating func values(of node: Document, path: String, known: [String], ignored: [String] = []) -> [String:
         Document]?
     {
+        // The API's schema has no nulls.
+        guard !isJSON else { return fields(of: node, path: path, known: known, ignored: ignored) }
         for entry in node.entries where entry.value.isNull && known.contains(entry.key) {
             warn(entry.position, "\(path): field '\(entry.key)' has no value, and so no effect")
         }

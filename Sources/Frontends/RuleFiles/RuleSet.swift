@@ -23,17 +23,23 @@ public struct RuleSet: Equatable, Sendable {
     init() {}
 
     /// Reads files, folders and pipes. `-` is the standard input. Each path must have rules or a domain.
-    public init(loading paths: [String]) throws(RuleFileError) {
+    ///
+    /// - Parameter alreadyRead: the files at some of the paths. A pipe can be read only once.
+    public init(loading paths: [String], alreadyRead: [String: TextFile] = [:]) throws(RuleFileError) {
         var reader = RuleSetReader()
-        for path in paths { reader.add(path: path) }
+        for path in paths {
+            if let file = alreadyRead[path] {
+                reader.expectLimits(in: file.name) { $0.add(file) }
+            } else {
+                reader.add(path: path)
+            }
+        }
         self = try reader.finish()
     }
 
-    /// Parses a file that was already read.
+    /// Parses one file.
     public init(_ file: TextFile) throws(RuleFileError) {
-        var reader = RuleSetReader()
-        reader.expectLimits(in: file.name) { $0.add(file) }
-        self = try reader.finish()
+        try self.init(loading: [file.name], alreadyRead: [file.name: file])
     }
 
     // MARK: On the way to a node

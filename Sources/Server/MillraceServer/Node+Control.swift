@@ -10,6 +10,7 @@ public import Observations
 import Owners
 import PeerTransport
 import Raft
+public import RuleFiles
 public import Slots
 import WriteAheadLog
 
@@ -112,8 +113,14 @@ extension Node: NodeControl {
         return true
     }
 
-    public func apply(_ domain: Domain, rules: [Rule], by author: String) async throws(ControlError) -> UInt64 {
-        try await change([.putDomain(domain, rules: rules)], by: author)
+    public func apply(parts: [RuleFile.Contents], by author: String) async throws(ControlError) -> UInt64 {
+        try await change(parts.flatMap(\.changes), by: author)
+    }
+
+    public func domains() async -> [Domain] { (try? await driver.withRuntime { runtime, _ in runtime.domains }) ?? [] }
+
+    public func domainChanges() async -> [PastDomainChange] {
+        (try? await driver.withRuntime { runtime, _ in runtime.domainChanges }) ?? []
     }
 
     public func delete(domain name: String, by author: String) async throws(ControlError) -> Bool {

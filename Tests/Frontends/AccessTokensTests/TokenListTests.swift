@@ -74,4 +74,9 @@ import Testing
         #expect(try TokenList("a \(Self.hash)" + scopes).tokens.first?.scopes.count == 64)
         #expect(throws: InvalidTokenFile.self) { try TokenList("a \(Self.hash) read" + scopes) }
     }
+
+    @Test func aByteOrderMarkIsSkipped() throws {
+        let line: String = TokenList.line(of: AccessToken(name: "a", secret: "x", scopes: [.read])) + "\r\n"
+        #expect(try TokenList("\u{FEFF}# tokens\r\n\u{FEFF}" + line) == TokenList(line))
+    }
 }

@@ -5,6 +5,7 @@ import FrontendTestSupport
 import HTTPFrontend
 import LimiterCore
 import Observations
+import RuleFiles
 import Slots
 import Synchronization
 
@@ -24,6 +25,7 @@ final class PlainControl: NodeControl {
         var samples: Int = 2
         /// The domains by their names.
         var domains: [String: Domain] = [:]
+        var domainChanges: [PastDomainChange] = []
     }
 
     let state = Mutex(State())
@@ -128,10 +130,21 @@ final class PlainControl: NodeControl {
         return wasThere
     }
 
-    func apply(_ domain: Domain, rules: [Rule], by author: String) async throws(ControlError) -> UInt64 {
-        state.withLock { $0.domains[domain.name] = domain }
-        return try await apply(rules, by: author)
+    func apply(parts: [RuleFile.Contents], by author: String) async throws(ControlError) -> UInt64 {
+        state.withLock { state in
+            for case .domain(let domain, _) in parts {
+                let change = PastDomainChange(
+                    version: state.index + 1, origin: ChangeOrigin(author: author, wallTimeMs: 1_700_000_000_000),
+                    before: state.domains.updateValue(domain, forKey: domain.name), after: domain)
+                state.domainChanges.insert(change, at: 0)
+            }
+        }
+        return try await apply(parts.flatMap(\.rules), by: author)
     }
+
+    func domains() async -> [Domain] { state.withLock { $0.domains.values.sorted { $0.name < $1.name } } }
+
+    func domainChanges() async -> [PastDomainChange] { state.withLock { $0.domainChanges } }
 
     func delete(domain name: String, by author: String) async throws(ControlError) -> Bool {
         state.withLock { $0.domains.removeValue(forKey: name) != nil }

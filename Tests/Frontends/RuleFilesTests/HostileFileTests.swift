@@ -72,8 +72,9 @@ import TestSupport
         #expect(rules.first?.overrides.first?.key == "*")
     }
 
-    @Test func tagsAreRefused() {
-        for text in ["rules: !!seq []", "rules: !x []", "rules: [{name: !!str a}]", "!!map {rules: []}"] {
+    @Test func onlyYAMLsOwnTagsAreAccepted() {
+        #expect(refusal("!!map {rules: !!seq [{name: !!str null, rate: 1/s, burst: !!int '2'}]}") == nil)
+        for text in ["rules: !!map []", "rules: !x []", "rules: [{name: !!binary a}]", "!!set {rules: []}"] {
             #expect(refusal(text)?.contains("is not supported: write the value without '!'") == true, "\(text)")
         }
     }
@@ -131,12 +132,12 @@ import TestSupport
         #expect(refusal(String(repeating: "[", count: 900) + String(repeating: "]", count: 900)) != nil)
     }
 
-    @Test func jsonMayNestSixteenLevels() {
+    @Test func jsonHasALimitedDepth() {
         func nested(_ depth: Int) -> String {
             String(repeating: "[", count: depth) + String(repeating: "]", count: depth)
         }
-        #expect(refusal(nested(16), format: .json)?.contains("expected a mapping") == true)
-        #expect(refusal(nested(17), format: .json) == "f:1:17: nested deeper than 16 levels")
+        #expect(refusal(nested(128), format: .json)?.contains("expected a mapping") == true)
+        #expect(refusal(nested(129), format: .json) == "f:1:129: nested deeper than 128 levels")
     }
 
     @Test func tooManyValuesAreRefusedBeforeTheyAreBuilt() {

@@ -25,7 +25,7 @@ import Testing
         #expect(
             problems(rule(Self.rate, "brust: 5")) == [
                 "f:4:5: rule 'a': unknown field 'brust': did you mean 'burst'?; allowed: name, rate, burst, onLimit, "
-                    + "onIsolation, exact, shadow, reserveForCritical, overrides, concurrency, lease, weights, tries"
+                    + "onIsolation, exact, shadow, reserveForCritical, overrides, concurrency, lease, weights, tries, key"
             ])
         #expect(
             problems("rule: []").first == "f:1:1: the file: unknown field 'rule': did you mean 'rules'?; allowed: rules"
@@ -70,7 +70,7 @@ import Testing
         #expect(
             problems("rules:\n  - rate: {tokens: 1, per: 1s}\n  - name: b\n") == [
                 "f:2:5: rules[0]: field 'name' is missing",
-                "f:3:5: rule 'b': field 'rate' is missing: write rate: {tokens: 100, per: 1s}",
+                "f:3:5: rule 'b': field 'rate' is missing: write rate: 100/s",
             ])
         #expect(
             problems(rule("rate: {per: 1s}")) == [
@@ -86,11 +86,11 @@ import Testing
     @Test(arguments: [
         ("0", "'0'"), ("-3", "'-3'"), ("1000000000001", "'1000000000001'"),
         ("99999999999999999999", "'99999999999999999999'"),
-        ("1.5", "'1.5' (whole numbers in plain digits only)"), ("1e3", "'1e3' (whole numbers in plain digits only)"),
-        ("0x10", "'0x10' (whole numbers in plain digits only)"),
+        ("1.5", "'1.5' (whole numbers in plain digits only)"), ("1e-3", "'1e-3' (whole numbers in plain digits only)"),
+        ("1e999", "'1e999'"), ("0x-1", "'0x-1' (whole numbers in plain digits only)"),
         ("_1000", "'_1000' (whole numbers in plain digits only)"),
         ("010", "'010' (no leading zeros)"), ("\"5\"", "the text \"5\" (numbers stand without quotes)"),
-        ("many", "'many' (whole numbers in plain digits only)"), ("~", "nothing"), ("", "nothing"), ("[1]", "a list"),
+        ("many", "'many' (whole numbers in plain digits only)"), ("[1]", "a list"),
         ("[]", "an empty list"), ("{a: 1}", "a mapping"),
     ]) func invalidBursts(text: String, found: String) {
         #expect(
@@ -141,15 +141,16 @@ import Testing
 
     @Test func valuesOfTheWrongType() {
         #expect(
-            problems(rule(Self.rate, "exact: yes", "shadow: 1", "onLimit: delay", "overrides: [a]")) == [
-                "f:4:12: rule 'a': field 'exact': found 'yes'; expected true or false",
+            problems(rule(Self.rate, "exact: yep", "shadow: 1", "onLimit: delay", "overrides: [a]")) == [
+                "f:4:12: rule 'a': field 'exact': found 'yep'; expected true or false",
                 "f:5:13: rule 'a': field 'shadow': found '1'; expected true or false",
                 "f:6:14: rule 'a': field 'onLimit': found 'delay'; expected reject or {delay: 2s}",
                 "f:7:16: rule 'a': field 'overrides': found a list; expected a mapping from keys to {rate: …, burst: …}",
             ])
         #expect(
-            problems(rule("rate: 100/s")) == [
-                "f:3:11: rule 'a': field 'rate': found '100/s'; expected {tokens: 100, per: 1s}"
+            problems(rule("rate: 100")) == [
+                "f:3:11: rule 'a': field 'rate': found '100'; expected whole tokens and a period, such as 10/s, 100/min, "
+                    + "5/15m or 1000/day"
             ])
         #expect(problems("rules:\n") == ["f:1:7: field 'rules': found nothing; expected a list of rules ([] for none)"])
         #expect(problems("- a\n") == ["f:1:1: the file: found a list; expected a mapping with rules"])
@@ -157,7 +158,7 @@ import Testing
             problems("rules: [x]") == [
                 "f:1:9: rules[0]: found 'x'; expected a mapping with name, rate, burst, onLimit, onIsolation, exact, shadow, "
                     + "reserveForCritical, "
-                    + "overrides, concurrency, lease, weights, tries"
+                    + "overrides, concurrency, lease, weights, tries, key"
             ])
         #expect(
             problems(#"{"rules":[{"name":7,"rate":{"tokens":true,"per":1}}]}"#, file: "f.json") == [
@@ -201,7 +202,7 @@ import Testing
                 == [
                     "f:3:5: rules[1]: the name 'a' is taken by the rule in line 2: names must differ"
                 ])
-        #expect(problems(rule(Self.rate, Self.rate)) == ["f:3:5: 'rate' is given more than once here: keep one"])
+        #expect(problems(rule(Self.rate, Self.rate)) == ["f:4:5: rule 'a': field 'rate' is given twice: keep one"])
         #expect(
             problems(#"{"rules":[{"name":"a","name":"b","rate":{"tokens":1,"per":"1s"}}]}"#, file: "f.json") == [
                 "f.json:1:23: rule 'a': field 'name' is given twice: keep one"

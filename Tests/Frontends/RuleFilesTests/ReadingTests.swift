@@ -44,9 +44,7 @@ import TestSupport
         ])
         #expect(try RuleFile.parse(text, file: "a.json") == [expected])
         #expect(try RuleFile.parse(text, file: "stdin", format: .json) == [expected])
-        // YAML also accepts JSON, except for surrogate pairs.
-        let plain = text.replacing("\\ud83d\\ude00", with: "😀")
-        #expect(try RuleFile.parse(plain, file: "stdin") == [expected])
+        #expect(try RuleFile.parse(text, file: "stdin") == [expected], "YAML has no surrogate pairs")
     }
 
     @Test func yamlNamesMayLookLikeNumbers() throws {
@@ -82,12 +80,12 @@ import TestSupport
             RuleFile.yaml([rule]) == #"""
                 rules:
                   - name: "no"
-                    rate: {tokens: 90, per: 1500ms}
+                    rate: 90/1500ms
                     onLimit: {delay: 1ms}
                     onIsolation: allow
                     shadow: true
                     overrides:
-                      "a\"\u000a": {rate: {tokens: 1, per: 7d}, burst: 2}
+                      "a\"\u000a": {rate: 1/7d, burst: 2}
 
                 """#)
         #expect(
@@ -112,11 +110,11 @@ import TestSupport
     @Test(arguments: [
         ("1s", 1_000_000_000), ("500ms", 500_000_000), ("1m", 60_000_000_000), ("1h", 3_600_000_000_000),
         ("1d", 86_400_000_000_000), ("365d", 365 * 86_400_000_000_000), ("7us", 7_000), ("3ns", 3), ("0s", 0),
-        ("090s", 90_000_000_000),
+        ("090s", 90_000_000_000), ("1 s", 1_000_000_000), ("15min", 900_000_000_000), ("2 Hours", 7_200_000_000_000),
     ]) func read(text: String, ns: Int64) { #expect(DurationText.parse(text) == ns) }
 
     @Test(arguments: [
-        "", "s", "1", "1.5s", "-1s", "1 s", "1S", "1sec", "1h30m", "99999999999999999999s", "9999999999d", "１s", "1s\n",
+        "", "s", "1", "1.5s", "-1s", "1M", "1mo", "1ss", "1h30m", "99999999999999999999s", "9999999999d", "１s", "1s\n",
     ]) func refused(text: String) { #expect(DurationText.parse(text) == nil) }
 
     @Test func durationsHaveTheLongestPossibleUnit() {

@@ -27,7 +27,8 @@ extension SplitMix64 {
             name: name, limit: limit, onLimit: isDelayed ? .delay(1 + Int64(below(3_600_000)) * 1_000_000) : .reject,
             onIsolation: pick(OnIsolation.allCases), exact: bool(), shadow: bool()
         ).reserving(percentForCritical: canBeDivided ? below(100) : 0).overriding(overrides).trying(
-            beside: bool() ? "null" + name.prefix(60) : nil)
+            beside: bool() ? "null" + name.prefix(60) : nil
+        ).keyed(by: bool() ? .address : .header(pick(["X-Api-Key", "null", "#", "*"])))
     }
 
     mutating func limit() -> Limit {

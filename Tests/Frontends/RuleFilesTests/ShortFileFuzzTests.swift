@@ -9,6 +9,7 @@ import Testing
         #""rate": {"tokens": 1, "per": "2h"}, "onLimit": {"delay": "15ms"}"#,
         #""rate": {"tokens": 9, "per": "1d"}, "reserveForCritical": "20%""#,
         #""rate": {"tokens": 5, "per": "1s"}, "overrides": {"\u00e9": {"rate": {"tokens": 1, "per": "1s"}}}"#,
+        #""rate": "5 per 15 min", "key": {"header": "X-Key"}"#,
         #""concurrency": 4, "lease": "30s", "weights": {"w": 3}"#,
         #""rate": {"tokens": 5, "per": "1s"}, "tries": "b", "exact": true"#,
         #""rate": {"tokens": 5, "per": "1s"}, "shadow": true, "onIsolation": "allow""#,

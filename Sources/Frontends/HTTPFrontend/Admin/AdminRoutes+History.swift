@@ -1,4 +1,5 @@
 import AccessTokens
+import Descriptors
 import HummingbirdCore
 import LimiterCore
 import RuleFiles
@@ -10,10 +11,14 @@ extension AdminRoutes {
         let (rule, top) = try AdminRoutes.ruleAndTop(query)
         let isCurrent = await control.catchUp()
         let changes = Array(await control.ruleChanges().filter { rule == nil || $0.name == rule }.prefix(top))
-        return try await rendering.run(for: caller) { AdminRoutes.response(changes, isCurrent: isCurrent) }
+        let domains = Array(
+            await control.domainChanges().filter { rule == nil || ($0.after ?? $0.before)?.name == rule }.prefix(top))
+        return try await rendering.run(for: caller) { AdminRoutes.response(changes, domains, isCurrent: isCurrent) }
     }
 
-    private static func response(_ changes: [PastRuleChange], isCurrent: Bool) -> Response {
+    private static func response(_ changes: [PastRuleChange], _ domains: [PastDomainChange], isCurrent: Bool)
+        -> Response
+    {
         var json = JSONText()
         json.object { json in
             json.name("changes")
@@ -27,9 +32,32 @@ extension AdminRoutes {
                     json.field("after", raw: change.after.map { RuleFile.json($0) } ?? "null")
                 }
             }
+            if !domains.isEmpty {
+                json.name("domainChanges")
+                json.array(domains) { json, change in json.object { add(change, to: &$0) } }
+            }
             if !isCurrent { json.field("stale", true) }
         }
         return AdminRoutes.ok(json)
+    }
+
+    private static func add(_ change: PastDomainChange, to json: inout JSONText) {
+        let difference = DomainDifference(
+            from: change.before.map(DomainOutline.init), to: change.after.map(DomainOutline.init))
+        json.field("version", change.version)
+        json.field("atMs", change.origin.wallTimeMs)
+        json.field("by", change.origin.author)
+        json.field("domain", (change.after ?? change.before)?.name ?? "")
+        json.field("kind", (difference?.kind ?? .changed).rawValue)
+        json.field("reordered", difference?.reordered ?? false)
+        json.name("descriptors")
+        json.array(difference?.descriptors ?? []) { json, descriptor in
+            json.object { json in
+                json.field("descriptor", descriptor.descriptor)
+                json.field("before", raw: descriptor.before.map(RuleFile.quoted) ?? "null")
+                json.field("after", raw: descriptor.after.map(RuleFile.quoted) ?? "null")
+            }
+        }
     }
 
     /// Answers `PUT /v1/rollback`.

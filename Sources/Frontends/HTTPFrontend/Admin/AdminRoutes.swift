@@ -1,6 +1,5 @@
 import AccessTokens
 import AdminAPI
-import Descriptors
 import HTTPTypes
 import HummingbirdCore
 import LimiterCore
@@ -96,28 +95,8 @@ struct AdminRoutes: Sendable {
         return AdminRoutes.ok(encoding: Answers.RuleSet(name: name, version: version))
     }
 
-    /// Applies all rules of a file, or none. The file is JSON unless the content type says YAML.
-    func applyFile(_ head: HTTPRequest, _ body: ByteBuffer, by caller: Caller) async throws(Problem) -> Response {
-        let isYAML = (head.headerFields[.contentType] ?? "").lowercased().contains("yaml")
-        let contents = try await parse(body, of: caller) { text throws(RuleFileError) in
-            try RuleFile.contents(text, file: "body", format: isYAML ? .yaml : .json)
-        }
-        let version: UInt64
-        switch contents {
-        case .rules(let rules):
-            try AdminRoutes.checkScopes(for: rules, of: caller)
-            version = try await apply(rules, by: caller)
-        case .domain(let domain, let rules):
-            try caller.need(.rules(prefix: domain.ruleNamePrefix))
-            do { version = try await control.apply(domain, rules: rules, by: caller.name) } catch {
-                throw AdminRoutes.problem(error)
-            }
-        }
-        return AdminRoutes.ok(encoding: ["applied": UInt64(contents.rules.count), "version": version])
-    }
-
     /// Whoever tries a rule beside another one must be allowed to change that one, too.
-    private static func checkScopes(for rules: [Rule], of caller: Caller) throws(Problem) {
+    static func checkScopes(for rules: [Rule], of caller: Caller) throws(Problem) {
         for rule in rules {
             try caller.need(.rules(prefix: rule.name))
             if let tried = rule.tries { try caller.need(.rules(prefix: tried)) }
@@ -167,7 +146,7 @@ struct AdminRoutes: Sendable {
 
     // MARK: Helpers
 
-    private func parse<Value: Sendable>(
+    func parse<Value: Sendable>(
         _ body: ByteBuffer, of caller: Caller, with parser: @escaping @Sendable (String) throws(RuleFileError) -> Value
     ) async throws(Problem) -> Value {
         let result = try await parsing.run(for: caller, bytes: body.readableBytes) { () -> Result<Value, Problem> in

@@ -3,6 +3,7 @@ public import Basics
 public import Descriptors
 public import LimiterCore
 public import Observations
+public import RuleFiles
 public import Slots
 
 /// What the HTTP server needs from its node besides decisions: health, rules and statistics.
@@ -29,9 +30,15 @@ public protocol NodeControl: SlotHandler {
     /// Deletes a rule. False if there was none with this name.
     func delete(rule name: String, by author: String) async throws(ControlError) -> Bool
 
-    /// Adds or replaces a domain of Envoy's rate limit service with the rules for its limits. Returns the index of the
+    /// Adds or replaces rules, and domains of Envoy's rate limit service: all of them, or none. Returns the index of the
     /// log entry after its commit.
-    func apply(_ domain: Domain, rules: [Rule], by author: String) async throws(ControlError) -> UInt64
+    func apply(parts: [RuleFile.Contents], by author: String) async throws(ControlError) -> UInt64
+
+    /// The domains that this node knows, sorted by name. They may be outdated, like ``rules()``.
+    func domains() async -> [Domain]
+
+    /// The last changes of the domains that this node knows, newest first.
+    func domainChanges() async -> [PastDomainChange]
 
     /// Deletes a domain with its rules. False if there was none with this name.
     func delete(domain name: String, by author: String) async throws(ControlError) -> Bool

@@ -13,6 +13,7 @@ enum Route: String, CaseIterable {
     case slot = "/v1/slots/{id}"
     case rules = "/v1/rules"
     case rule = "/v1/rules/{name}"
+    case domains = "/v1/domains"
     case domain = "/v1/domains/{name}"
     case history = "/v1/history"
     case rollback = "/v1/rollback"
@@ -46,7 +47,8 @@ enum Route: String, CaseIterable {
         case .member, .slot: [.put, .delete]
         case .domain: [.delete]
         case .rollback, .leader: [.put]
-        case .history, .members, .backup, .cluster, .keys, .events, .record, .envoyHealth, .healthCheck, .liveCheck,
+        case .domains, .history, .members, .backup, .cluster, .keys, .events, .record, .envoyHealth, .healthCheck,
+            .liveCheck,
             .healthz,
             .readyz,
             .metrics, .description, .page:

@@ -95,6 +95,7 @@ struct Router: Sendable {
         case .member: try await admin.removeMember(parameter, target.query)
         case .backup: try await admin.backup()
         case .leader: try await admin.transferLeadership(target.query)
+        case .domains: try await admin.listDomains(for: caller)
         case .history: try await admin.history(target.query, for: caller)
         case .members: await admin.members()
         case .cluster: await admin.cluster()
