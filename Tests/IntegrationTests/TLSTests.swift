@@ -24,8 +24,9 @@ extension SystemTests {
                 ["MILLRACE_TLS_CA=\(authority)", Binary.path(), "status", "--http", "https://\(http)"])
             #expect(status.code == 0 && status.output.contains("leader"), "\(status)")
             let stranger = try Binary.run("status", "--http", "https://\(http)")
-            #expect(stranger.code == 1, "it does not know who made the certificate: \(stranger)")
-            #expect(try Binary.run("status", "--http", http).code == 1, "it does not speak TLS")
+            #expect(stranger.code == 1 && stranger.errors.contains("set MILLRACE_TLS_CA"), "\(stranger)")
+            let plain = try Binary.run("status", "--http", http)
+            #expect(plain.code == 1 && plain.errors.contains("write https://\(http)"), "\(plain)")
 
             let program = try Tool.path("redis-cli")
             let words = ["-p", "\(6_381 + offset)", "CL.THROTTLE", "user:1", "15", "30", "60"]

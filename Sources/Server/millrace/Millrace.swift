@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import MillraceServer
 
 /// The command line; `millrace help` explains it.
 @main
@@ -17,9 +18,9 @@ struct Millrace: AsyncParsableCommand {
             Replace a machine:  millrace member replace 2 4 HOST:7104
 
             Exit codes: 0 done; 1 the command failed; 64 wrong usage; 70 a bug in Millrace; 74 the disk failed; \
-            78 wrong configuration; 79 the log is damaged and the node does not start.
+            75 a port or a name is not available yet; 78 wrong configuration; 79 the log is damaged and the node does not start.
             """,
-        version: "0.1.0",
+        version: Node.version,
         subcommands: [
             Dev.self, Serve.self, StatusCommand.self, TopCommand.self, RecordCommand.self, RulesCommand.self,
             MemberCommand.self,
@@ -28,4 +29,11 @@ struct Millrace: AsyncParsableCommand {
             Check.self,
             SecretCommand.self, TokenCommand.self, Bench.self, ClientLoad.self, Study.self,
         ])
+
+    static func main() async {
+        if let unknown = UnknownCommand(Array(CommandLine.arguments.dropFirst()), of: Millrace.self) {
+            exit(withError: ValidationError(unknown.description))
+        }
+        await main(nil)
+    }
 }

@@ -12,8 +12,7 @@ struct StatusCommand: AsyncParsableCommand {
         abstract: "Show the cluster as one node sees it.",
         discussion: "Exits with 1 if the node does not answer or cannot decide. See also --strict.")
 
-    @Option(help: ArgumentHelp("The HTTP address of any node.", valueName: "host:port"))
-    var http = "127.0.0.1:8081"
+    @OptionGroup var target: Target
 
     @Flag(help: "Print the node's answer as JSON.")
     var json = false
@@ -23,10 +22,10 @@ struct StatusCommand: AsyncParsableCommand {
 
     func run() async throws {
         try await withExitCodes {
-            let data = try await HTTPClient(http).get("GET", "/v1/cluster")
+            let data = try await HTTPClient(target.http).get("GET", "/v1/cluster")
             let status: ClusterStatus
             do { status = try JSONDecoder().decode(ClusterStatus.self, from: data) } catch {
-                throw StartFailure(.failed, "what answers at \(http) is not a Millrace node: \(error)")
+                throw StartFailure(.failed, "what answers at \(target.http) is not a Millrace node: \(error)")
             }
             print(json ? String(decoding: data, as: UTF8.self) : StatusCommand.text(status))
             if strict ? StatusCommand.condition(status).state != .healthy : !json && status.health != "ok" {

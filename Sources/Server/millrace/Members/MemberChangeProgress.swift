@@ -7,7 +7,7 @@ import UnixSignals
 
 /// Requests a membership change, and reports progress until the cluster has completed it.
 struct MemberChangeProgress {
-    let target: RulesCommand.Target
+    let target: Target
     private let progress = CommandProgress("member")
 
     private static let pause = Duration.milliseconds(300)

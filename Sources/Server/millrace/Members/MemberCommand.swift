@@ -26,7 +26,7 @@ struct MemberCommand: AsyncParsableCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(abstract: "List the members.")
 
-        @OptionGroup var target: RulesCommand.Target
+        @OptionGroup var target: Target
 
         @Flag(help: "Print the node's answer as JSON.")
         var json = false
@@ -55,7 +55,7 @@ struct MemberCommand: AsyncParsableCommand {
                 valueName: "node host:port"))
         var nodes: [String]
 
-        @OptionGroup var target: RulesCommand.Target
+        @OptionGroup var target: Target
 
         func run() async throws {
             try await withExitCodes {
@@ -82,7 +82,7 @@ struct MemberCommand: AsyncParsableCommand {
         @Argument(help: "The nodes' numbers.")
         var nodes: [UInt32]
 
-        @OptionGroup var target: RulesCommand.Target
+        @OptionGroup var target: Target
 
         func run() async throws {
             try await withExitCodes {
@@ -107,7 +107,7 @@ struct MemberCommand: AsyncParsableCommand {
         @Argument(help: ArgumentHelp("Where the other nodes will reach the new one.", valueName: "host:port"))
         var address: String
 
-        @OptionGroup var target: RulesCommand.Target
+        @OptionGroup var target: Target
 
         func run() async throws {
             try await withExitCodes {
@@ -124,7 +124,7 @@ struct MemberCommand: AsyncParsableCommand {
         @Argument(help: "The node that should lead. By default, the one that is least behind.")
         var node: UInt32?
 
-        @OptionGroup var target: RulesCommand.Target
+        @OptionGroup var target: Target
 
         func run() async throws {
             try await withExitCodes {
@@ -138,7 +138,7 @@ struct MemberCommand: AsyncParsableCommand {
 }
 
 extension MemberList {
-    init(decoding data: Data, from target: RulesCommand.Target) throws {
+    init(decoding data: Data, from target: Target) throws {
         do { self = try JSONDecoder().decode(MemberList.self, from: data) } catch {
             throw StartFailure(.failed, "what answers at \(target.http) is not a Millrace node: \(error)")
         }

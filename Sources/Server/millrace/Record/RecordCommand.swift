@@ -26,7 +26,7 @@ struct RecordCommand: AsyncParsableCommand {
     @Option(help: "The fraction of keys to record, such as 0.1. Each chosen key is recorded in full.")
     var part = 1.0
 
-    @OptionGroup var target: RulesCommand.Target
+    @OptionGroup var target: Target
 
     private var namesFile: String { file + ".names" }
 

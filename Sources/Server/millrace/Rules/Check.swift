@@ -1,55 +1,74 @@
 import ArgumentParser
 import ClusterState
 import CommandLineSupport
+import Descriptors
 import Foundation
 import LimiterCore
 import MillraceServer
 import RuleFiles
 
-/// `millrace check`: validates a file without a cluster.
+/// `millrace check`: validates files without a cluster.
 struct Check: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Validate a rules or configuration file without a cluster.",
+        abstract: "Validate rules, or a node's settings, without a cluster.",
         discussion: """
-            A file with a 'rules' key is read as rules, one with a 'domain' key as the configuration of Envoy's rate limit \
-            service, any other as the configuration of a node. Every mistake is shown with its line. Exits with 78 if there \
-            is one.
+            It reads rules as 'millrace rules apply' does, and settings as 'millrace serve --config' does. The fields of a file \
+            say which it has. Every mistake is shown with its line. Exits with 78 if there is one.
             """)
 
-    @Argument(help: "The file, YAML or JSON.")
-    var file: String
+    @Argument(help: ArgumentHelp("A YAML or JSON file, a folder, or - for the standard input.", valueName: "path"))
+    var paths: [String] = []
+
+    @Option(
+        name: [.customShort("f"), .customLong("file")], help: ArgumentHelp("The same as an option.", valueName: "path"))
+    var files: [String] = []
+
+    func validate() throws {
+        if files.isEmpty, paths.isEmpty { throw ValidationError("Name a file or a folder: millrace check rules.yaml") }
+    }
 
     func run() async throws {
         try await withExitCodes {
-            guard let data = FileManager.default.contents(atPath: file) else {
-                throw StartFailure(.configuration, "cannot read '\(file)': check the path")
-            }
-            let text = String(decoding: data, as: UTF8.self)
-            let isConfiguration = Settings.names.contains { name in
-                text.split(whereSeparator: \.isNewline).contains { $0.hasPrefix("\(name):") && name != "rules" }
-            }
-            if isConfiguration {
-                let settings = try Settings(configFile: file, environment: [:])
-                _ = try settings.nodeOptions()
-                print("\(file): the configuration is valid")
-            } else {
-                let rules = try readRules(file).rules
-                if let refusal = IneffectiveRules.refusal(of: rules.map { .put($0) }, to: []) {
-                    throw StartFailure(.configuration, "\(file): \(refusal)")
-                }
-                print("\(file): \(rules.count) valid rule\(rules.count == 1 ? "" : "s")")
-                for rule in rules {
-                    print("  \(rule.summary)")
-                    if rule.reserveForCritical > 0 {
-                        print("    \(rule.reserveForCritical) % of the burst is kept for critical requests")
+            var (names, read): ([String], [String: TextFile]) = ([], [:])
+            for path in files + paths {
+                if !TextFile.isFolder(path) {
+                    let file: TextFile = try Check.read(path)
+                    if file.hasSettings(named: Settings.names) {
+                        _ = try Settings(configFile: path, environment: [:]).nodeOptions()
+                        print("\(file.name): the configuration is valid")
+                        continue
                     }
-                    if rule.limitsRate, rule.limit.unit > 1 {
-                        print(
-                            "    at this rate tokens are counted in units of \(rule.limit.unit): costs are rounded up to a multiple of that"
-                        )
-                    }
+                    read[path] = file
                 }
+                names.append(path)
             }
+            guard !names.isEmpty else { return }
+            let set = try RuleSet.checked { () throws(RuleFileError) in try RuleSet(loading: names, alreadyRead: read) }
+            if let refusal = IneffectiveRules.refusal(of: set.rules.map { .put($0) }, to: []) {
+                throw StartFailure(.configuration, "\(names.joined(separator: ", ")): \(refusal)")
+            }
+            let name: String = names.map { read[$0]?.name ?? $0 }.joined(separator: ", ")
+            print("\(name): \(set.rules.count) valid rule\(set.rules.count == 1 ? "" : "s")")
+            let lines: [String] =
+                set.rules.flatMap(Check.lines) + set.domains.flatMap { DomainOutline($0).linesWithoutRules }
+            for line in lines { print("  " + line) }
         }
+    }
+
+    private static func read(_ path: String) throws(StartFailure) -> TextFile {
+        do { return try TextFile(reading: path) } catch { throw StartFailure(.configuration, "\(error)") }
+    }
+
+    private static func lines(of rule: Rule) -> [String] {
+        var lines: [String] = [rule.summary]
+        if rule.reserveForCritical > 0 {
+            lines.append("  \(rule.reserveForCritical) % of the burst is kept for critical requests")
+        }
+        if rule.limitsRate, rule.limit.unit > 1 {
+            lines.append(
+                "  at this rate tokens are counted in units of \(rule.limit.unit): costs are rounded up to a multiple of that"
+            )
+        }
+        return lines
     }
 }

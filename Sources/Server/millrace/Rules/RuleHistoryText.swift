@@ -2,36 +2,72 @@ import Foundation
 import LimiterCore
 import MillraceServer
 import RuleFiles
+import TerminalOutput
 
 /// A node's answer to `GET /v1/history`, as human-readable text.
 struct RuleHistoryText {
     private(set) var lines: [String] = []
 
-    init(_ data: Data) throws(StartFailure) {
+    /// One change of a rule or of a domain.
+    private struct Entry {
+        var version: UInt64
+        var atMs: Int64
+        var by: String
+        var lines: [String]
+    }
+
+    /// The newest `top` changes.
+    init(_ data: Data, top: Int) throws(StartFailure) {
         guard let answer = try? JSONDecoder().decode(Answer.self, from: data) else {
             throw StartFailure(.failed, "the answer is not the history of a Millrace node")
         }
-        var last: UInt64?
-        for change in answer.changes {
-            if change.version != last {
-                let time = Date(timeIntervalSince1970: Double(change.atMs) / 1000).ISO8601Format()
-                lines.append("version \(change.version)  \(time)  \(change.by.isEmpty ? "unknown" : change.by)")
-                last = change.version
-            }
-            switch (change.before?.rule, change.after?.rule) {
-            case (nil, let new?): lines.append("  + \(new.summary)")
-            case (let old?, nil): lines.append("  - \(old.summary)")
-            case (let old?, let new?):
-                lines += [
-                    "  ~ \(change.rule)", "      was: \(RuleFile.json(old))", "      is:  \(RuleFile.json(new))",
-                ]
-            case (nil, nil): lines.append("  ? \(change.rule)")
-            }
+        let domains: [Entry] = (answer.domainChanges ?? []).map {
+            Entry(version: $0.version, atMs: $0.atMs, by: $0.by, lines: $0.difference.lines)
         }
+        let rules: [Entry] = answer.changes.map {
+            let isKnown: Bool = [$0.before, $0.after].allSatisfy { $0 == nil || $0?.rule != nil }
+            let lines: [String] = RuleDifference.lines(from: $0.before?.rule, to: $0.after?.rule)
+            return Entry(version: $0.version, atMs: $0.atMs, by: $0.by, lines: isKnown ? lines : ["? \($0.rule)"])
+        }
+        let all: [Entry] = (domains + rules).sorted { $0.version > $1.version }
+        var last: UInt64?
+        for entry in all.prefix(top) {
+            // Earlier releases remember the author only with the rules.
+            if entry.version != last {
+                lines.append(RuleHistoryText.heading(rules.first { $0.version == entry.version } ?? entry))
+            }
+            last = entry.version
+            lines += entry.lines.map { "  " + $0 }
+        }
+        if all.count >= top { lines.append("… --top shows more than these \(top) changes") }
+    }
+
+    private static func heading(_ entry: Entry) -> String {
+        let time: String =
+            entry.atMs == 0 ? "" : Date(timeIntervalSince1970: Double(entry.atMs) / 1000).ISO8601Format() + "  "
+        return "version \(entry.version)  \(time)\(entry.by.isEmpty ? "unknown" : entry.by.visible)"
     }
 }
 
 private struct Answer: Decodable {
+    struct DomainChange: Decodable {
+        private struct Head: Decodable {
+            var version: UInt64
+            var atMs: Int64
+            var by: String
+        }
+
+        var version: UInt64
+        var atMs: Int64
+        var by: String
+        var difference: DomainDifference
+
+        init(from decoder: any Decoder) throws {
+            let head = try Head(from: decoder)
+            (version, atMs, by, difference) = (head.version, head.atMs, head.by, try DomainDifference(from: decoder))
+        }
+    }
+
     struct Change: Decodable {
         var version: UInt64
         var atMs: Int64
@@ -42,6 +78,7 @@ private struct Answer: Decodable {
     }
 
     var changes: [Change]
+    var domainChanges: [DomainChange]?
 }
 
 /// A rule as `GET /v1/rules` shows it. Rules files have the same form, so this uses their parser.

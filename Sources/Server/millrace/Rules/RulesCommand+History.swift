@@ -15,7 +15,7 @@ extension RulesCommand {
                 caller without a token.
                 """)
 
-        @Argument(help: "Only changes of this rule.")
+        @Argument(help: "Only changes of this rule, or of the descriptors of this domain.")
         var name: String?
 
         @Option(help: "How many changes at most: 1 to 1000.")
@@ -28,13 +28,13 @@ extension RulesCommand {
 
         func run() async throws {
             try await withExitCodes {
-                if let name { try checkName(name) }
-                let query = "?top=\(top)" + (name.map { "&rule=\($0)" } ?? "")
+                let encoded: String? = name?.addingPercentEncoding(withAllowedCharacters: .alphanumerics)
+                let query = "?top=\(top)" + (encoded.map { "&rule=\($0)" } ?? "")
                 let data = try await HTTPClient(target.http).get("GET", "/v1/history\(query)")
                 if json { return print(String(decoding: data, as: UTF8.self)) }
                 try checkCurrent(data, from: target)
-                let changes = try RuleHistoryText(data)
-                print(changes.lines.isEmpty ? "no rule was ever changed" : changes.lines.joined(separator: "\n"))
+                let changes = try RuleHistoryText(data, top: top)
+                print(changes.lines.isEmpty ? "no such change is remembered" : changes.lines.joined(separator: "\n"))
             }
         }
     }

@@ -17,20 +17,16 @@ struct RulesCommand: AsyncParsableCommand {
 
               rules:
                 - name: api
-                  rate: {tokens: 100, per: 1s}
+                  rate: 100/s              # or 100/min, 5/15m, 1000/day
                   burst: 200               # default: tokens
                   onLimit: reject          # or {delay: 2s}
                   onIsolation: deny        # deny | share | allow
             """,
         subcommands: [List.self, Get.self, Apply.self, Delete.self, History.self, RollBack.self])
 
-    struct Target: ParsableArguments {
-        @Option(help: ArgumentHelp("The HTTP address of any node.", valueName: "host:port"))
-        var http = "127.0.0.1:8081"
-    }
-
     struct List: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "List all rules.")
+        static let configuration = CommandConfiguration(
+            abstract: "List all rules, and the bans and exemptions of domains.")
 
         @OptionGroup var target: Target
 
@@ -45,8 +41,11 @@ struct RulesCommand: AsyncParsableCommand {
                     return
                 }
                 let rules = try RulesCommand.rules(data, from: target)
-                if rules.isEmpty { print("no rules; apply some with: millrace rules apply -f FILE") }
-                for rule in rules { print(rule.summary) }
+                let lines: [String] =
+                    try await rules.map(\.summary) + (domains(at: target) ?? []).flatMap(\.linesWithoutRules)
+                print(
+                    lines.isEmpty
+                        ? "no rules; apply some with: millrace rules apply -f FILE" : lines.joined(separator: "\n"))
             }
         }
     }
@@ -64,39 +63,6 @@ struct RulesCommand: AsyncParsableCommand {
                 try checkName(name)
                 print(
                     String(decoding: try await HTTPClient(target.http).get("GET", "/v1/rules/\(name)"), as: UTF8.self))
-            }
-        }
-    }
-
-    struct Apply: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Put all rules of a file in force, or none.")
-
-        @Option(name: [.customShort("f"), .customLong("file")], help: "The rules file, YAML or JSON.")
-        var file: String
-
-        @Flag(help: "Only print what would change.")
-        var dryRun = false
-
-        @OptionGroup var target: Target
-
-        func run() async throws {
-            try await withExitCodes {
-                let contents = try readRules(file)
-                let rules = contents.rules
-                if dryRun {
-                    let data = try await HTTPClient(target.http).get("GET", "/v1/rules")
-                    let current = try RulesCommand.rules(data, from: target)
-                    let lines = RuleDifference(from: current, domains: nil, to: try RuleSet(loading: [file])).lines
-                    print(lines.isEmpty ? "nothing would change" : lines.joined(separator: "\n"))
-                    return
-                }
-                // Send the file unchanged: only the node knows which rules of a domain the file replaces.
-                let body = FileManager.default.contents(atPath: file) ?? Data()
-                let type = file.hasSuffix(".json") ? "application/json" : "application/yaml"
-                _ = try await HTTPClient(target.http).get("PUT", "/v1/rules", body: body, type: type)
-                print(
-                    "\(rules.count) rule\(rules.count == 1 ? "" : "s") in force: \(rules.map(\.name).joined(separator: ", "))"
-                )
             }
         }
     }
@@ -147,6 +113,17 @@ struct RulesCommand: AsyncParsableCommand {
         } catch {
             throw StartFailure(.failed, "what answers at \(target.http) is not a Millrace node: \(error)")
         }
+    }
+
+    /// The domains in force; nil if the node is of an earlier release, which does not tell them.
+    static func domains(at target: Target) async throws -> [DomainOutline]? {
+        struct Answer: Decodable { var domains: [DomainOutline] }
+        guard let data = try await HTTPClient(target.http).getIfKnown("/v1/domains") else { return nil }
+        try checkCurrent(data, from: target)
+        guard let answer = try? JSONDecoder().decode(Answer.self, from: data) else {
+            throw StartFailure(.failed, "what answers at \(target.http) is not a Millrace node")
+        }
+        return answer.domains
     }
 
     static func checkName(_ name: String) throws {

@@ -12,7 +12,7 @@ struct BackupCommand: AsyncParsableCommand {
     @Argument(help: ArgumentHelp("The file to write. It must not exist.", valueName: "file"))
     var file: String
 
-    @OptionGroup var target: RulesCommand.Target
+    @OptionGroup var target: Target
 
     func run() async throws {
         try await withExitCodes {

@@ -17,8 +17,7 @@ struct TopCommand: AsyncParsableCommand {
             If the output is not a terminal, it prints one line a second.
             """)
 
-    @Option(help: ArgumentHelp("The HTTP address of any node.", valueName: "host:port"))
-    var http = "127.0.0.1:8081"
+    @OptionGroup var target: Target
 
     @Option(help: "End after this many lines, if the output is not a terminal.")
     var lines: Int?
@@ -41,7 +40,7 @@ struct TopCommand: AsyncParsableCommand {
 
     func run() async throws {
         try await withExitCodes {
-            let client = try HTTPClient(http)
+            let client = try HTTPClient(target.http)
             if isatty(STDOUT_FILENO) == 1, isatty(STDIN_FILENO) == 1 {
                 try await draw(client)
             } else {
@@ -61,7 +60,7 @@ struct TopCommand: AsyncParsableCommand {
             left -= 1
             return left > 0
         }
-        if left > 0 { throw StartFailure(.failed, "the node at \(http) has stopped") }
+        if left > 0 { throw StartFailure(.failed, "the node at \(target.http) has stopped") }
     }
 
     private static func take(_ name: String, _ data: Data, into screen: inout Screen) throws {

@@ -1,0 +1,80 @@
+import ArgumentParser
+import ClusterState
+import CommandLineSupport
+import Descriptors
+import Foundation
+import LimiterCore
+import MillraceServer
+import RuleFiles
+
+extension RulesCommand {
+    /// `millrace rules apply`.
+    struct Apply: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Put all rules of some files in force, or none.",
+            discussion: """
+                A file is YAML or JSON, with rules, with domains of Envoy's rate limit service, or with Kubernetes ConfigMaps \
+                that have either.
+                """)
+
+        @Option(
+            name: [.customShort("f"), .customLong("file")],
+            help: ArgumentHelp("A file, a folder, or - for the standard input. It may be repeated.", valueName: "path"))
+        var files: [String] = []
+
+        @Argument(help: ArgumentHelp("The same without -f.", valueName: "path"))
+        var paths: [String] = []
+
+        @Flag(help: "Only print what would change. Fails if the cluster would refuse the change.")
+        var dryRun: Bool = false
+
+        @OptionGroup var target: Target
+
+        func validate() throws {
+            if files.isEmpty, paths.isEmpty { throw ValidationError("Name a file or a folder: -f rules.yaml") }
+        }
+
+        func run() async throws {
+            try await withExitCodes {
+                let set = try RuleSet.checked { () throws(RuleFileError) in try RuleSet(loading: files + paths) }
+                if dryRun { return try await preview(set) }
+                let (text, format) = set.body
+                _ = try await HTTPClient(target.http).get(
+                    "PUT", "/v1/rules", body: Data(text.utf8),
+                    type: format == .json ? "application/json" : "application/yaml")
+                let names: [String] = set.rules.map(\.name)
+                print(
+                    "\(names.count) rule\(names.count == 1 ? "" : "s") in force" + (names.isEmpty ? "" : ": ")
+                        + names.joined(separator: ", "))
+                for line in set.domains.flatMap({ DomainOutline($0).linesWithoutRules }) { print(line) }
+            }
+        }
+
+        private func preview(_ set: RuleSet) async throws {
+            let current: [Rule] = try rules(try await HTTPClient(target.http).get("GET", "/v1/rules"), from: target)
+            let outlines: [DomainOutline]? = set.domains.isEmpty ? [] : try await domains(at: target)
+            if outlines == nil {
+                warn("this node's release does not tell its descriptors, so only changes of rules are shown")
+            }
+            let difference = RuleDifference(from: current, domains: outlines, to: set)
+            say(difference.lines.isEmpty ? "nothing would change" : difference.lines.joined(separator: "\n"))
+            let changes: [RuleChange] = difference.removedRules.map { .delete($0) } + set.rules.map { .put($0) }
+            if let refusal = Apply.refusal(of: changes, to: current) {
+                throw StartFailure(.failed, "the cluster would refuse this: \(refusal)")
+            }
+        }
+
+        /// Tries the changes on a state of its own, with the code that the nodes run.
+        static func refusal(of changes: [RuleChange], to current: [Rule]) -> String? {
+            var state = ReplicatedState()
+            let request = RequestID(incarnation: 1, number: 1)
+            _ = state.apply(.upgrade(to: .newest), at: 1)
+            _ = state.apply(.rules(current.map { .put($0) }, request), at: 2)
+            if let refusal = state.refusal(ofSize: changes) ?? IneffectiveRules.refusal(of: changes, to: current) {
+                return refusal
+            }
+            for case .done(_, let refusal) in state.apply(.rules(changes, request), at: 3) { return refusal }
+            return nil
+        }
+    }
+}
