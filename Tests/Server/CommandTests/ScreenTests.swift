@@ -54,6 +54,18 @@ import Testing
         #expect(text.contains("01:02:03  node 2 leads"))
     }
 
+    @Test("A cluster in danger says so first, and a key of a dead owner has no figures")
+    func danger() throws {
+        var screen = Self.screen
+        let condition = ClusterCondition(of: try #require(screen.cluster), voters: [[1, 2, 3]])
+        screen.cluster?.condition = condition
+        screen.following = Following(rule: "api", key: "k")
+        screen.following?.take(Self.key("k", tokens: 100, admitted: 0, refused: 0))
+        let lines: [String] = screen.lines(columns: 80, rows: 24)
+        #expect(condition.state == .atRisk && lines[0].hasPrefix(condition.title))
+        #expect(lines.contains("  tokens unknown: the owner is not reachable"))
+    }
+
     @Test("A rule that only counts its refusals is marked")
     func shadow() {
         var screen = Self.screen
@@ -109,6 +121,7 @@ import Testing
     @Test("It follows the first key of the list, or one that is typed")
     func following() {
         var screen = Self.screen
+        screen.cluster?.members[2].reachable = true
         func press(_ text: String) -> [String] {
             for byte in text.utf8 { _ = screen.press(byte) }
             return screen.lines(columns: 80, rows: 24)

@@ -13,6 +13,8 @@ struct Following: Sendable {
     private(set) var news = "waiting for the nodes …"
     /// The range and its owner; empty while they are not known.
     private(set) var place = ""
+    /// The number of the node that the news come from.
+    private(set) var owner: Int?
 
     init(rule: String, key: String) {
         self.rule = rule
@@ -30,10 +32,11 @@ struct Following: Sendable {
             "\(Screen.count(Double(state.tokens))) of \(Screen.count(Double(state.limit))) tokens left, "
             + "\(Screen.count(state.admittedPerSecond)) admitted/s; "
             + "\(Screen.count(state.refusedPerSecond)) requests refused/s; holders: \(state.holders)"
+        owner = state.owner
         place = " (range \(state.range), \(state.owner.map { "node \($0)" } ?? "no owner"))"
     }
 
-    mutating func take(_ unknown: Unknown) { (news, place) = (unknown.reason.visible, "") }
+    mutating func take(_ unknown: Unknown) { (news, place, owner) = (unknown.reason.visible, "", nil) }
 
     var title: String { "following \(rule) \(key)".visible }
 

@@ -94,7 +94,7 @@ struct Screen: Sendable {
     /// At most `rows` lines, each at most `columns` wide.
     func lines(columns: Int, rows: Int) -> [String] {
         var lines = head
-        if let following { lines += [following.title + following.place, "  " + following.news] }
+        if let following { lines += [following.title + following.place, "  " + news(of: following)] }
         if let traffic { lines += tables(traffic, rows: rows - lines.count - 1) }
         lines = Array(lines.prefix(max(0, rows - 1))) + [foot]
         return lines.suffix(rows).map { $0.columns > columns ? $0.fitted(to: columns) : $0 }
@@ -148,6 +148,9 @@ struct Screen: Sendable {
         let alarm = problem.map { "no live data: \($0.visible)" }
         guard let cluster else { return [alarm ?? "connecting …"] }
         var lines = [alarm ?? "node \(cluster.node): \(cluster.health.visible)   \(leaderText(cluster))"]
+        if let condition = cluster.condition, condition.state != .healthy, alarm == nil {
+            lines.insert("\(condition.title). \(condition.summary)".visible, at: 0)
+        }
         if let traffic { lines.append(Screen.figures(traffic)) }
         for member in cluster.members {
             let owned = cluster.ranges.count { $0.owner == member.id }
@@ -158,6 +161,13 @@ struct Screen: Sendable {
         // Each range is one character: the last digit of its owner.
         lines.append("ranges " + cluster.ranges.map { $0.owner.map { "\($0 % 10)" } ?? "?" }.joined())
         return lines
+    }
+
+    /// A key's last figures are not the truth once its owner is silent.
+    private func news(of following: Following) -> String {
+        if cluster?.condition?.state == .down { return "tokens unknown: the cluster is down" }
+        let isSilent: Bool = cluster?.members.contains { $0.id == following.owner && !$0.reachable } == true
+        return isSilent ? "tokens unknown: the owner is not reachable" : following.news
     }
 
     private func leaderText(_ cluster: ClusterStatus) -> String {
@@ -179,7 +189,7 @@ struct Screen: Sendable {
         if !missing.isEmpty { text += ", not reachable: \(missing.joined(separator: " "))" }
         if ownerless > 0 { text += ", \(ownerless) ranges without an owner" }
         if let key = traffic.keys.first { text += ", busiest: \(key.rule) \(key.key.visible)" }
-        if let following { text += ", \(following.title): \(following.news)\(following.place)" }
+        if let following { text += ", \(following.title): \(news(of: following))\(following.place)" }
         return text
     }
 
