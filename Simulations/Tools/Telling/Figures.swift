@@ -47,6 +47,11 @@ package enum Figures {
 
     /// A duration in a suitable unit.
     package static func span(_ ns: Int64) -> String {
+        let minute: Int64 = 60_000_000_000
+        for (name, size) in [("d", 1_440 * minute), ("h", 60 * minute), ("min", minute)] where ns > 0 && ns % size == 0
+        {
+            return "\(ns / size) \(name)"
+        }
         let units: [(String, Double)] = [("s", 1e9), ("ms", 1e6), ("µs", 1e3)]
         for (name, size) in units where Double(ns.magnitude) >= size {
             let value = Double(ns) / size

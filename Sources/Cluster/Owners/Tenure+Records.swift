@@ -79,8 +79,8 @@ extension Tenure {
         return record
     }
 
-    /// The record of a live key; nil for any other. After a takeover, it is created from the key's bound, which includes
-    /// what was carried over.
+    /// The record of a live key; nil for any other. After a takeover, it is created from the key's bound, which
+    /// includes what was carried over.
     mutating func record(of id: BucketID, log: borrowing RangeState, axis: AxisTime) -> BucketRecord? {
         if let at = buckets.find(id) { return buckets[at] }
         guard !isLegacy, let bound = log.bounds[id], bound.time + parameters.margin > axis else { return nil }
@@ -108,8 +108,8 @@ extension Tenure {
 
     // MARK: The budget
 
-    /// A limit may have this many keys for each place that is still free. So a flood ends at eight ninths of the budget,
-    /// a second one at eight ninths of the rest, and smaller limits always find room.
+    /// A limit may have this many keys for each place that is still free. So a flood ends at eight ninths of the
+    /// budget, a second one at eight ninths of the rest, and smaller limits always find room.
     static let keysPerFreePlace = 8
     /// Below this number of records, only the ticks remove full buckets.
     static let fewBuckets = 1_024

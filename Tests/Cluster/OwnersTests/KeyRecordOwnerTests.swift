@@ -72,7 +72,8 @@ struct KeyRecordOwnerTests {
             self.count(answer.verdicts)
         }
 
-        /// Asks for one token of each of these new keys, and returns how many are admitted. `terms` gives a key's limit.
+        /// Asks for one token of each of these new keys, and returns how many are admitted. `terms` gives a key's
+        /// limit.
         func admitted(of keys: Range<UInt64>, rule: UInt64 = 0, terms: (UInt64) -> BucketTerms) -> Int64 {
             let before = admitted
             number += 1

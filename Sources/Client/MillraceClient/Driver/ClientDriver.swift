@@ -13,8 +13,8 @@ import Wire
 /// Drives one ``ClientRuntime`` on one event loop: brings it messages, requests and ticks, carries out its outputs, and
 /// keeps a connection to a node. It decides nothing itself.
 ///
-/// `@unchecked Sendable` is safe because other threads use only the inbox, the waiters, the slot cache and `lastTrouble`,
-/// which have locks. The rest is used on the loop.
+/// `@unchecked Sendable` is safe because other threads use only the inbox, the waiters, the slot cache and
+/// `lastTrouble`, which have locks. The rest is used on the loop.
 final class ClientDriver: @unchecked Sendable {
     private struct Inbox {
         var requests: [PendingRequest] = []

@@ -9,7 +9,8 @@ import LimiterCore
 //     interval  Int64
 //     tolerance Int64
 //     as the flags say: unit, reserve, used, refused, want, weight (UInt32), predecessors (UInt8 count),
-//     waiting (UInt16 count), settlement: epoch, axis, spans (UInt8 count), the key's id (16 bytes), its rule and version
+//     waiting (UInt16 count), settlement: epoch, axis, spans (UInt8 count),
+//     the key's id (16 bytes), its rule and version
 //     name: rule (UInt8 count), version UInt64, key (UInt16 count); from clients
 //
 // So a bucket that only reports its usage takes 43 bytes, and one request for an unknown bucket takes 65. Between

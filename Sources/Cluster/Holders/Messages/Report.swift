@@ -32,8 +32,8 @@ public struct WaitingGroup: Hashable, Sendable, BitwiseCopyable {
 }
 
 extension [WaitingGroup] {
-    /// Updates `known`, the virtual time of a typical request, with the groups of one report. The estimate leans towards
-    /// larger requests.
+    /// Updates `known`, the virtual time of a typical request, with the groups of one report. The estimate leans
+    /// towards larger requests.
     package func typicalRequest(after known: Int64) -> Int64 {
         isEmpty ? known : reduce(known - known / 8) { Swift.max($0, $1.time) }
     }

@@ -40,19 +40,17 @@ public struct Limit: Hashable, Sendable, BitwiseCopyable {
         let (high, low) = tokens.multipliedFullWidth(by: Limit.minimumInterval)
         // That number stays below 2^54, so that identities can hold it beside the interval (see ``identity``).
         guard high << 10 | Int64(truncatingIfNeeded: low >> 54) < period else {
-            throw LimitError("a rate of \(tokens) tokens per \(period) ns is too fast to be counted")
+            throw LimitError("the rate is too fast to be counted: allow fewer tokens, or count in larger units")
         }
         let perShortest = period.dividingFullWidth((high, low))
         let unit = max(1, perShortest.quotient + (perShortest.remainder > 0 ? 1 : 0))
         let units = burst / unit
         guard units > 0 else {
-            throw LimitError(
-                "at \(tokens) tokens per \(period) ns the burst must be at least \(unit) tokens, not \(burst)"
-            )
+            throw LimitError("at this rate the burst must be at least \(unit) tokens, not \(burst)")
         }
         let product = period.multipliedFullWidth(by: unit)
         guard product.high < tokens else {
-            throw LimitError("a rate of \(tokens) tokens per \(period) ns is too slow to be counted")
+            throw LimitError("the rate is too slow to be counted: use a shorter period")
         }
         let interval = tokens.dividingFullWidth(product)
         let emission = interval.quotient + (interval.remainder > 0 ? 1 : 0)

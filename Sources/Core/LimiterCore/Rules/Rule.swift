@@ -194,7 +194,8 @@ public struct Rule: Hashable, Sendable {
         return rule
     }
 
-    /// The rule as embedded clients get it. They serve no proxies, and those of earlier releases know no source of keys.
+    /// The rule as embedded clients get it. They serve no proxies, and those of earlier releases know no source of
+    /// keys.
     var withoutKeySource: Rule {
         var rule = self
         rule.keySource = .address

@@ -1,5 +1,5 @@
-// Up to log format 10, each version of a rule had records of its own, which are known only by their hash. A holder names
-// them in its reports until they have refilled, and the owner carries their usage over (decision 13).
+// Up to log format 10, each version of a rule had records of its own, which are known only by their hash. A holder
+// names them in its reports until they have refilled, and the owner carries their usage over (decision 13).
 
 extension RuleDirectory {
     /// A key's bucket under an earlier version of its rule.
