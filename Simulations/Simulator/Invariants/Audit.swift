@@ -117,8 +117,10 @@ final class Audit {
             ? living : fault.kind == .stop ? living.filter { .node($0) == fault.target } : []
         if stopping.isEmpty, fault.kind != .crashEverybody { cluster.run(for: fault.duration) }
         let isOver = cluster.run(atMost: fault.duration + 10 * Audit.second + cluster.parameters.margin) { cluster in
-            cluster.living == living && stopping.allSatisfy { cluster.nodes[$0].starts > starts[$0] }
-                && cluster.isServedOnce
+            // A disk that was damaged earlier shows it only now.
+            let expected = living.filter { !cluster.nodes[$0].refusesToStart }
+            return cluster.living == expected && cluster.isServedOnce
+                && expected.allSatisfy { !stopping.contains($0) || cluster.nodes[$0].starts > starts[$0] }
         }
         if !isOver { violated("ranges are not served after \(fault.text): \(cluster.servedCounts)") }
         guard !stopping.isEmpty else { return Audit.faultCost }

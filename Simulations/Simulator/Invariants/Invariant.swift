@@ -69,8 +69,6 @@ package class Invariant {
     /// A reservation has ended. `used` virtual nanoseconds of its span were used. The owner may move them and hand out
     /// the rest again.
     func holderSettled(_ span: HeldSpan, used: Int64, of bucket: RequestedBucket, _ cluster: SimulatedCluster) {}
-    /// From now on, an owner may hand out this bucket's spans a second time.
-    func tokensComeBack(to id: BucketID) {}
     /// A caller has heard that the bucket was charged `span` virtual nanoseconds. It had asked at the time `asked`.
     func callerCharged(_ span: Int64, to bucket: RequestedBucket, asked: Int64, _ cluster: SimulatedCluster) {}
     /// A caller asks to give back `span` virtual nanoseconds.

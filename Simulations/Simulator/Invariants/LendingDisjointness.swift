@@ -8,12 +8,8 @@ final class LendingDisjointness: Invariant {
     @exclusivity(unchecked) private var spans: [BucketID: HandedOut] = [:]
     /// The last answer to each client. Repeated answers count once.
     @exclusivity(unchecked) private var answered: [UInt64: UInt64] = [:]
-    /// Buckets whose spans an owner may hand out again.
-    @exclusivity(unchecked) private var reused: Set<BucketID> = []
 
     init() { super.init("LendingDisjointness", messages: true, admissions: true) }
-
-    override func tokensComeBack(to id: BucketID) { reused.insert(id) }
 
     /// What a client returns may be lent again.
     override func clientReported(_ report: Report) {
@@ -28,7 +24,9 @@ final class LendingDisjointness: Invariant {
         guard case .answer(let answer) = message, answer.number > answered[answer.conversation] ?? 0 else { return }
         answered[answer.conversation] = answer.number
         for item in answer.items {
-            guard let allowance = item.allowance, allowance.end > allowance.start, !reused.contains(item.id) else {
+            guard let allowance = item.allowance, allowance.end > allowance.start,
+                !cluster.books.reusesSpans(of: item.id)
+            else {
                 continue
             }
             let common = spans[item.id, default: HandedOut()].add(allowance.start.ns, allowance.end.ns)

@@ -9,11 +9,7 @@ import Owners
 final class SpanDisjointness: Invariant {
     @exclusivity(unchecked) private var spans: [BucketID: HandedOut] = [:]
 
-    @exclusivity(unchecked) private var reused: Set<BucketID> = []
-
     init() { super.init("SpanDisjointness", admissions: true) }
-
-    override func tokensComeBack(to id: BucketID) { reused.insert(id) }
 
     override func ownerLent(_ loan: Owner.LentAllowance, by node: Int, _ cluster: SimulatedCluster) {
         note(loan.id, loan.start.ns, loan.end.ns, node, cluster, "lent")
@@ -28,7 +24,7 @@ final class SpanDisjointness: Invariant {
     private func note(
         _ id: BucketID, _ start: Int64, _ end: Int64, _ node: Int, _ cluster: SimulatedCluster, _ how: String
     ) {
-        guard end > start, !reused.contains(id) else { return }
+        guard end > start, !cluster.books.reusesSpans(of: id) else { return }
         let common = spans[id, default: HandedOut()].add(start, end)
         if common > 0 {
             violated(

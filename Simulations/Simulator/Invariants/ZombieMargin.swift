@@ -31,8 +31,6 @@ final class ZombieMargin: Invariant {
     }
 
     @exclusivity(unchecked) private var buckets: [BucketID: Bucket] = [:]
-    /// Buckets to which tokens have come back. The spans handed out from them may now end earlier.
-    @exclusivity(unchecked) private var reused: Set<BucketID> = []
 
     @exclusivity(unchecked) private var served: PerNode<UInt64> = PerNode()
     /// The epochs of ranges that were given back. They cannot go on unnoticed.
@@ -48,8 +46,6 @@ final class ZombieMargin: Invariant {
             released.insert(process.runtime.epoch(of: range))
         }
     }
-
-    override func tokensComeBack(to id: BucketID) { reused.insert(id) }
 
     override func ownerLent(_ loan: Owner.LentAllowance, by node: Int, _ cluster: SimulatedCluster) {
         note(loan.id, loan.range, loan.epoch, (loan.start.ns, loan.end.ns), by: node, cluster)
@@ -72,7 +68,7 @@ final class ZombieMargin: Invariant {
         let (start, end) = span
         let margin = cluster.parameters.margin
         judgeZombie(range, epoch, margin, node, process, cluster)
-        guard !reused.contains(id) else {
+        guard !cluster.books.reusesSpans(of: id) else {
             buckets[id] = nil
             return
         }

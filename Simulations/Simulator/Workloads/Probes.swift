@@ -66,7 +66,7 @@ struct Probes {
             cluster.after(within(0...duration)) { cluster in
                 guard let known = cluster.known(node, limit: limit, key: key) else { return }
                 // When a rate is in force again, so is its virtual time.
-                for invariant in cluster.ofAdmissions { invariant.tokensComeBack(to: known.bucket.id) }
+                cluster.books.tokensComeBack(to: known.bucket.id)
                 cluster.request(node, known, cost: 1)
             }
         }

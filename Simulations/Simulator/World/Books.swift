@@ -12,6 +12,8 @@ struct Books {
     /// Every set of rule versions that a node has had, and when the first one had it.
     private(set) var directories: [(since: Int64, directory: RuleDirectory)] = []
     private var admissions = 0
+    /// The records, or else the buckets, to which tokens may have come back.
+    private var reused: Set<BucketID> = []
 
     /// Numbers an admission, in the order of the decisions.
     mutating func nextAdmission() -> Int {
@@ -53,6 +55,15 @@ struct Books {
         }
         return nil
     }
+
+    /// Notes that an owner may hand out spans of this bucket a second time, also under other versions of its rule.
+    mutating func tokensComeBack(to id: BucketID) { reused.insert(record(of: id)) }
+
+    func reusesSpans(of id: BucketID) -> Bool {
+        !reused.isEmpty && (reused.contains(record(of: id)) || reused.contains(id))
+    }
+
+    private func record(of id: BucketID) -> BucketID { places[id].flatMap { ledgers[$0].record } ?? id }
 
     /// The indexes of a key's ledgers.
     func places(ofRecord record: BucketID) -> [Int] { keys[record] ?? [] }

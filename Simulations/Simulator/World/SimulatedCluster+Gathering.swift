@@ -153,10 +153,10 @@ extension SimulatedCluster {
                 for (i, permit) in gatherer.gathering.permits.enumerated() {
                     traceAdmission(permit, cost: permit.cost, details: gatherer.details[i])
                 }
-                return
+                return spent(spans, by: gatherer)
             }
             for (id, span) in spans {
-                let isSettled = store.withTable(for: id) { $0.isSettled(span) }
+                let isSettled = store.withTable(for: id) { $0.isSettled(span, of: id) }
                 returned(span, of: id, toOwner: isSettled, by: gatherer)
             }
         case .reserve(let actual, let wait):
@@ -178,16 +178,15 @@ extension SimulatedCluster {
         trace.note("commit", at: time, [("cost", .int(reservation.cost)), ("actual", .int(actual))])
         let permit = gatherer.gathering.permits[0]
         guard case .returned(let tokens) = end, tokens > 0, let span = spans.first?.span else {
+            spent(spans, by: gatherer)
             return traceAdmission(permit, cost: reservation.cost, details: gatherer.details[0])
         }
         traceAdmission(permit, cost: reservation.cost - tokens, details: gatherer.details[0])
         marks.reach(.returned)
         let used = permit.bucket.time(of: actual)!
         books.ledgers[gatherer.places[0]].returned(span.time - used, at: time, number: books.nextAdmission())
-        for invariant in ofAdmissions {
-            invariant.tokensComeBack(to: permit.bucket.id)
-            invariant.holderSettled(span, used: used, of: permit.bucket, self)
-        }
+        books.tokensComeBack(to: permit.bucket.id)
+        for invariant in ofAdmissions { invariant.holderSettled(span, used: used, of: permit.bucket, self) }
     }
 
     // MARK: Costs known afterwards
@@ -206,10 +205,8 @@ extension SimulatedCluster {
             if trace.keeps { trace.annotate("give-back", at: time, chargeFields(known, cost: cost, asked: time)) }
             let question = Question(of: cost, from: known.bucket)
             request = question.request(for: cost, from: known.bucket, key: known.bytes, maximumWait: 0, number: 0)
-            for invariant in ofAdmissions {
-                invariant.tokensComeBack(to: known.bucket.id)
-                invariant.callerGivesBack(request.time!, to: known.bucket.id, self)
-            }
+            books.tokensComeBack(to: known.bucket.id)
+            for invariant in ofAdmissions { invariant.callerGivesBack(request.time!, to: known.bucket.id, self) }
         } else {
             let charge = process.store.charge(
                 cost, to: known.bucket, key: known.bytes, drift: parameters.drift, now: now)
@@ -254,15 +251,22 @@ extension SimulatedCluster {
         for invariant in ofAdmissions { invariant.holderKeeps(span, of: id, self) }
     }
 
+    private func spent(_ spans: [(id: BucketID, span: HeldSpan)], by gatherer: Gatherer) {
+        for (id, span) in spans where gatherer.caller.store.withTable(for: id, { $0.isSettled(span, of: id) }) {
+            guard let bucket = gatherer.gathering.permits.first(where: { $0.bucket.id == id })?.bucket else { continue }
+            for invariant in ofAdmissions { invariant.holderSettled(span, used: span.time, of: bucket, self) }
+        }
+    }
+
     private func returned(_ span: HeldSpan, of id: BucketID, toOwner isSettled: Bool, by gatherer: Gatherer) {
         guard let permit = gatherer.gathering.permits.firstIndex(where: { $0.bucket.id == id }) else { return }
         let number = books.nextAdmission()
         books.ledgers[gatherer.places[permit]].returned(
             span.time, at: time, number: number)
         let bucket = gatherer.gathering.permits[permit].bucket
+        if isSettled { books.tokensComeBack(to: id) }
         for invariant in ofAdmissions {
             if isSettled {
-                invariant.tokensComeBack(to: id)
                 invariant.holderSettled(span, used: 0, of: bucket, self)
             } else {
                 invariant.holderReturned(span, of: bucket, self)

@@ -313,10 +313,8 @@ package final class SimulatedCluster {
                 books.ledgers[book].returned(-admission.time, at: time, number: number)
             }
             trace.fold(UInt64(bitPattern: admission.time))
-            for invariant in ofAdmissions {
-                invariant.tokensComeBack(to: admission.id)
-                invariant.ownerTookBack(admission, self)
-            }
+            books.tokensComeBack(to: admission.id)
+            for invariant in ofAdmissions { invariant.ownerTookBack(admission, self) }
             return
         }
         if let book {
@@ -351,7 +349,7 @@ package final class SimulatedCluster {
         }
         if let directory = process.outputs.directory { books.note(directory, at: time) }
         if process.outputs.savesAxes { saveAxes(of: i, process) }
-        for id in process.outputs.returnedTo { for invariant in ofAdmissions { invariant.tokensComeBack(to: id) } }
+        for id in process.outputs.returnedTo { books.tokensComeBack(to: id) }
         for loan in process.outputs.lentAllowances {
             for invariant in ofAdmissions { invariant.ownerLent(loan, by: i, self) }
         }

@@ -50,11 +50,8 @@ public struct SavedAxes: Equatable, Sendable {
         let isSameBoot = now.boot != 0 && now.boot == time.boot
         guard refills == .always || refills == .sameBoot && isSameBoot else { return nil }
         let byWall = Amount(now.wall) - time.wall
-        // A container may see the machine's clock with an offset. So even then, the wall clock has to agree.
-        let passed =
-            isSameBoot
-            ? min(Amount(now.clock.ns) - time.clock.ns, byWall + SavedAxes.wallTolerance)
-            : byWall - SavedAxes.wallTolerance
+        // A clock may have jumped, or a container may see it with an offset. So even then, the wall clock has to agree.
+        let passed = isSameBoot ? min(Amount(now.clock.ns) - time.clock.ns, byWall) : byWall - SavedAxes.wallTolerance
         return (min(max(0, passed.value), SavedAxes.maximumOutage), isSameBoot)
     }
 

@@ -12,7 +12,10 @@ struct Anchors {
 
     private var anchors: [Anchor?] = Array(repeating: nil, count: RangeID.count)
 
-    /// How often an anchor has begun a new epoch, or was dropped.
+    /// How far an anchor may be behind its axis without being renewed, in nanoseconds.
+    static let maximumLag: Int64 = 200_000_000
+
+    /// How often an anchor has begun a new epoch, has caught up, or was dropped.
     private(set) var changes: UInt64 = 0
 
     /// A cover of `epoch` was applied; `stamp` is the range's newest one, and `clock` was read after the entry arrived.
@@ -20,7 +23,9 @@ struct Anchors {
         // A cover of a newer tenure replaces the anchor even if the stamp is the same. The new axis may have fallen
         // back, so what our clock has counted since the old anchor proves nothing.
         if let known = anchors[range.index], known.stamp >= stamp, known.epoch == epoch { return }
-        if anchors[range.index]?.epoch != epoch { changes += 1 }
+        // An anchor from an entry that was applied late is behind by as much.
+        let lag = anchors[range.index].map { stamp - $0.stamp - (clock - $0.clock) } ?? 0
+        if anchors[range.index]?.epoch != epoch || lag > Anchors.maximumLag { changes += 1 }
         anchors[range.index] = Anchor(epoch: epoch, stamp: stamp, clock: clock)
     }
 

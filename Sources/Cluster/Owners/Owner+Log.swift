@@ -27,14 +27,16 @@ extension Owner {
     }
 
     /// Marks the ranges whose horizon needs renewing. A range in use is renewed when a quarter of its horizon has
-    /// passed. A range with bounds ahead of its axis is renewed once a minute, so that a restart of all nodes does not
-    /// earn tokens for that time. All ranges are renewed that often while a rule's next change depends on it.
+    /// passed. A range with bounds ahead of its axis is renewed once a minute, and for new processes, so that the next
+    /// owner's axis does not fall far back. All ranges are renewed that often while a rule's next change depends on it.
     private mutating func renew(state: borrowing ReplicatedState, now: ClockTime) {
         let needsStamps = state.needsStamps
+        let oldestStamp = mayHaveNewPeers ? Anchors.maximumLag : 60_000_000_000
+        mayHaveNewPeers = false
         for range in RangeMask(served) {
             let axis = tenures[range].axis(at: now)
             renew(range, left: parameters.horizon / 4 * 3, state: state, axis: axis)
-            if axis - state.stamp(of: range) > 60_000_000_000, needsStamps || state[range].bounds.highest > axis {
+            if axis - state.stamp(of: range) > oldestStamp, needsStamps || state[range].bounds.highest > axis {
                 needCover(range)
             }
             if holdsMuchPassed(range, state: state, axis: axis) { needCover(range) }

@@ -13,6 +13,8 @@ public struct Owner: ~Copyable {
     /// again.
     private var lastEpochs = [UInt64](repeating: 0, count: RangeID.count)
     var anchors = Anchors()
+    /// Whether ranges were assigned since the last tick. A process that has just started has only old stamps.
+    var mayHaveNewPeers = false
     var conversations = Conversations<NodeID>(maximumCount: Owner.maximumConversations)
     var rules = RulesInForce()
     /// Ranges that have not been searched for outdated keys since the rules changed, and those that have some.
@@ -210,6 +212,7 @@ public struct Owner: ~Copyable {
             case .assigned(let range):
                 end(range)
                 if isOurs(state.owner(of: range)) { takeOver(range, state: state, now: now) }
+                mayHaveNewPeers = true
             case .covered(let range):
                 anchors.covered(range, epoch: state.epoch(of: range), stamp: state.stamp(of: range), clock: now)
                 // Only covers of the current epoch take effect. So this one is for our tenure, if we have one.

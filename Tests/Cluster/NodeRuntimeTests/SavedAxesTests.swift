@@ -20,7 +20,7 @@ struct SavedAxesTests {
     @Test func theSameBootNeedsBothClocks() {
         #expect(seconds(boot: 7, clock: 130, wall: 5_030) == 30)
         #expect(seconds(boot: 7, clock: 130, wall: 900_000) == 30)
-        #expect(seconds(boot: 7, clock: 900_000, wall: 5_030) == 31)
+        #expect(seconds(boot: 7, clock: 900_000, wall: 5_030) == 30)
         #expect(seconds(boot: 7, clock: 130, wall: 5_030, .never) == nil)
     }
 

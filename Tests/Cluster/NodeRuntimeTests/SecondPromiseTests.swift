@@ -105,6 +105,20 @@ struct SecondPromiseTests {
         #expect(cluster.remaining("k") == tokens)
     }
 
+    @Test func aRestartedNodeTakesAnIdleRangeOverWithItsRefill() throws {
+        let cluster = cluster(seed: 13, [try rule("r", 100, per: 1_000 * second)]) { $0.outageRefill = .never }
+        let keys = (0..<40).map { "k\($0)" }
+        for _ in 0..<3 { _ = cluster.decide(keys) }
+        cluster.run(for: 21 * second)
+        for node in 0..<2 {
+            cluster.crash(node, parts: 3)
+            cluster.run(for: second)
+            cluster.startAll()
+            cluster.run(for: 3 * second)
+        }
+        #expect(keys.allSatisfy { cluster.remaining($0) ?? 0 >= 99 })
+    }
+
     @Test func aFloodOfKeysHarmsOnlyItsOwnLimit() throws {
         let cluster = cluster(seed: 8, [try rule("flood", 1, per: day), try rule("r", 1_000, per: day)]) {
             $0.keyMemory = 18 * RangeID.count * NodeConfiguration.bytesPerKey

@@ -49,7 +49,9 @@ extension AllowanceTable {
     }
 
     /// Whether a span is queued to go back to its owner; for the simulator.
-    package func isSettled(_ span: HeldSpan) -> Bool { settled.contains { $0.span == span } }
+    package func isSettled(_ span: HeldSpan, of id: BucketID) -> Bool {
+        settled.contains { $0.bucket.id == id && $0.span.start <= span.start && span.end <= $0.span.end }
+    }
 
     /// Returns the reservations that have ended since the last call.
     public mutating func takeSettled() -> [SettledReservation] { settled.isEmpty ? [] : settled.takeAll() }
