@@ -14,32 +14,39 @@ let settings: [SwiftSetting] =
 
 typealias Dependency = Target.Dependency
 
-let argumentParser = Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
-let asn1 = Dependency.product(name: "SwiftASN1", package: "swift-asn1")
-let asyncHTTPClient = Dependency.product(name: "AsyncHTTPClient", package: "async-http-client")
-let crypto = Dependency.product(name: "Crypto", package: "swift-crypto")
-let cryptoExtras = Dependency.product(name: "_CryptoExtras", package: "swift-crypto")
-let histogram = Dependency.product(name: "Histogram", package: "hdrhistogram-swift")
-let httpTypes = Dependency.product(name: "HTTPTypes", package: "swift-http-types")
-let hummingbird = Dependency.product(name: "Hummingbird", package: "hummingbird")
-let hummingbirdCore = Dependency.product(name: "HummingbirdCore", package: "hummingbird")
-let inMemoryTracing = Dependency.product(name: "InMemoryTracing", package: "swift-distributed-tracing")
-let lifecycle = Dependency.product(name: "ServiceLifecycle", package: "swift-service-lifecycle")
-let logging = Dependency.product(name: "Logging", package: "swift-log")
-let metrics = Dependency.product(name: "Metrics", package: "swift-metrics")
-let nioCore = Dependency.product(name: "NIOCore", package: "swift-nio")
-let nioEmbedded = Dependency.product(name: "NIOEmbedded", package: "swift-nio")
-let nioHPACK = Dependency.product(name: "NIOHPACK", package: "swift-nio-http2")
-let nioHTTP1 = Dependency.product(name: "NIOHTTP1", package: "swift-nio")
-let nioHTTP2 = Dependency.product(name: "NIOHTTP2", package: "swift-nio-http2")
-let nioHTTPTypes = Dependency.product(name: "NIOHTTPTypes", package: "swift-nio-extras")
-let nioPosix = Dependency.product(name: "NIOPosix", package: "swift-nio")
-let nioSSL = Dependency.product(name: "NIOSSL", package: "swift-nio-ssl")
-let protobuf = Dependency.product(name: "SwiftProtobuf", package: "swift-protobuf")
-let tracing = Dependency.product(name: "Tracing", package: "swift-distributed-tracing")
-let unixSignals = Dependency.product(name: "UnixSignals", package: "swift-service-lifecycle")
-let x509 = Dependency.product(name: "X509", package: "swift-certificates")
-let yams = Dependency.product(name: "Yams", package: "Yams")
+/// A product of another package. An application that disables all of `traits` does not need it.
+func product(_ name: String, of package: String, for traits: String...) -> Dependency {
+    .product(name: name, package: package, condition: traits.isEmpty ? nil : .when(traits: Set(traits)))
+}
+
+let httpTypes = product("HTTPTypes", of: "swift-http-types")
+let inMemoryTracing = product("InMemoryTracing", of: "swift-distributed-tracing")
+let lifecycle = product("ServiceLifecycle", of: "swift-service-lifecycle")
+let logging = product("Logging", of: "swift-log")
+let metrics = product("Metrics", of: "swift-metrics")
+let nioCore = product("NIOCore", of: "swift-nio")
+let nioEmbedded = product("NIOEmbedded", of: "swift-nio")
+let nioHTTP1 = product("NIOHTTP1", of: "swift-nio")
+let nioPosix = product("NIOPosix", of: "swift-nio")
+let tracing = product("Tracing", of: "swift-distributed-tracing")
+let unixSignals = product("UnixSignals", of: "swift-service-lifecycle")
+
+let hummingbird = product("Hummingbird", of: "hummingbird", for: "Hummingbird")
+
+let argumentParser = product("ArgumentParser", of: "swift-argument-parser", for: "Server")
+let asn1 = product("SwiftASN1", of: "swift-asn1", for: "Server")
+let asyncHTTPClient = product("AsyncHTTPClient", of: "async-http-client", for: "Server")
+let crypto = product("Crypto", of: "swift-crypto", for: "Server")
+let cryptoExtras = product("_CryptoExtras", of: "swift-crypto", for: "Server")
+let histogram = product("Histogram", of: "hdrhistogram-swift", for: "Server")
+let hummingbirdCore = product("HummingbirdCore", of: "hummingbird", for: "Server")
+let nioHPACK = product("NIOHPACK", of: "swift-nio-http2", for: "Server")
+let nioHTTP2 = product("NIOHTTP2", of: "swift-nio-http2", for: "Server")
+let nioHTTPTypes = product("NIOHTTPTypes", of: "swift-nio-extras", for: "Server")
+let nioSSL = product("NIOSSL", of: "swift-nio-ssl", for: "Server")
+let protobuf = product("SwiftProtobuf", of: "swift-protobuf", for: "Server")
+let x509 = product("X509", of: "swift-certificates", for: "Server")
+let yams = product("Yams", of: "Yams", for: "Server")
 
 // A target is named after its folder. It may also import what its dependencies depend on.
 
@@ -211,6 +218,11 @@ let package = Package(
     // The first with spans over strings.
     platforms: [.macOS(.v26)],
     products: products.filter { product in targets.contains { $0.name == product.name } },
+    traits: [
+        .trait(name: "Server", description: "The programs. An application that embeds the client does not need it."),
+        .trait(name: "Hummingbird", description: "MillraceHummingbird, the middleware."),
+        .default(enabledTraits: ["Server", "Hummingbird"]),
+    ],
     dependencies: [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
         .package(url: "https://github.com/apple/swift-asn1", from: "1.7.4"),
@@ -226,7 +238,7 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.6"),
         .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", .upToNextMinor(from: "0.2.0")),
-        .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1"),
+        .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: ["FullFoundation"]),
         .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
         .package(url: "https://github.com/swift-server/async-http-client", from: "1.37.0"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
