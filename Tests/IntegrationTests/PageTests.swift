@@ -13,28 +13,38 @@ extension SystemTests {
         private static let owners = "return [...document.querySelectorAll('#ranges span')].map(s => s.textContent)"
 
         private func expectSameCluster(in browser: Browser, at node: ClusterHarness.Node) throws {
-            let script = """
-                return [...document.querySelectorAll('#health, #members span, #ranges span')].map(e => e.textContent)
-                """
+            let cells = "#title, #summary, #source, #members td > span, #ranges span"
+            let script = "return [...document.querySelectorAll('\(cells)')].map(e => e.textContent)"
             var (shown, expected): ([String], [String]) = ([], [])
             // The page may be a moment behind.
             _ = try eventually(within: 20) {
                 let status = try node.get("/v1/cluster").json
                 let owners = (status["ranges"] as? [[String: Any]] ?? []).map { $0["owner"] as? Int }
-                let head = ["node", "leader", "term"].map { "\($0) \(status[$0] as? Int ?? -1)" }
-                expected = ["live from " + head.joined(separator: ", ")]
+                let condition = status["condition"] as? [String: Any] ?? [:]
+                expected = ["title", "summary"].map { condition[$0] as? String ?? "" } + ["live from node \(node.id)"]
                 for member in status["members"] as? [[String: Any]] ?? [] {
                     let id = member["id"] as? Int ?? -1
-                    let role = member["reachable"] as? Bool == true ? member["role"] as? String ?? "" : "not reachable"
                     expected += [
-                        "\(id)", "\(role), \(owners.count { $0 == id }) ranges", member["address"] as? String ?? "",
+                        "Node \(id)" + (status["leader"] as? Int == id ? ", leader" : ""),
+                        member["address"] as? String ?? "", member["reachable"] as? Bool == true ? "✓ Up" : "✕ Down",
+                        status["version"] as? String ?? "",
                     ]
                 }
-                expected += owners.map { $0.map(String.init) ?? "?" }
+                expected += owners.map { $0.map(String.init) ?? "–" }
                 shown = try browser.run(script) as? [String] ?? []
                 return shown == expected
             }
             #expect(shown == expected)
+        }
+
+        private func expectCommandsShowNode3Down(at node: ClusterHarness.Node) throws {
+            let http = "127.0.0.1:\(node.httpPort)"
+            let status = try Binary.run("status", "--strict", "--http", http)
+            #expect(status.code == 1 && status.output.hasPrefix("One failure from stopping."), "\(status)")
+            for output in [status.output, try Binary.run("member", "list", "--http", http).output] {
+                let dead = output.split(separator: "\n").filter { $0.contains("DOWN") }
+                #expect(dead.count == 1 && dead[0].hasPrefix("  3 ") && !output.contains("unknown"), "\(output)")
+            }
         }
 
         @Test("Its figures are those of the API, and it says when they are no longer live")
@@ -54,17 +64,19 @@ extension SystemTests {
                         return figures?.agree == true
                     }
                     #expect(agree, "\(String(describing: figures))")
-                    try browser.wait(for: "Tokens admitted/s", in: "table:has(#keys)")
-                    try browser.wait(for: "Requests allowed/s", in: "table:has(#rules)")
+                    try browser.wait(for: "20 per second, burst 14", in: "#rules")
                     cluster.freeze(node)
-                    try browser.wait(for: "no live data: the node has been silent", in: "#health.wrong")
+                    try browser.wait(for: "This node has been silent", in: "#health.unknown")
+                    for part in ["#requests", "#errors", "#keys"] { try browser.wait(for: "unknown", in: part) }
+                    try browser.wait(for: "Unknown", in: "#members")
                     cluster.thaw(node)
-                    try browser.wait(for: "live from node 1", in: "#health")
+                    try browser.wait(for: "Healthy", in: "#health.healthy")
                 }
             }
         }
 
-        @Test("Binary keys have their own rows and can be followed, and an unknown rule gets a message")
+        @Test(
+            "Binary keys have their own rows and can be followed, rows stay in place, and a bad search gets a message")
         func following() throws {
             try ClusterHarness.run(nodes: 1) { cluster in
                 let node = cluster.nodes[0]
@@ -80,18 +92,37 @@ extension SystemTests {
                 }
                 try Browser.open("http://127.0.0.1:\(node.httpPort)/") { browser in
                     try browser.wait(for: "burst 9", in: "#rules")
-                    try browser.type("nope\tann\n", into: "#follow-rule")
-                    try browser.wait(for: "there is no rule 'nope'", in: "#follow-note")
+                    try browser.type(String(repeating: "k", count: 257) + "\n", into: "#follow-key")
+                    try browser.wait(for: "too long", in: "#follow-note")
+                    try browser.wait(for: "Healthy", in: "#title")
+                    try browser.type("\n", into: "#stop")
                     for (name, left) in [("xff", 4), ("xfe", 2)] {
                         try browser.wait(for: "\\\(name)\\x01", in: "#keys", meanwhile: ask)
                         try browser.type("\n", into: "#keys [data-name*=\(name)] button")
                         try browser.wait(for: "\(left) of 9 tokens left", in: "#followed", meanwhile: ask)
                     }
+                    #expect(try HTTPCall.send("DELETE /v1/rules/api", port: node.httpPort).status == 200)
+                    try browser.wait(for: "There is no rule 'api'", in: "#follow-note")
+                    // Eight keys reverse their ranks. Then a ninth is much busier than the one that has gone.
+                    let orders = try browser.run(
+                        """
+                        document.activeElement.blur();
+                        view.keys = [];
+                        const ranks = ['abcdefgh', 'hgfedcba', ...Array(20).fill('zhgfedba')];
+                        return ranks.map(names => {
+                          traffic.keys = [...names].map((key, i) =>
+                            ({key, rule: 'r', admittedPerSecond: 20 - i, refusedPerSecond: 0, owner: null}));
+                          placeKeys();
+                          showKeys();
+                          return [...document.querySelectorAll('#keys button')].map(key => key.textContent).join('');
+                        }).filter((order, i, all) => order !== all[i - 1]);
+                        """)
+                    #expect(orders as? [String] == ["abcdefgh", "abzdefgh"])
                 }
             }
         }
 
-        @Test("It shows what the API says, changes when a node dies, and remembers its clock and disk problems")
+        @Test("It says what the API and the commands say while nodes die, and keeps their requests and problems")
         func picture() throws {
             let machine = try FaultyMachine()
             try ClusterHarness.run(nodes: 3, prepare: { if $0.id == 3 { $0.program = machine.program } }) { cluster in
@@ -117,32 +148,36 @@ extension SystemTests {
                     let page = try browser.run("return document.body.innerText")
                     #expect(isShown, "\(page)")
                     #expect(try browser.run("return document.images.length") as? Int == 0)
+                    try browser.wait(for: "Healthy", in: "#title")
                     try expectSameCluster(in: browser, at: node)
                     let isTried = try eventually(within: 20) {
                         for _ in 0..<10 { _ = try client.ask("MR.ACQUIRE", "api", Self.key) }
                         let rules = "\(try browser.run("return document.getElementById('rules').innerText"))"
                         let refused = #"would refuse <img src=x onerror=alert(1)>\u{1b}[2J ("#
-                        return rules.contains("↳ next") && rules.contains("tried beside api, " + refused)
+                        return rules.contains("↳ next") && rules.contains("Trial: " + refused)
                     }
                     #expect(isTried)
 
-                    let troubles = ["a clock of node 3 jumped by -", "the disk of node 3 takes more than"]
+                    let troubles = ["A clock of node 3 jumped by -", "The disk of node 3 takes more than"]
                     for text in troubles + ["leads (term", "2 rules are in force"] {
                         try browser.wait(for: text, in: "#timeline")
                     }
+                    try browser.type("\n", into: "#range-details summary")
                     try browser.wait(for: "3", in: "#ranges")
 
                     cluster.kill(cluster.nodes[2])
                     let killed = Date()
                     let isChanged = try eventually(within: 60, every: 0.02) {
                         let shown = try browser.run(Self.owners) as? [String] ?? []
-                        return !shown.contains("3") && !shown.contains("?") && shown.count == 64
+                        return !shown.contains("3") && !shown.contains("–") && shown.count == 64
                     }
                     let seconds = Date().timeIntervalSince(killed)
                     print("  the page showed the new owners after \(seconds) s")
                     // This depends on the machine's speed.
                     if Tier.isLong { #expect(seconds < 2) }
                     #expect(isChanged)
+                    try browser.wait(for: "One failure from stopping", in: "#health.atRisk")
+                    try expectCommandsShowNode3Down(at: node)
                     try expectSameCluster(in: browser, at: node)
                     let isNoted = try eventually(within: 20) {
                         "\(try browser.run("return document.getElementById('timeline').innerText"))".contains(
@@ -162,6 +197,24 @@ extension SystemTests {
                     }
                     #expect(elsewhere.isEmpty)
                     #expect(try browser.console().isEmpty)
+
+                    try browser.type("ann\n", into: "#follow-key")
+                    try browser.wait(for: "5 of 5 tokens left", in: "#followed")
+                    cluster.kill(cluster.nodes[1])
+                    try browser.wait(for: "Down", in: "#health.down")
+                    try browser.wait(for: "Tokens unknown", in: "#followed")
+                    let survivor = try node.client(timeout: 30)
+                    try browser.wait(for: "100 % of requests", in: "#errors-card.failing") {
+                        _ = try survivor.ask("MR.ACQUIRE", "api", "bob")
+                    }
+                    // A new page has the errors, and the refusals of the node that has just died.
+                    _ = try browser.run("location.reload()")
+                    try browser.wait(for: "Down", in: "#health.down")
+                    let past = """
+                        return samples.some(sample => sample.limitedPerSecond > 0)
+                          && document.querySelector('#chart .curve.errors') !== null
+                        """
+                    #expect(try eventually(within: 20) { try browser.run(past) as? Bool == true })
                 }
             }
         }
@@ -185,20 +238,21 @@ extension SystemTests {
                     func tryLimit(as token: String) throws {
                         try browser.wait(for: "needs a token", in: "#login")
                         try browser.type(token + "\n", into: "#token")
-                        try browser.wait(for: "1 per 1h, burst 5", in: "#rules")
-                        try browser.type("api\t1\t1h\t2\n", into: "#trial-rule")
+                        try browser.wait(for: "1 per hour, burst 5", in: "#rules")
+                        try browser.type("\n", into: "#trial-details summary")
+                        try browser.type("1\t1h\t2\n", into: "#trial-tokens")
                     }
                     try browser.wait(for: "needs a token", in: "#login")
                     #expect(try browser.console() == [])
                     try tryLimit(as: reader.secret)
                     try browser.wait(for: "scope", in: "#trial-result.wrong")
                     #expect(try node.get("/v1/rules/api-trial").status == 404)
-                    try browser.type("api\tann\n", into: "#follow-rule")
+                    try browser.type("ann\n", into: "#follow-key")
                     try browser.wait(for: "3 of 5 tokens left", in: "#followed")
 
                     _ = try browser.run("sessionStorage.clear(); location.reload()")
                     try tryLimit(as: editor.secret)
-                    try browser.wait(for: "1 per 1h, burst 2; tried beside api, would refuse bob", in: "#rules") {
+                    try browser.wait(for: "1 per hour, burst 2\nTrial: would refuse bob", in: "#rules") {
                         _ = try client.ask("MR.ACQUIRE", "api", "bob")
                     }
                     try browser.type("\n", into: "#end-trial")
@@ -207,7 +261,7 @@ extension SystemTests {
                     let focused = try browser.run(
                         """
                         const parent = document.body.appendChild(make('div'));
-                        const show = names => list(parent, names, name => name, () => make('button'), () => {});
+                        const show = names => list(parent, names, name => name, () => make('button'));
                         show(['a', 'b']);
                         parent.lastChild.focus();
                         show(['b', 'a']);
@@ -223,7 +277,7 @@ extension SystemTests {
         private static let pictureFolder = ProcessInfo.processInfo.environment["MILLRACE_PICTURES"]
 
         /// `MILLRACE_PICTURES=docs/images` makes the pictures of the documentation again. `pngquant` makes them small.
-        @Test("Pictures of a busy cluster that has just lost a node", .enabled(if: pictureFolder != nil))
+        @Test("Pictures of a busy cluster that loses a node, and then its majority", .enabled(if: pictureFolder != nil))
         func pictures() throws {
             let folder = URL(filePath: try #require(Self.pictureFolder))
             let rules = """
@@ -238,7 +292,7 @@ extension SystemTests {
                 ("api", "tenant:umbrella", 1), ("login", "user:1042", 0.2), ("login", "203.0.113.7", 1),
                 ("search", "tenant:acme", 30), ("search", "tenant:hooli", 15), ("search", "tenant:globex", 4),
             ]
-            try ClusterHarness.run(nodes: 5) { cluster in
+            try ClusterHarness.run(nodes: 3) { cluster in
                 let node = cluster.nodes[0]
                 let isApplied = try eventually(within: 60) {
                     try HTTPCall.send("PUT /v1/rules", port: node.httpPort, body: rules).status == 200
@@ -249,12 +303,11 @@ extension SystemTests {
                 }
                 let generator = LoadGenerator(streams, at: cluster.nodes)
                 defer { _ = generator.stop() }
+                Thread.sleep(forTimeInterval: 200)
                 try Browser.open("http://127.0.0.1:\(node.httpPort)/") { browser in
-                    // The page draws the last two minutes.
-                    Thread.sleep(forTimeInterval: 110)
-                    cluster.kill(cluster.nodes[3])
-                    Thread.sleep(forTimeInterval: 8)
-                    for (name, width, height) in [("desktop", 1200, nil), ("phone", 390, 844 as Int?)] {
+                    for (name, width, height, victim) in [("desktop", 1280, 1000, 2), ("phone", 390, 844, 1)] {
+                        cluster.kill(cluster.nodes[victim])
+                        Thread.sleep(forTimeInterval: 20)
                         for isDark in [false, true] {
                             let file = "page-\(name)-\(isDark ? "dark" : "light").png"
                             let picture = try browser.picture(width: width, height: height, isDark: isDark)
@@ -283,7 +336,7 @@ extension SystemTests {
                     try browser.wait(for: "<img", in: "#keys")
                     try browser.type("\n", into: "#keys button")
                     try browser.wait(for: "tokens left", in: "#followed")
-                    _ = try browser.run(script)
+                    _ = try browser.run("document.querySelectorAll('details').forEach(d => d.open = true);" + script)
                     for (width, isDark) in [(1200, false), (390, true)] {
                         _ = try browser.picture(width: width, height: nil, isDark: isDark)
                         #expect(try browser.run("return document.documentElement.scrollWidth") as? Int == width)

@@ -7,23 +7,20 @@ struct PageFigures {
 
     init(in browser: Browser, port: Int) throws {
         let traffic = try PageFigures.traffic(port: port)
-        let cells = "#requests, #refused, #inplace, #keys td:nth-child(n+3), #rules td.n"
+        let cells = "#requests, #refused, #errors, #rules td.n, #keys td.n"
         let script = "return [...document.querySelectorAll('\(cells)')].map(cell => cell.textContent).join(' ')"
-        shown = (try browser.run(script) as? String ?? "").split(separator: " ").compactMap { Double($0) }
+        shown = (try browser.run(script) as? String ?? "").split { " /".contains($0) }.compactMap { Double($0) }
         func figures(_ list: String, _ names: String...) -> [Double] {
             names.map { ((traffic[list] as? [[String: Any]])?.first?[$0] as? NSNumber)?.doubleValue ?? .nan }
         }
-        let rule = figures("rules", "limitedPerSecond", "allowedPerSecond", "unavailablePerSecond")
-        let key = figures(
-            "keys", "refusedPerSecond", "admittedPerSecond", "tokens", "limit", "holders", "range", "owner")
-        let requests = rule.reduce(0, +)
-        let shares = figures("rules", "limitedPerSecond", "inPlacePerSecond").map { 100 * $0 / requests }
-        expected = [requests] + shares + key + rule
+        let rule = figures("rules", "allowedPerSecond", "limitedPerSecond", "unavailablePerSecond")
+        let key = figures("keys", "admittedPerSecond", "refusedPerSecond", "tokens", "limit")
+        expected = [rule.reduce(0, +), rule[1], rule[2]] + rule + key
     }
 
     /// Whether they are equal but for rounding, at a time when most requests are refused and some are not.
     var agree: Bool {
-        (55...95).contains(expected[1]) && shown.elementsEqual(expected) { abs($0 - $1) <= 0.5 }
+        (0.55...0.95).contains(expected[1] / expected[0]) && shown.elementsEqual(expected) { abs($0 - $1) <= 0.7 }
     }
 
     private static func traffic(port: Int) throws -> [String: Any] {
