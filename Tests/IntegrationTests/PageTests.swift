@@ -153,8 +153,8 @@ extension SystemTests {
                     let isTried = try eventually(within: 20) {
                         for _ in 0..<10 { _ = try client.ask("MR.ACQUIRE", "api", Self.key) }
                         let rules = "\(try browser.run("return document.getElementById('rules').innerText"))"
-                        let refused = #"would refuse <img src=x onerror=alert(1)>\u{1b}[2J ("#
-                        return rules.contains("↳ next") && rules.contains("Trial: " + refused)
+                        let refused = #"Would refuse <img src=x onerror=alert(1)>\u{1b}[2J ("#
+                        return rules.contains("↳ next") && rules.contains(refused)
                     }
                     #expect(isTried)
 
@@ -252,7 +252,7 @@ extension SystemTests {
 
                     _ = try browser.run("sessionStorage.clear(); location.reload()")
                     try tryLimit(as: editor.secret)
-                    try browser.wait(for: "1 per hour, burst 2\nTrial: would refuse bob", in: "#rules") {
+                    try browser.wait(for: "Trial: 1 per hour, burst 2\nWould refuse bob", in: "#rules") {
                         _ = try client.ask("MR.ACQUIRE", "api", "bob")
                     }
                     try browser.type("\n", into: "#end-trial")

@@ -35,8 +35,12 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
         if status.leader == nil || (spare < 0 && status.health != "ok") {
             (state, title) = (.down, "Down")
             let needed: Int = voters.map(Self.majority).max() ?? 1
-            let cause: String = spare < 0 ? "the cluster needs \(needed) that vote" : "there is no leader"
-            summary = "\(count), \(spare < 0 ? "and" : "but") \(cause). Requests that need the cluster fail."
+            let cause: String =
+                spare >= 0
+                ? "there is no leader" : "the cluster needs \(needed)\(up.count < needed ? "" : " that vote")"
+            summary = "\(count), but \(cause). It cannot decide requests."
+            // The summary has said that already.
+            problems.removeAll { $0.contains("not ready: no leader is known") }
             if up.count < total {
                 problems.append("If the others are running, node \(status.node) is cut off from them: ask one of them.")
             }
@@ -45,7 +49,7 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
             summary = "\(count). The cluster works, but stops if \(up.count < total ? "another" : "a") node fails."
         } else {
             (state, title) = problems.isEmpty ? (.healthy, "Healthy") : (.degraded, "Needs attention")
-            let others: String = "\(spare)\(up.count < total ? " more" : "")"
+            let others: String = "\(spare)\(up.count < total ? " more" : " of them")"
             summary =
                 total == 1
                 ? "\(count). It has no spare."
@@ -85,7 +89,7 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
     private static func memoryProblem(of members: [ClusterStatus.Member]) -> String? {
         let remedy: String = "Look for a flood of new keys, or give the nodes more memory for keys."
         if members.contains(where: { $0.refusesNewKeys == true }) {
-            return "New keys are being refused, because the memory for keys is used up. \(remedy)"
+            return "New keys are being refused, because their part of the memory for keys is used up. \(remedy)"
         }
         guard let used = members.compactMap(\.keyBudgetUsed).max(), used > nearlyUsed else { return nil }
         return "The memory for keys is \(Int((100 * min(1, used)).rounded())) % used. \(remedy)"

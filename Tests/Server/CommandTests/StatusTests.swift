@@ -30,7 +30,8 @@ import Testing
                 ? .down : !hasMajority(deaths + 1) && count > 1 ? .atRisk : deaths > 0 ? .degraded : .healthy
             #expect(state == expected, "\(deaths) of \(count) are dead")
         }
-        #expect(condition(status(of: count, leader: nil, health: "no leader")).state == .down)
+        let leaderless = condition(status(of: count, leader: nil, health: "no leader is known: wait"))
+        #expect(leaderless.state == .down && leaderless.summary.contains("no leader") && leaderless.problems.isEmpty)
     }
 
     @Test("Only votes that count are a spare")

@@ -85,8 +85,8 @@ function setRate(cell, rate, tone = '') {
 
 // ---- Charts
 
-// Draws `points` ({at, …}) of the last `ms` into `box`. Each of `series` is {label, tone, value}; a value is undefined
-// where it is not known. `caveat` says what is missing in a point.
+// Draws `points` ({at, …}) of the last `ms` into `box`. Each of `series` is {label, tone, value}; a value is
+// undefined where it is not known. `caveat` says what is missing in a point.
 function drawChart(box, chart) {
   box.chart = chart;
   const {ms, series, least, caveat = () => ''} = chart;
@@ -105,7 +105,8 @@ function drawChart(box, chart) {
     element.textContent = text;
   };
   for (const run of runs(points, caveat)) {
-    add('path', {class: 'partial', d: `M${x(run[0].at)},${top}H${x(run.at(-1).at + 1000)}V${bottom}H${x(run[0].at)}`});
+    const [from, to] = [x(run[0].at), x(run.at(-1).at + 1000)];
+    add('path', {class: 'partial', d: `M${from},${top}H${to}V${bottom}H${from}`});
   }
   for (const level of levels) {
     add('path', {class: 'grid', d: `M${left},${Math.round(y(level)) + 0.5}H${right}`});
@@ -116,9 +117,14 @@ function drawChart(box, chart) {
     add('path', {class: 'grid', d: `M${Math.round(x(at)) + 0.5},${top}V${bottom + 4}`});
     add('text', {x: x(at), y: bottom + 18, 'text-anchor': 'middle'}, clock(at).slice(0, step < 60000 ? 8 : 5));
   }
+  // An empty stretch must not look like one without requests.
+  const start = points.length > 0 ? x(points[0].at) : right;
+  if (start - left > 110) {
+    add('text', {class: 'absent', x: (left + start) / 2, y: (top + bottom) / 2 - 6}, 'no earlier data');
+  }
   for (const {value, tone} of series) {
-    // A red line along the axis would look like trouble.
-    const isDrawn = (point, i) => tone !== 'errors' ? value(point) !== undefined
+    // An amber or red line along the axis would look like trouble.
+    const isDrawn = (point, i) => tone === 'allowed' ? value(point) !== undefined
       : points.slice(Math.max(0, i - 1), i + 2).some(value);
     for (const run of runs(points, isDrawn)) {
       const d = 'M' + run.map(point => `${x(point.at).toFixed(1)},${y(value(point)).toFixed(1)}`).join('L') + 'h0';
@@ -199,10 +205,11 @@ function showNodes() {
     set(name.lastChild, name.title = shown(member.address));
     set(state.firstChild, text);
     set(version.firstChild, shown(member.version ?? 'unknown'), member.version ? '' : 'unknown');
-    if (outage) setRate(share); else set(share, percent(owned(member.id), cluster.ranges.length), 'n');
+    if (outage) setRate(share);
+    else set(share, isDown() ? '–' : percent(owned(member.id), cluster.ranges.length), 'n');
   });
   list($('ranges'), cluster.ranges, range => String(range.id), () => make('span'), (cell, range) => {
-    set(cell, outage ? '?' : String(range.owner ?? '–'), outage || isUp(range.owner) ? '' : 'dead');
+    set(cell, outage ? '?' : String(range.owner ?? '–'), outage || isUp(range.owner) && !isDown() ? '' : 'dead');
     cell.title = 'Range ' + range.id;
   });
   $('ranges').setAttribute('aria-label', cluster.members.map(({id}) => `node ${id} owns ${owned(id)}`).join(', ')
@@ -229,14 +236,15 @@ function showFigures() {
   const figure = (id, text) => put(id, text || 'unknown', text ? '' : 'unknown');
   const requests = now && requestsOf(now), members = cluster.members.length;
   figure('requests', now && count(requests) + '/s');
-  put('requests-note', !now ? '\u00a0' : now.nodes < members ? `at ${now.nodes} of ${members} nodes` : 'at all nodes');
+  put('requests-note', !now ? '\u00a0'
+    : `at ${now.nodes < members ? now.nodes + ' of ' : ''}${plural(members, 'node')}`);
   figure('refused', now && count(now.limitedPerSecond) + '/s');
   put('refused-note', now ? percent(now.limitedPerSecond, requests) + ' of requests' : '\u00a0');
   const failed = samples.findLast(sample => sample.unavailablePerSecond > 0);
   const isFailing = now?.unavailablePerSecond > 0;
   figure('errors', now && count(now.unavailablePerSecond) + '/s');
   put('errors-note', isFailing ? percent(now.unavailablePerSecond, requests) + ' of requests'
-    : failed ? 'last at ' + clock(failed.at) : now ? 'none since ' + clock(samples[0].at).slice(0, 5) : '\u00a0');
+    : !now ? '\u00a0' : failed ? 'last at ' + clock(failed.at) : 'none since ' + clock(samples[0].at).slice(0, 5));
   $('errors-card').classList.toggle('failing', isFailing);
   // Errors are quick, and would make a cluster that is down look fast.
   const timed = outage || isDown() ? undefined : traffic, isIdle = timed?.p99Ms === null;
@@ -291,9 +299,9 @@ function limitOf(rule) {
 }
 
 function refusedByTrial(rule) {
-  if (outage || !traffic) return 'Trial';
+  if (outage || !traffic || isDown()) return 'Would refuse: unknown';
   const keys = traffic.trialKeys.filter(key => key.rule === rule.name);
-  return 'Trial: would refuse ' + (keys.map(key => `${shown(key.key)} (${count(key.refusedPerSecond)}/s)`).join(', ')
+  return 'Would refuse ' + (keys.map(key => `${shown(key.key)} (${count(key.refusedPerSecond)}/s)`).join(', ')
     || 'nobody now');
 }
 
@@ -318,13 +326,14 @@ function showRules() {
   const matching = all.filter(rule => !rule.tries && rule.name.includes(filter)).sort((a, b) => rank(a) - rank(b))
     .flatMap(rule => [rule, ...trials.filter(trial => trial.tries === rule.name)]);
   list($('rules'), matching.slice(0, view.ruleRows), rule => rule.name, () => make('tr', '',
-    make('td', '', make('span'), make('span', 'note limit'), make('span', 'note')), make('td'), make('td'), make('td'),
+    make('td', '', make('span', 'name'), make('span', 'note limit'), make('span', 'note whom')),
+    make('td'), make('td'), make('td'),
   ), (row, rule) => {
     const [name, allowed, refused, errors] = row.children;
     const rate = field => outage || !traffic ? undefined : busy.get(rule.name)?.[field] ?? 0;
     row.className = rule.tries ? 'trial' : '';
-    set(name.children[0], name.children[0].title = (rule.tries ? '↳ ' : '') + rule.name);
-    set(name.children[1], limitOf(rule));
+    set(name.children[0], (rule.tries ? '↳ ' : '') + rule.name);
+    set(name.children[1], (rule.tries ? 'Trial: ' : '') + limitOf(rule));
     set(name.children[2], name.children[2].title = rule.tries ? refusedByTrial(rule) : '');
     setRate(allowed, rate('allowedPerSecond'));
     setRate(refused, rate(rule.shadow || rule.tries ? 'shadowedPerSecond' : 'limitedPerSecond'),
@@ -333,7 +342,8 @@ function showRules() {
   });
   $('rule-filter').hidden = $('sort-rules').hidden = !isLong;
   $('no-rules').hidden = matching.length > 0;
-  put('no-rules', filter ? 'No rule has that in its name.' : 'No rules yet. Add some with “millrace rules apply FILE”.');
+  put('no-rules', filter ? 'No rule has that in its name.'
+    : 'No rules yet. “millrace rules apply FILE” adds some.');
   $('more-rules').hidden = matching.length <= fewRows;
   put('more-rules', view.ruleRows === fewRows ? `Show more (${exact(matching.length)} rules)`
     : matching.length > mostRules ? `Show fewer (the filter finds the other ${exact(matching.length - mostRules)})`
@@ -345,6 +355,8 @@ function showRuleChoices() {
   const choices = followed && !names.includes(followed.rule) ? [...names, followed.rule] : names;
   list($('follow-rule'), choices, name => name, name => new Option('in ' + name, name));
   list($('trial-rule'), names, name => name, name => new Option(name));
+  for (const control of [$('follow-rule'), $('look-up')]) control.disabled = choices.length === 0;
+  $('trial-details').hidden = names.length === 0;
 }
 
 // ---- Keys
@@ -360,7 +372,7 @@ function doubtAbout(key) {
   return isUp(key.owner) && traffic?.nodes.includes(key.owner) ? '' : `Its owner, node ${key.owner}, does not answer.`;
 }
 
-// Updates the rows of the busiest keys. A key keeps its row until another one has been much busier.
+// Updates the rows of the busiest keys. A key keeps its row until another one is twice as busy.
 function placeKeys() {
   const current = new Map(traffic.keys.map(key => [nameOf(key), key]));
   for (const row of view.keys) {
@@ -381,7 +393,7 @@ function placeKeys() {
 }
 
 function showKeys() {
-  // While the reader types a key, the table has the busy keys that contain it.
+  // While the reader types a key, the table moves up and has the busy keys that contain it.
   const typed = $('follow-key').value, filter = typed === followed?.key ? '' : typed;
   const rows = !filter ? view.keys : (traffic?.keys ?? []).filter(key => key.key.includes(filter))
     .map(key => ({...key, now: key})).sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
@@ -397,13 +409,16 @@ function showKeys() {
     const rate = field => outage ? undefined : now?.[field] ?? (traffic.keys.length < mostKeys ? 0 : undefined);
     setRate(spent, rate('admittedPerSecond'));
     setRate(refused, rate('refusedPerSecond'), 'refused');
-    left.title = now ? doubtAbout(now) : 'The key is no longer busy. Select it to look it up.';
+    // Requests that fail do not make a key busy.
+    const isIdle = !now && !outage && !isDown();
+    left.title = isIdle ? 'The key is no longer busy. Select it to look it up.' : doubtAbout(now);
     const isKnown = !left.title;
     text.className = isKnown ? '' : 'unknown';
-    set(text.firstChild, isKnown ? count(Math.max(0, now.tokens)) : now || outage ? 'unknown' : 'quiet');
+    set(text.firstChild, isKnown ? count(Math.max(0, now.tokens)) : isIdle ? 'not busy' : 'unknown');
     set(text.lastChild, isKnown ? ' of ' + count(now.limit) : '');
     bar.firstChild.style.width = (isKnown ? Math.min(100, 100 * Math.max(0, now.tokens) / now.limit) || 0 : 0) + '%';
   });
+  $('all').classList.toggle('searching', Boolean(filter));
   $('no-keys').hidden = rows.length > 0;
   put('no-keys', outage || !traffic ? 'Unknown.' : filter ? `No busy key contains “${shown(filter)}”. `
     + '“Look up” finds quiet keys too.' : 'No key has had a request in the last second.');
@@ -413,7 +428,8 @@ function showKeys() {
 }
 
 // The tokens of the key that was looked up; undefined if they are not known.
-const followedTokens = () => followed.state && !doubtAbout(followed.state) ? Math.max(0, followed.state.tokens) : undefined;
+const followedTokens = () =>
+  followed.state && !doubtAbout(followed.state) ? Math.max(0, followed.state.tokens) : undefined;
 
 function showFollowed() {
   $('followed').hidden = !followed;
@@ -426,9 +442,9 @@ function showFollowed() {
     put('follow-note', state ? doubtAbout(state) : reason ? sentence(reason) + '.' : '\u00a0');
   } else {
     put('followed-tokens', `${exact(tokens)} of ${exact(state.limit)} tokens left`, '');
-    put('follow-note', `${count(state.admittedPerSecond)} tokens spent and ${count(state.refusedPerSecond)} requests `
-      + `refused a second. Node ${state.owner} owns the key (range ${state.range}).`
-      + (state.holders > 0 ? ` Nodes and clients with an allowance: ${state.holders}.` : ''));
+    put('follow-note', `${count(state.admittedPerSecond)} tokens spent/s, `
+      + `${count(state.refusedPerSecond)} requests refused/s\nOwned by node ${state.owner} (range ${state.range})`
+      + (state.holders > 0 ? `, ${plural(state.holders, 'allowance')} lent` : ''));
   }
   $('followed-chart').hidden = Boolean(reason);
   if (reason) return;
@@ -547,7 +563,8 @@ function expectNews() {
 async function read() {
   reading = new AbortController();
   expectNews();
-  const query = followed && !followed.isRefused ? '?' + new URLSearchParams({rule: followed.rule, key: followed.key}) : '';
+  const query = !followed || followed.isRefused ? ''
+    : '?' + new URLSearchParams({rule: followed.rule, key: followed.key});
   const response = await fetch('/v1/events' + query, {headers: headers(), signal: reading.signal, cache: 'no-store'});
   if (response.status === 401 || response.status === 403) return askForToken(await response.json());
   if (!response.ok) {
