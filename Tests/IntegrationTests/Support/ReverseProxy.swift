@@ -23,7 +23,7 @@ final class ReverseProxy: CustomStringConvertible {
             block.replacing(#/(listen |address: :)8000/#) { $0.1.replacing(" :", with: " ") + "127.0.0.1:8000" }
                 .replacing("0.0.0.0", with: "127.0.0.1")
                 .replacing(#/[0-9]{4}/#) { match in moved[Int(match.0)!].map(String.init) ?? String(match.0) }
-                .replacing(#/([Tt]imeout:? )[123]s/#) { $0.1 + "20s" }
+                .replacing(#/([Tt]imeout:? |max_interval: )[1-5]s/#) { $0.1 + "20s" }
                 .replacing("TOKEN", with: token)
         }
         let command = try ReverseProxy.prepare(kind, blocks, in: folder)
