@@ -1,3 +1,4 @@
+import FrontendBudget
 import FrontendTestSupport
 import EnvoyRateLimit
 import LimiterCore
@@ -79,6 +80,13 @@ import Testing
             bench.handler.fail(.overloaded)
             let answer = try await bench.call("POST", "/json", Self.body(("user", "cid")))
             #expect(answer.status == 429 && answer.body == #"{"overallCode":"OVER_LIMIT"}"#)
+        }
+    }
+
+    @Test func aBodyWithoutMemoryIsRefused() async throws {
+        try await Bench.run(.init(port: 0, budget: FrontendBudget(maximumBytes: 200 << 10))) { (bench) async throws in
+            let body = Self.body(("user", String(repeating: "x", count: 300 << 10)))
+            #expect(try await bench.call("POST", "/json", body).status == 429)
         }
     }
 

@@ -18,7 +18,8 @@ extension Acquirer {
             verdict = try check.finish(on: path)
         } catch let failure as RateLimitJSON.Failure {
             verdict = try Acquirer.verdict(after: failure)
-        } catch is NIOTooManyBytesError {
+        } catch is NIOTooManyBytesError, is Problem {
+            // The body is too long, or the node has no memory for it.
             verdict = RateLimitJSON.refusal
         }
         var response = AdminRoutes.ok(ByteBuffer(bytes: verdict.json), type: "application/json")
