@@ -21,8 +21,8 @@ enum LimitedResponse {
         add("\"\(decision.rule)\";r=\(decision.remaining);t=\(seconds(wait))", to: limit)
     }
 
-    /// A time after which the bucket has one token more. The missing tokens come back evenly and the first is already on
-    /// its way, so this is never too short, and at most the time of one token.
+    /// A time after which the bucket has one token more. The missing tokens come back evenly and the first is already
+    /// on its way, so this is never too short, and at most the time of one token.
     private static func timeUntilMore(after decision: MillraceClient.Decision) -> Duration {
         let (missing, isOverflow) = decision.limit.subtractingReportingOverflow(decision.remaining)
         return decision.resetAfter / (isOverflow ? 1 : max(1, missing))

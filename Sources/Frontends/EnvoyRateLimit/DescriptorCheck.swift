@@ -28,8 +28,8 @@ package struct DescriptorCheck {
     /// What was decided about its bucket.
     var decision: Decision?
 
-    /// Replaces the limit's name if the key finds no room. A status has no other place for a reason, and Envoy shows the
-    /// name in `X-RateLimit-Limit`.
+    /// Replaces the limit's name if the key finds no room. A status has no other place for a reason, and Envoy shows
+    /// the name in `X-RateLimit-Limit`.
     static let noRoomName = "noRoom"
 
     /// Whether it is over its limit. Before its bucket has decided: whether it can never pass.

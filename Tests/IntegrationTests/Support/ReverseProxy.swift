@@ -61,7 +61,7 @@ final class ReverseProxy: CustomStringConvertible {
         return stride(from: 1, to: parts.count, by: 2).map { String(parts[$0].drop { $0 != "\n" }) }
     }
 
-    /// Writes the files, with what keeps the proxy in the foreground, in its folder and on loopback. Returns its command.
+    /// Writes files that keep the proxy in the foreground, in its folder and on loopback. Returns its command.
     private static func prepare(_ kind: Kind, _ blocks: [String], in folder: TemporaryFolder) throws -> [String] {
         switch kind {
         case .nginx:

@@ -14,7 +14,7 @@ extension SocketAddress {
         self = address
     }
 
-    /// The IP address as a number. An IPv4 address counts as `::ffff:a.b.c.d`, as a socket for both families reports it.
+    /// The IP address as a number. An IPv4 address counts as `::ffff:a.b.c.d`, as sockets for both families have it.
     var bits: UInt128? {
         // On all systems, `sockaddr_in` and `sockaddr_in6` have the address in these bytes.
         switch self {

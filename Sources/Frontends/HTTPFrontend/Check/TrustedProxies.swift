@@ -24,7 +24,7 @@ public struct TrustedProxies: Equatable, Sendable, CustomStringConvertible {
 
     private init(_ networks: [Network]) { self.networks = networks }
 
-    /// Reads addresses and networks that commas separate, such as `10.0.0.0/8, 192.0.2.7, fd00::/8`, or the word `none`.
+    /// Reads addresses and networks that commas separate, such as `10.0.0.0/8, 192.0.2.7, fd00::/8`, or `none`.
     public init(parsing text: String) throws(InvalidValue) {
         let items = text.split { $0 == "," || $0.isWhitespace }
         guard (1...TrustedProxies.maximumNetworks).contains(items.count) else {
