@@ -39,8 +39,10 @@ package struct SentinelView: Equatable, Sendable {
         if topology == self.topology, leaderlessSince == nil, primary != nil { return nil }
         self.topology = topology
         let (nodes, former) = (nodes, primary)
-        if let leader = nodes.first(where: { $0.id == topology.leader && $0.isUp }) {
+        if let leader = nodes.first(where: { $0.id == topology.leader && ($0.isUp || $0.id == former?.id) }) {
             (primary, leaderlessSince) = (leader, nil)
+            // A stopping primary answers until it has handed the leadership over, and a dead one soon loses it.
+            primary?.isUp = true
         } else {
             let since = leaderlessSince ?? now
             leaderlessSince = since

@@ -16,6 +16,15 @@ import Testing
         #expect(view.update(.three(at: own, leader: 3), now: 9 * Self.wait) == nil, "it stays when the node returns")
     }
 
+    @Test func aStoppingPrimaryStaysUntilItHandsOver() {
+        var view = SentinelView(.three(leader: 2))
+        for now in [0, 2 * Self.wait] {
+            #expect(view.update(.three(leader: 2, down: [2]), now: now) == nil)
+            #expect(view.primary?.isUp == true)
+        }
+        #expect(view.update(.three(leader: 3, down: [2]), now: 3 * Self.wait)?.to.id == NodeID(3))
+    }
+
     @Test func anElectionAloneDoesNotDisturbClients() {
         var view = SentinelView(.three(leader: 2))
         for start in [0, 5 * Self.wait] {
