@@ -88,7 +88,11 @@ final class Audit {
             let each = Audit.faultCost + Double(cluster.parameters.margin) + ledger.busiest(2 * Audit.second, since: 0)
             // If faults overlap, the axis may stand still. The last part of the audit judges outages.
             let moved = (cluster.axis(of: range) ?? 0) - (start.axes[range.index] ?? 0)
-            return Double(faults) * each + Double(max(0, cluster.time - start.time - moved)) + Audit.expiring(ledger)
+            // A request in flight is refused by the next owner, if the last one has logged its tokens.
+            let largest = ledger.offered.reduce(0) { max($0, $1.cost) }
+            let refused = Double(min(faults, ledger.offered.count - ledger.grants.count)) * Double(largest)
+            return refused / ledger.terms.worth(of: 1) + Double(faults) * each
+                + Double(max(0, cluster.time - start.time - moved)) + Audit.expiring(ledger)
         }
     }
 

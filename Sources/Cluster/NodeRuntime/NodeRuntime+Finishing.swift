@@ -120,9 +120,7 @@ extension NodeRuntime {
             return
         }
         pendingProposals.applied(command)
-        if case .outage(_, _, _, let request) = command, request.incarnation == configuration.incarnation {
-            outage = nil
-        }
+        if case .outage(_, _, let isCertain, let request) = command { noteOutage(of: request, isCertain: isCertain) }
         let effects = state.apply(command, at: entry.index)
         owner.applied(effects, state: state, now: now)
         holder.applied(effects, state: state, now: now)

@@ -7,7 +7,7 @@ import Raft
 // An outage refills buckets. A node stores how far the axes have come, and its next process tells the log how far they
 // have come since (design, section 4).
 
-/// What a new process has measured, until the log has it.
+/// What a new process has measured, until the log has it and the other nodes have answered.
 struct Outage {
     var stamps: [Stamp]
     var isCertain: Bool
@@ -15,6 +15,8 @@ struct Outage {
     var measuredAt: ClockTime
     /// The ticks at which this process has had a leader.
     var ticksWithLeader: UInt64 = 0
+    /// The tick at which the log had it.
+    var loggedAt: UInt64?
 }
 
 extension NodeRuntime {
@@ -35,9 +37,26 @@ extension NodeRuntime {
         return SavedAxes(cluster: cluster, time: now, stamps: owner.stamps(state: state, now: now.clock))
     }
 
+    /// Handles an applied `outage` entry. One wall clock moves no stamp, so processes that ran through the outage
+    /// answer with what they know for certain.
+    mutating func noteOutage(of request: RequestID, isCertain: Bool) {
+        let isOwn = request.incarnation == configuration.incarnation
+        guard let known = outage else {
+            owesStamps = owesStamps || !isOwn && !isCertain
+            return
+        }
+        if isCertain, isOwn || known.loggedAt != nil {
+            outage = nil
+        } else if isOwn {
+            outage!.loggedAt = known.loggedAt ?? ticks
+        }
+    }
+
     /// Tells the log of an outage. After that, it says when the axes should be stored.
     mutating func followOutages(now: ClockTime) {
         guard outage == nil else { return reportOutage(now: now) }
+        if owesStamps { propose(owner.stamps(state: state, now: now), isCertain: true) }
+        owesStamps = false
         let isOld = now - axesSaved.at > NodeRuntime.savingInterval && state.applied != axesSaved.applied
         guard state.format >= .keys, isOld || owner.anchorChanges != axesSaved.changes else { return }
         axesSaved = (owner.anchorChanges, state.applied, now)
@@ -49,15 +68,18 @@ extension NodeRuntime {
         let detection = configuration.timing.ticks(configuration.timing.detection)
         outage!.ticksWithLeader += 1
         // This node gets no ranges meanwhile, so it must not try for ever.
-        guard known.ticksWithLeader < 5 * detection else {
+        guard known.ticksWithLeader < 5 * detection, ticks - (known.loggedAt ?? ticks) <= detection / 4 else {
             outage = nil
             return
         }
-        guard known.ticksWithLeader % max(1, detection / 2) == 0 else { return }
+        guard known.loggedAt == nil, known.ticksWithLeader % max(1, detection / 2) == 0 else { return }
         let passed = state.parameters.drift.shortest(now - known.measuredAt)
         let stamps = known.stamps.map { Stamp(range: $0.range, epoch: $0.epoch, axis: $0.axis + passed) }
+        propose(stamps, isCertain: known.isCertain)
+    }
+
+    private mutating func propose(_ stamps: [Stamp], isCertain: Bool) {
         let request = RequestID(incarnation: configuration.incarnation, number: 0)
-        _ = propose(
-            .outage(stamps.filter(\.axis.isReading), by: configuration.node, isCertain: known.isCertain, request))
+        _ = propose(.outage(stamps.filter(\.axis.isReading), by: configuration.node, isCertain: isCertain, request))
     }
 }

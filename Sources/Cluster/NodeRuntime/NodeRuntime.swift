@@ -56,6 +56,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// Whether the leader has said that no other node needs this one.
     var mayStop = false
     var outage: Outage?
+    /// Whether another node has measured an outage by its wall clock, and this process should say what it knows.
+    var owesStamps = false
     /// The state of things when the driver was last told to store the axes.
     var axesSaved: (changes: UInt64, applied: LogIndex, at: ClockTime)
     var appliedBytes = 0

@@ -105,6 +105,17 @@ struct SecondPromiseTests {
         #expect(cluster.remaining("k") == tokens)
     }
 
+    @Test func aNodeThatRanThroughAnOutageKnowsItsLength() throws {
+        let cluster = cluster(seed: 14, [try rule("r", 1, per: 20 * second)])
+        let keys = (0..<30).map { "k\($0)" }
+        _ = cluster.decide(keys)
+        for node in 0..<2 { cluster.crash(node, parts: 0) }
+        cluster.run(for: 21 * second)
+        cluster.start(1)
+        cluster.run(for: 2 * second)
+        #expect(cluster.decide(keys).count(where: \.isAllowed) == 30)
+    }
+
     @Test func aRestartedNodeTakesAnIdleRangeOverWithItsRefill() throws {
         let cluster = cluster(seed: 13, [try rule("r", 100, per: 1_000 * second)]) { $0.outageRefill = .never }
         let keys = (0..<40).map { "k\($0)" }
