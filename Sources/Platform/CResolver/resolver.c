@@ -7,7 +7,7 @@
 
 /* Swift cannot call it directly: its module of the C library leaves this header out. */
 int resolver_services(const char *name, unsigned char *answer, int capacity, const char **why) {
-    int length = res_query(name, ns_c_in, ns_t_srv, answer, capacity);
+    int length = res_search(name, ns_c_in, ns_t_srv, answer, capacity);
     *why = length < 0 ? hstrerror(h_errno) : "";
     return length;
 }

@@ -7,9 +7,9 @@
 #endif
 
 /// The system's resolver.
-enum HostLookup {
+package enum HostLookup {
     /// The numeric addresses of a host, each once, in the resolver's order. Blocks, sometimes for many seconds.
-    static func addresses(of host: String) throws(DiscoveryError) -> [String] {
+    package static func addresses(of host: String) throws(DiscoveryError) -> [String] {
         var list: UnsafeMutablePointer<addrinfo>?
         let status = getaddrinfo(host, nil, nil, &list)
         guard status == 0 else {

@@ -24,7 +24,8 @@ enum NodeFile {
         let count = fread(&bytes, 1, bytes.count, file)
         var found: [Address] = []
         for line in String(decoding: bytes[..<count], as: UTF8.self).split(whereSeparator: \.isNewline) {
-            let text = line.prefix { $0 != "#" }.filter { !$0.isWhitespace }
+            // Editors may begin a file with a byte order mark.
+            let text = line.prefix { $0 != "#" }.filter { !$0.isWhitespace && $0 != "\u{FEFF}" }
             if !text.isEmpty { found.append(try Address(ofNode: String(text))) }
         }
         guard !found.isEmpty else {

@@ -23,7 +23,9 @@ package enum NodeSource: Equatable, Sendable, CustomStringConvertible {
             self = .file(path)
         } else {
             var addresses: [Address] = []
-            for part in text.split(separator: ",") { addresses.append(try Address(ofNode: String(part))) }
+            for part in text.split(whereSeparator: { $0 == "," || $0.isWhitespace }) {
+                addresses.append(try Address(ofNode: String(part)))
+            }
             guard !addresses.isEmpty else { throw DiscoveryError("name at least one node, as HOST:PORT") }
             self = .addresses(addresses)
         }

@@ -8,7 +8,13 @@ final class Peer {
     /// 0 for a seed, where any node may answer.
     let id: NodeID
     /// Nil if only the peer knows how to connect.
-    var address: Address?
+    var address: Address? {
+        didSet { (knownAddresses, lookUp) = ([], nil) }
+    }
+    /// What the name in ``address`` stood for at the last look-up that succeeded.
+    var knownAddresses: [SocketAddress] = []
+    /// The look-up that is under way.
+    var lookUp: EventLoopFuture<[SocketAddress]>?
     var pair: PairState
     /// Signs relayed messages; nil if they are not signed.
     let relays: (any RelaySession)?

@@ -31,6 +31,10 @@ extension PeerTransport {
         public var protection: (any PeerProtection)?
         /// Seals short messages that travel as datagrams; nil if all use the connections. Both ends need it.
         public var datagrams: (any DatagramProtection)?
+        /// The numeric addresses of a host name. It may block. The default finds only the first one.
+        package var lookUpHost: @Sendable (String) throws -> [String] = { host in
+            [try SocketAddress.makeAddressResolvingHost(host, port: 0).ipAddress].compactMap { $0 }
+        }
         /// The seed of the random numbers that spread reconnect attempts.
         public var seed: UInt64
 
@@ -82,8 +86,8 @@ extension PeerTransport {
         public var healthyAfter: Duration = .seconds(1)
         /// How long the node with the lower id waits to be dialled before it dials, too.
         public var reverseDialAfter: Duration = .seconds(2)
-        /// The maximum time for the TCP connect. The kernel repeats a lost request only after a second, so it is
-        /// quicker to dial again.
+        /// The maximum time for the TCP connect, without the look-up. The kernel repeats a lost request only after a
+        /// second, so it is quicker to dial again.
         public var connectTimeout: Duration = .milliseconds(500)
         /// The maximum time for the handshake on an open connection.
         public var handshakeTimeout: Duration = .seconds(2)

@@ -67,7 +67,7 @@ extension PeerTransport {
                 return transport.initialise(channel, .dialling(peer, attempt: attempt))
             }
         for (option, value) in socketOptions { bootstrap = bootstrap.channelOption(option, value: value) }
-        connect(bootstrap, to: address).whenComplete { [self] result in
+        connect(bootstrap, to: peer, at: address).whenComplete { [self] result in
             switch result {
             case .success(let channel):
                 guard peer.dialling == attempt, !isStopped,
@@ -81,22 +81,15 @@ extension PeerTransport {
                 connection.begin()
             case .failure(let error):
                 if peer.dialling == attempt {
+                    let what: String = error is LookUpFailure ? "cannot be found" : "does not answer"
                     complainOnce(
-                        peer.id, .unreachable,
-                        "\(peer.name) does not answer at \(address); will keep trying (\(error))", level: .info)
+                        peer.id, .unreachable, "\(peer.name) \(what) at \(address); will keep trying (\(error))",
+                        level: .info)
                 }
                 dialFailed(peer, error)
                 dialEnded(peer, attempt)
             }
         }
-    }
-
-    func connect(_ bootstrap: ClientBootstrap, to address: Address) -> EventLoopFuture<any Channel>.Isolated {
-        // A literal address needs no resolver, which would take another thread.
-        if let literal = try? SocketAddress(ipAddress: address.host, port: address.port) {
-            return bootstrap.connect(to: literal).assumeIsolated()
-        }
-        return bootstrap.connect(host: address.host, port: address.port).assumeIsolated()
     }
 
     private func dialEnded(_ peer: Peer, _ attempt: UInt64) {

@@ -26,7 +26,7 @@ extension PeerTransport {
     private func knock(at peer: Peer, attempt: Int) {
         guard !isStopped, peer.connection == nil, let address = peer.address else { return }
         let bootstrap = ClientBootstrap(group: loop).connectTimeout(TimeAmount(configuration.connectTimeout))
-        connect(bootstrap, to: address).whenComplete { [self] result in
+        connect(bootstrap, to: peer, at: address).whenComplete { [self] result in
             switch result {
             case .failure(let error): dialFailed(peer, error)
             case .success(let channel):

@@ -25,6 +25,8 @@ final class TestNode: PeerTransportDelegate, @unchecked Sendable {
     private(set) var events: [String] = []
     /// The peers whose processes have ended, as it was told.
     private(set) var ended: [NodeID] = []
+    /// What the peers have said about themselves, as text; `-` for nothing.
+    private(set) var introductions: [String] = []
     private(set) var bursts = 0
     private(set) var fatals: [PeerTransportError] = []
     /// For answers from inside a callback.
@@ -73,6 +75,9 @@ final class TestNode: PeerTransportDelegate, @unchecked Sendable {
     }
 
     func peerConnected(_ peer: NodeID) { events.append("+\(peer)") }
+    func peerIntroduced(_ peer: NodeID, with introduction: ArraySlice<UInt8>?) {
+        introductions.append(introduction.map { String(decoding: $0, as: UTF8.self) } ?? "-")
+    }
     func peerDisconnected(_ peer: NodeID) { events.append("-\(peer)") }
     func processEnded(of peer: NodeID) { ended.append(peer) }
     func fatal(_ error: PeerTransportError) { fatals.append(error) }

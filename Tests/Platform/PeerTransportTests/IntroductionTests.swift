@@ -1,0 +1,30 @@
+import Basics
+import PeerTransport
+import TestSupport
+import Testing
+
+@Suite("Introductions", .inRealTime)
+struct IntroductionTests {
+    @Test("a peer introduces itself first, and again after a change; its successor of version 0.1 does not")
+    func introductions() async throws {
+        let (listener, peer): (TestNode, TestNode) = (TestNode(1), TestNode(2))
+        let address: Address = try await listener.start()
+        try await listener.on { $0.transport.setPeers([NodeID(2): nil]) }
+        try await peer.on { $0.transport.introduce(with: Array("starting".utf8)) }
+        try await peer.start()
+        try await peer.knows(listener, at: address)
+        try await listener.until("it has heard") { !$0.introductions.isEmpty }
+        try await peer.on { $0.transport.introduce(with: Array("serving".utf8)) }
+        try await listener.until("it has heard again") { $0.introductions.count > 1 }
+        #expect(try await listener.on { $0.transport.hasIntroducedItself(NodeID(2)) })
+        try await peer.stop()
+
+        let older: TestNode = TestNode(2, incarnation: 2_001)
+        try await older.start()
+        try await older.knows(listener, at: address)
+        try await listener.until("a pulse has come") { $0.introductions.count > 2 }
+        #expect(try await listener.on { $0.introductions } == ["starting", "serving", "-"])
+        #expect(try await listener.on { !$0.transport.hasIntroducedItself(NodeID(2)) && $0.received.isEmpty })
+        try await stopAll([listener, older])
+    }
+}
