@@ -56,8 +56,8 @@ extension SystemTests {
                     cluster.kill(first)
                     var arguments = cluster.arguments(of: first)
                     arguments[arguments.firstIndex(of: flag)! + 1] = "127.0.0.1:\(port)"
-                    let result = try Binary.run(program: Binary.path(), arguments)
-                    #expect(result.code == 78, "\(flag): \(result)")
+                    let result = try Binary.run(program: Binary.path(), arguments + ["--start-timeout", "0s"])
+                    #expect(result.code == 75, "\(flag): \(result)")
                     #expect(
                         result.errors.contains("\(port)") && result.errors.contains("another process listens there"),
                         "\(flag): \(result.errors)")
@@ -66,7 +66,7 @@ extension SystemTests {
                 let listener = try Listener(port: first.peerPort)
                 let peers = try start(cluster, first)
                 listener.stop()
-                #expect(peers.code == 78, "\(peers)")
+                #expect(peers.code == 75, "\(peers)")
                 #expect(peers.errors.contains("\(first.peerPort)"), "\(peers.errors)")
 
                 var foreign = cluster.arguments(of: first)
@@ -137,7 +137,7 @@ extension SystemTests {
         // MARK: Steps
 
         private func start(_ cluster: ClusterHarness, _ node: ClusterHarness.Node) throws -> Binary.Result {
-            try Binary.run(program: Binary.path(), cluster.arguments(of: node))
+            try Binary.run(program: Binary.path(), cluster.arguments(of: node) + ["--start-timeout", "0s"])
         }
 
         /// Applies many rules, so that the log has enough records.

@@ -28,6 +28,12 @@ extension SystemTests {
             let plain = try Binary.run("status", "--http", http)
             #expect(plain.code == 1 && plain.errors.contains("write https://\(http)"), "\(plain)")
 
+            let metrics = try Binary.run(
+                program: Tool.path("curl"), ["-s", "--cacert", String(authority), "https://\(http)/metrics"])
+            let expiry = metrics.output.firstMatch(of: /\nmillrace_certificate_expiry_timestamp_seconds (\d+)\n/)
+            #expect(expiry.flatMap { Double($0.1) } ?? 0 > Date().timeIntervalSince1970, "\(metrics)")
+            dev.send(SIGHUP)
+
             let program = try Tool.path("redis-cli")
             let words = ["-p", "\(6_381 + offset)", "CL.THROTTLE", "user:1", "15", "30", "60"]
             let first = try Binary.run(program: program, ["--tls", "--cacert", String(authority)] + words)

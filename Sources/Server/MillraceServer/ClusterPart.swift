@@ -1,5 +1,7 @@
+import Basics
 import Logging
 import NIOCore
+import NodeRuntime
 import ServiceLifecycle
 import Synchronization
 import SystemTime
@@ -16,7 +18,7 @@ struct ClusterPart: Service {
     func run() async throws {
         await cancelWhenGracefulShutdown {
             guard await node.waitUntilReady() else { return }
-            await node.applyRulesFile()
+            if node.files.rules != nil, await !node.rulesFileWasHandled.wait() { return }
             guard await frontEnds.httpIsOpen() else { return }
             onReady()
         }
@@ -34,6 +36,10 @@ struct ClusterPart: Service {
         node.driver.announce { $0.stopBegan() }
         guard delay > .zero else { return }
         node.logger.info("stopping: not ready any more, but still answering", metadata: ["for": "\(delay)"])
+        // Redis clients follow the leader, so they move once, and now. If that fails, the handover tries again.
+        _ = try? await node.driver.act { runtime in
+            runtime.leader == runtime.configuration.node ? runtime.transferLeadership(to: nil) : nil
+        }
         // A cancelled task only stops sooner.
         try? await Task.sleep(for: delay)
     }

@@ -24,38 +24,38 @@ final class FrontEnds: Service {
     /// wrong.
     private static let startTimeout = Duration.seconds(5)
 
-    init(node: Node, handler: NodeDriver, group: any EventLoopGroup) {
+    init(node: Node, at addresses: ListeningAddresses, handler: NodeDriver, group: any EventLoopGroup) {
         self.node = node
         self.handler = handler
-        http = node.options.http.map { address in
+        http = addresses[.http].map { address in
             var configuration = HTTPServer.Configuration(
                 host: address.host, port: address.port,
                 access: node.access(password: node.options.token, setting: "--token"), budget: node.budget,
                 shutdownSeconds: FrontEnds.closingSeconds)
-            configuration.prepareConnection = node.tls?.prepare
+            configuration.prepareConnection = node.files.tls?.prepare
             configuration.trustedProxies = node.options.trustedProxies
-            configuration.names = node.options.httpNames
+            configuration.names = node.options.httpNames + [node.options.http?.host].compactMap { $0 }
             return HTTPServer(
                 configuration, path: node.path, handler: handler, control: node, group: group, logger: node.logger)
         }
-        resp = node.options.resp.map { address in
+        resp = addresses[.resp].map { address in
             var options = RESPServer.Options(
                 host: address.host, port: address.port,
                 access: node.access(password: node.options.respPassword, setting: "--resp-password"),
                 budget: node.budget, shutdownTime: .seconds(Int64(FrontEnds.closingSeconds)))
-            options.prepareConnection = node.tls?.prepare
+            options.prepareConnection = node.files.tls?.prepare
             options.version = Node.version
             options.topology = handler.roster.withLock { $0.topology(leader: nil) { _ in false } }
             let server = RESPServer(options, path: node.path, handler: handler, group: group, logger: node.logger)
             handler.topologyReceiver.set { [weak server] topology in server?.update(topology) }
             return server
         }
-        grpc = node.options.grpc.map { address in
+        grpc = addresses[.grpc].map { address in
             var options = GRPCServer.Options(
                 host: address.host, port: address.port,
                 access: node.access(password: node.options.token, setting: "--token"), budget: node.budget,
                 isReady: { node.isReady == .ready }, shutdownTime: .seconds(Int64(FrontEnds.closingSeconds)))
-            options.prepareConnection = node.tls?.prepareHTTP2
+            options.prepareConnection = node.files.tls?.prepareHTTP2
             return GRPCServer(
                 options, path: node.path, handler: handler, network: handler, group: group, logger: node.logger)
         }

@@ -1,5 +1,6 @@
 import Basics
 import ClusterState
+import Discovery
 import Dispatch
 import FrontendBudget
 import LimiterCore
@@ -10,7 +11,6 @@ import NodeRuntime
 import PeerSecurity
 import PeerTransport
 import Raft
-import RuleFiles
 public import ServiceLifecycle
 import Synchronization
 import SystemTime
@@ -32,15 +32,18 @@ public final class Node: Service {
     let stopping: Mutex<StopDelay>
     /// What all ports for applications share.
     let budget: FrontendBudget
-    /// The node's certificate; nil without TLS.
-    let tls: TLSIdentity?
+    let files: NodeFiles
+    let reloadRequests: ReloadRequests = ReloadRequests()
+    /// Reached when the rules file has been compared with the cluster's rules, and applied if it is to be.
+    let rulesFileWasHandled: Milestone = Milestone()
+    /// Whether the rules file is valid and in force; nil without one, and until that is known.
+    let rulesFileIsInForce: Mutex<Bool?> = Mutex(nil)
+    let diskSpace: DiskSpace
     private let wal: WriteAheadLog
     private let axesFile: AxesFile
     private let diskClaim: DiskClaim
     private let runtimeGroup: MultiThreadedEventLoopGroup
     private let group: any EventLoopGroup
-    let tokenFile: TokenFile?
-    private let rulesAtStart: [RuleChange]
     private let peerSeed: UInt64
     private let onReady: @Sendable () -> Void
 
@@ -61,11 +64,8 @@ public final class Node: Service {
         onFatal: @escaping @Sendable (StartFailure) -> Void
     ) throws(StartFailure) {
         try options.validate()
-        rulesAtStart = try options.rulesFile.map { file throws(StartFailure) in try readRules(file).changes } ?? []
-        tokenFile = try options.tokensFile.map { path throws(StartFailure) in try TokenFile(path: path) }
-        tls = try options.tls.map { files throws(StartFailure) in
-            do { return try TLSIdentity(files) } catch { throw StartFailure(.configuration, "\(error)") }
-        }
+        files = try NodeFiles(options)
+        diskSpace = DiskSpace(folder: options.dataFolder)
         var logger = logger
         logger[metadataKey: "node"] = "\(options.node)"
         let decisionLog = try options.decisionLog.map { path throws(StartFailure) in try DecisionLog(path: path) }
@@ -127,20 +127,7 @@ public final class Node: Service {
 
     public func run() async throws {
         do {
-            try await connectToPeers()
-            let frontEnds = FrontEnds(node: self, handler: driver, group: group)
-            // Operators do not need the service group's own log messages.
-            var quiet = logger
-            quiet.logLevel = max(logger.logLevel, .error)
-            let watchers: [any Service] =
-                (tokenFileWatcher.map { [$0] } ?? [])
-                + (tls.map { [CertificateWatch(identity: $0, host: options.address.host, logger: logger)] } ?? [])
-                + (options.source.map { [ClusterSearch(source: $0, driver: driver, logger: logger)] } ?? [])
-            // Services shut down from the last to the first. So the ports stay open until the ranges are handed over.
-            try await ServiceGroup(
-                services: watchers + [frontEnds, ClusterPart(node: self, frontEnds: frontEnds, onReady: onReady)],
-                logger: quiet
-            ).run()
+            if let addresses: ListeningAddresses = try await waitForPorts() { try await serve(at: addresses) }
         } catch {
             await close()
             throw error
@@ -149,8 +136,34 @@ public final class Node: Service {
         logger.info("stopped")
     }
 
-    private func connectToPeers() async throws {
-        let configuration = peerConfiguration
+    /// Nil if the node is asked to stop meanwhile.
+    private func waitForPorts() async throws -> ListeningAddresses? {
+        let addresses: ListeningAddresses = ListeningAddresses(options)
+        guard let timeout: Duration = options.startTimeout else { return addresses }
+        return try await cancelWhenGracefulShutdown { [logger] in
+            try await addresses.whenAvailable(within: timeout, logger: logger)
+        }
+    }
+
+    private func serve(at addresses: ListeningAddresses) async throws {
+        try await connectToPeers(at: addresses)
+        let frontEnds = FrontEnds(node: self, at: addresses, handler: driver, group: group)
+        // Operators do not need the service group's own log messages.
+        var quiet = logger
+        quiet.logLevel = max(logger.logLevel, .error)
+        let search: [any Service] =
+            options.source.map { [ClusterSearch(source: $0, driver: driver, logger: logger)] } ?? []
+        // Services shut down from the last to the first. So the ports stay open until the ranges are handed over.
+        try await ServiceGroup(
+            services: fileWatchers + search + [
+                frontEnds, ClusterPart(node: self, frontEnds: frontEnds, onReady: onReady),
+            ],
+            logger: quiet
+        ).run()
+    }
+
+    private func connectToPeers(at addresses: ListeningAddresses) async throws {
+        let configuration = peerConfiguration(at: addresses)
         do {
             try await driver.loop.flatSubmit { self.driver.start(configuration, searches: self.options.source != nil) }
                 .get()
@@ -161,12 +174,12 @@ public final class Node: Service {
             "node started",
             metadata: [
                 "cluster": "\(driver.clusterAtStart.map { String($0, radix: 16) } ?? "none yet")",
-                "address": "\(options.address)",
+                "address": "\(options.address)", "version": "\(Node.version)",
                 "incarnation": "\(String(incarnation, radix: 16))",
             ])
     }
 
-    private var peerConfiguration: PeerTransport.Configuration {
+    private func peerConfiguration(at addresses: ListeningAddresses) -> PeerTransport.Configuration {
         // The log knows the members. The configuration may know newer addresses.
         var others = Dictionary(uniqueKeysWithValues: driver.membersAtStart.all.map { ($0.node, $0.address) })
         let needed = others.isEmpty ? options.founders.map { NodeID($0) } : driver.electorsAtStart
@@ -176,18 +189,19 @@ public final class Node: Service {
         others[NodeID(options.node)] = nil
         var peers = PeerTransport.Configuration(
             node: NodeID(options.node), cluster: driver.clusterAtStart ?? 0, incarnation: incarnation,
-            listen: options.address, peers: others, seed: peerSeed)
+            listen: addresses.peers, peers: others, seed: peerSeed)
         peers.expected = needed.filter { $0 != peers.node && $0.rawValue != 0 && others[$0] == nil }
         peers.seeds = options.members.map(\.address).filter { $0 != options.address }
         if !options.members.isEmpty { peers.oldName = options.members.map(\.description).joined(separator: ",") }
         let limits = ConnectionLimits(files: options.maximumFiles)
         peers.scaleTimes(percent: options.timescale)
         peers.sharedClock = { SystemClock.wall() }
-        peers.clientListen = options.clients
+        peers.lookUpHost = { try HostLookup.addresses(of: $0) }
+        peers.clientListen = addresses[.clients]
         if !options.secrets.isEmpty { peers.protection = SharedSecret(options.secrets) }
         if options.usesDatagrams { peers.datagrams = SealedDatagrams() }
         peers.clientRefusal = clientRefusal
-        if let tls {
+        if let tls = files.tls {
             if tls.files.authority != nil { peers.protection = MutualTLS(tls) }
             peers.prepareClientConnection = tls.prepare
         }
@@ -236,18 +250,6 @@ public final class Node: Service {
     public func waitUntilReady() async -> Bool {
         guard await driver.firstReady.wait() else { return false }
         return options.resp == nil ? true : await respIsOpen.wait()
-    }
-
-    /// Applies the rules file of the options, if the cluster has no rules yet.
-    func applyRulesFile() async {
-        guard !rulesAtStart.isEmpty, path.directory?.rules.isEmpty == true else { return }
-        switch await driver.change(rulesAtStart, by: "--rules") {
-        case .applied(let index): logger.info("rules file applied", metadata: ["index": "\(index)"])
-        case .refused(let why), .notProposed(let why):
-            logger.warning("the rules file could not be applied", metadata: ["why": "\(why)"])
-        case .unknown:
-            logger.warning("no result came in time: the rules file may or may not have been applied")
-        }
     }
 }
 

@@ -21,6 +21,10 @@ final class ClusterHarness {
         var extraArguments: [String] = []
         /// The program to start instead of the one under test.
         var program: String?
+        /// Whether it goes on answering after SIGTERM for as long as it does by default.
+        var delaysStop: Bool = false
+        /// The host by which the other nodes know it, if not ``host``.
+        var announcedHost: String?
         /// The token that ``get(_:timeout:)`` sends.
         var token: String?
         fileprivate(set) var process: ChildProcess?
@@ -39,7 +43,7 @@ final class ClusterHarness {
         }
 
         /// Where the other nodes reach it.
-        var address: String { "\(host):\(peerPort)" }
+        var address: String { "\(announcedHost ?? host):\(peerPort)" }
 
         var isRunning: Bool { process.map { $0.ended == nil } ?? false }
 
@@ -105,8 +109,8 @@ final class ClusterHarness {
         for node in cluster.nodes {
             node.extraArguments = arguments
             prepare(node)
-            if node.isFounder { try cluster.start(node) }
         }
+        for node in cluster.nodes where node.isFounder { try cluster.start(node) }
         try cluster.waitUntilWhole()
         return try body(cluster)
     }
@@ -125,6 +129,8 @@ final class ClusterHarness {
         // Version 0.1 does not know this option.
         let isOld = node.program != nil && node.program == Binary.oldPath
         let grpc: [String] = isOld ? [] : ["--grpc", "\(node.host):\(node.grpcPort)"]
+        // The harness asks for `/readyz` like a load balancer, but needs no time to notice a stop.
+        let stop: [String] = node.program == nil && !node.delaysStop ? ["--stop-delay", "0s"] : []
         return [
             "serve", "--node", "\(node.id)",
         ]
@@ -135,7 +141,7 @@ final class ClusterHarness {
                 "--data", node.dataFolder, "--resp",
                 "\(node.host):\(node.respPort)", "--http", "\(node.host):\(node.httpPort)", "--clients",
                 "\(node.host):\(node.clientPort)",
-            ] + grpc + (network == nil ? [] : ["--insecure"]) + node.extraArguments
+            ] + grpc + stop + (network == nil ? [] : ["--insecure"]) + node.extraArguments
     }
 
     func start(_ node: Node) throws {

@@ -28,7 +28,7 @@ struct AccessSettingsTests {
 
     @Test func otherNullsAreNoValueAndQuotedOnesAreText() throws {
         let options = try settings(file: "rules: null\nhttp: ~\ntoken: 'null'").nodeOptions()
-        #expect(options.rulesFile == nil && options.http == nil && options.token == "null")
+        #expect(options.rulesPaths.isEmpty && options.http == nil && options.token == "null")
     }
 
     private let exported = ["MILLRACE_TOKEN": "millrace-token-00ff"]

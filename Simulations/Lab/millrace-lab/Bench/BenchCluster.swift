@@ -41,7 +41,7 @@ struct BenchCluster {
             options.resp = Address(host: "127.0.0.1", port: 16_380 + Int(member.id))
             options.http = Address(host: "127.0.0.1", port: 18_080 + Int(member.id))
             options.grpc = Address(host: "127.0.0.1", port: 19_080 + Int(member.id))
-            options.rulesFile = rulesFile
+            options.rulesPaths = rulesFile.map { [$0] } ?? []
             options.keyMemory = KeyMemory.standard(nodes: count)
             configure(&options)
             nodes.append(

@@ -1,9 +1,11 @@
 import Basics
+import Foundation
 import FrontendBudget
 import Holders
 import LimiterCore
 import NodeRuntime
 import Owners
+import PeerSecurity
 import PeerTransport
 import Quotas
 import Raft
@@ -18,6 +20,7 @@ extension Node {
         else { return "" }
         var metrics = MetricsText()
         metrics.gauge("millrace_ready", "1 if this node is able to decide.", notReadyReason == nil ? 1 : 0)
+        addMachine(to: &metrics)
         metrics.add(view)
         metrics.add(view.ownerCounters)
         metrics.add(view.holderCounters)
@@ -35,6 +38,23 @@ extension Node {
                 waiting: Double(view.waitingAtHolder) / Double(Holder.maximumWaiting),
                 clients: Double(transport.clients) / Double(options.maximumClients)))
         return metrics.text
+    }
+
+    /// The program, and the files that it depends on.
+    private func addMachine(to metrics: inout MetricsText) {
+        metrics.gauge("millrace_build_info", "The program's version.", 1, "version=\"\(Node.version)\"")
+        if let disk: DiskSpace.Figures = diskSpace.figures {
+            metrics.gauge("millrace_disk_free_bytes", "The space that is left for the data folder.", disk.free)
+            metrics.gauge("millrace_disk_size_bytes", "The size of the data folder's file system.", disk.size)
+        }
+        if let tls: TLSIdentity = files.tls {
+            metrics.gauge(
+                "millrace_certificate_expiry_timestamp_seconds", "When the certificate in use expires, in Unix time.",
+                Int64(tls.expires.timeIntervalSince1970))
+        }
+        if let isInForce: Bool = rulesFileIsInForce.withLock({ $0 }) {
+            metrics.gauge("millrace_rules_file_ok", "1 if the rules file is valid and in force.", isInForce ? 1 : 0)
+        }
     }
 }
 

@@ -1,13 +1,20 @@
 public import Basics
+import Foundation
 
 extension Address {
     /// Reads the `HOST:PORT` of a setting.
     public init(_ text: String) throws(StartFailure) {
-        do { try self.init(parsing: text) } catch { throw StartFailure(.configuration, error.description) }
+        do { try self.init(parsing: text.trimmed) } catch { throw StartFailure(.configuration, error.description) }
     }
 
     /// Whether it stands for all addresses of this machine, like `0.0.0.0` and `::`.
     var isWildcard: Bool { host.allSatisfy { "0.:".contains($0) } }
+
+    /// Whether two listeners would surely get in each other's way.
+    func overlaps(_ other: Address) -> Bool {
+        let isSameFamily: Bool = host.contains(":") == other.host.contains(":")
+        return port == other.port && (host == other.host || isSameFamily && (isWildcard || other.isWildcard))
+    }
 }
 
 /// A member of the cluster and where it listens for the others.
@@ -31,10 +38,11 @@ public struct Member: Hashable, Sendable, CustomStringConvertible {
         var members: [Member] = []
         for part in text.split(separator: ",", omittingEmptySubsequences: false) {
             let sides = part.split(separator: "=", maxSplits: 1)
-            guard sides.count == 2, let id = UInt32(sides[0]), id > 0 else {
+            guard sides.count == 2, let id = UInt32(sides[0].trimmed), id > 0 else {
                 throw StartFailure(
                     .configuration,
-                    "'\(part)' is not a valid member: write NUMBER=HOST:PORT with a positive number, as in 1=127.0.0.1:7101"
+                    "'\(part.trimmed)' is not a valid member: write NUMBER=HOST:PORT with a positive number, as in "
+                        + "1=127.0.0.1:7101"
                 )
             }
             members.append(Member(id: id, address: try Address(String(sides[1]))))
@@ -55,4 +63,9 @@ public struct Member: Hashable, Sendable, CustomStringConvertible {
         }
         return members.sorted { $0.id < $1.id }
     }
+}
+
+extension StringProtocol {
+    /// The text without white space at its ends.
+    var trimmed: String { trimmingCharacters(in: .whitespacesAndNewlines) }
 }

@@ -11,8 +11,10 @@ public struct NodeOptions: Sendable {
     /// The nodes that form the cluster, if it does not exist yet. Afterwards only their addresses count, as places to
     /// look for it. Empty for a node that joins a cluster.
     public var members: [Member]
-    /// Where this node listens for the others, and where they reach it.
+    /// Where the other nodes reach this one.
     public var address: Address
+    /// Where this node listens for the others; nil for ``address``.
+    public var listen: Address?
     /// Where to look for the other nodes; nil if `members` are enough.
     package var source: NodeSource?
     /// The number of founders of a new cluster, if their addresses come only from `source`. Nodes 1 to this number
@@ -42,8 +44,10 @@ public struct NodeOptions: Sendable {
     public var token: String?
     /// The file with the tokens that HTTP, RESP and embedded clients may use (``TokenList``).
     public var tokensFile: String?
-    /// The rules file to apply once the cluster is formed, if it has no rules yet.
-    public var rulesFile: String?
+    /// The files and folders with the rules to apply once the cluster is formed, if it has no rules yet.
+    public var rulesPaths: [String] = []
+    /// Whether to apply ``rulesPaths`` at each start, and whenever they change.
+    public var watchesRules: Bool = false
     /// Whether the node may listen on non-loopback addresses without TLS.
     public var isInsecure = false
     /// Scales all timeouts and intervals, in percent. Use 300 for a network across continents.
@@ -69,6 +73,9 @@ public struct NodeOptions: Sendable {
     /// How long a stopping node goes on answering after it reports that it is not ready. Nil for two seconds if its
     /// health has been checked lately, and otherwise none.
     public var stopDelay: Duration? = .zero
+    /// How long a starting node waits for a name or a port that it needs for listening. With nil, such an obstacle
+    /// counts as wrong configuration.
+    public var startTimeout: Duration?
 
     /// - Parameter address: where the others reach this node; nil to take it from `members`.
     public init(node: UInt32, members: [Member], address: Address? = nil, dataFolder: String) throws(StartFailure) {
@@ -99,7 +106,8 @@ public struct NodeOptions: Sendable {
     /// reach this one is one of the addresses that it stands for.
     var facts: NodeFacts {
         let listening: Address? = resp.map { $0.isWildcard ? Address(host: address.host, port: $0.port) : $0 }
-        return NodeFacts(version: Node.version, respAddress: respAnnounce ?? listening)
+        return NodeFacts(
+            version: Node.version, respAddress: respAnnounce ?? (listening?.isWildcard == true ? nil : listening))
     }
 
     /// Throws if the options are invalid. Call this before anything is started.
@@ -113,7 +121,7 @@ public struct NodeOptions: Sendable {
                 .configuration, "a node needs a positive number, and members or an address to find its cluster")
         }
         guard (20...10_000).contains(timescale) else {
-            throw StartFailure(.configuration, "the timescale must be from 20 to 10000 percent, not \(timescale)")
+            throw StartFailure(.configuration, "--timescale must be from 20 to 10000 percent, not \(timescale)")
         }
         guard maximumFiles >= ConnectionLimits.minimumFiles else {
             throw StartFailure(
@@ -126,12 +134,40 @@ public struct NodeOptions: Sendable {
             throw StartFailure(
                 .configuration, "the memory for keys must be at least \(KeyMemory.description(of: KeyMemory.minimum))")
         }
+        guard !watchesRules || !rulesPaths.isEmpty else {
+            throw StartFailure(.configuration, "--watch-rules has nothing to watch: name a file or folder with --rules")
+        }
+        try checkAddresses()
         try checkPorts()
         guard secrets.isEmpty || tls?.authority == nil else {
             throw StartFailure(
                 .configuration,
                 "nodes authenticate with either a secret or certificates, not both: omit --secret-file or --tls-ca"
             )
+        }
+    }
+
+    private func checkAddresses() throws(StartFailure) {
+        let ports: [(port: ListeningAddresses.Port, address: Address)] = ListeningAddresses(self).all
+        for (i, (port, one)) in ports.enumerated() where one.port != 0 {
+            let twin = ports[..<i].first { $0.address.overlaps(one) }
+            guard let twin else { continue }
+            let first: String = twin.port == .address ? "the port for nodes" : "--\(twin.port)"
+            throw StartFailure(.configuration, "\(first) and --\(port) both use port \(one.port): give each its own")
+        }
+        guard listen == nil || !address.isWildcard && address.port != 0 else {
+            throw StartFailure(
+                .configuration,
+                "other nodes cannot dial \(address): say where they reach this one in --address or --cluster")
+        }
+        guard let respAnnounce else { return }
+        guard resp != nil else {
+            throw StartFailure(.configuration, "--resp-announce names a port that is closed: open it with --resp")
+        }
+        guard !respAnnounce.isWildcard, respAnnounce.port != 0, NodeFacts.isPlain(respAnnounce.host) else {
+            throw StartFailure(
+                .configuration,
+                "--resp-announce: Redis clients cannot dial \(respAnnounce): name a host and a port that they reach")
         }
     }
 
@@ -159,7 +195,7 @@ public struct NodeOptions: Sendable {
                         + "\(flag), or add --insecure if you trust the network")
             }
         }
-        var others = [address] + members.map(\.address)
+        var others = [address, listen ?? address] + members.map(\.address)
         if case .addresses(let seeds)? = source { others += seeds }
         if secrets.isEmpty, tls?.authority == nil, let open = others.first(where: { !$0.isLoopback }) {
             throw StartFailure(

@@ -10,6 +10,8 @@ public struct StartFailure: Error, Equatable, Sendable, CustomStringConvertible 
         public static let bug = Code(exitCode: 70)
         /// The disk failed.
         public static let disk = Code(exitCode: 74)
+        /// A port or a name is not available, which may pass by itself.
+        public static let temporary = Code(exitCode: 75)
         /// Wrong configuration.
         public static let configuration = Code(exitCode: 78)
         /// The log is damaged.

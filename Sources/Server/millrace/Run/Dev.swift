@@ -20,8 +20,11 @@ struct Dev: AsyncParsableCommand {
     @Option(help: "How many nodes: 1, 3 or 5.")
     var nodes = 3
 
-    @Option(help: ArgumentHelp("Rules to start with, YAML or JSON.", valueName: "file"))
-    var rules: String?
+    @Option(help: ArgumentHelp("Rules to start with. Repeat it for several.", valueName: "file|folder"))
+    var rules: [String] = []
+
+    @Flag(help: "Apply --rules whenever they change.")
+    var watchRules: Bool = false
 
     @Flag(help: "Encrypt everything with TLS, with certificates for this run only.")
     var tls = false
@@ -56,11 +59,12 @@ struct Dev: AsyncParsableCommand {
                 options.http = Address(host: "127.0.0.1", port: 8080 + portOffset + Int(member.id))
                 options.grpc = Address(host: "127.0.0.1", port: 9080 + portOffset + Int(member.id))
                 options.clients = Address(host: "127.0.0.1", port: 7200 + portOffset + Int(member.id))
-                options.rulesFile = rules
+                // One node is enough, and a pipe can be read only once.
+                if member.id == 1 { (options.rulesPaths, options.watchesRules) = (rules, watchRules) }
                 options.keyMemory = KeyMemory.standard(nodes: nodes)
                 return options
             }
-            try await NodeProcess(nodes: all) { say(welcome(all)) }.run()
+            try await NodeProcess(nodes: all, endsWithTerminal: true) { say(welcome(all)) }.run()
         }
     }
 
@@ -79,6 +83,8 @@ struct Dev: AsyncParsableCommand {
             Millrace is up: \(nodes.count) node\(nodes.count == 1 ? "" : "s") on 127.0.0.1, \
             Redis protocol on \(resp.joined(separator: ", ")), HTTP on \(http.joined(separator: ", ")), \
             gRPC for Envoy on \(grpc.joined(separator: ", ")), embedded clients on \(clients.joined(separator: ", ")).
+
+            The page is at \(authority == nil ? "http" : "https")://127.0.0.1:\(http[0])/
 
             Try, in another terminal:
 

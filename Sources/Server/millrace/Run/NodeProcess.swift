@@ -12,15 +12,20 @@ import UnixSignals
 /// Runs nodes until a signal or a failure ends the process.
 struct NodeProcess {
     let nodes: [NodeOptions]
+    /// Whether the process stops when its terminal is closed. Any other SIGHUP reloads files.
+    let endsWithTerminal: Bool
     /// Called once all nodes answer.
     let whenReady: @Sendable () -> Void
 
-    init(nodes: [NodeOptions], whenReady: @escaping @Sendable () -> Void) {
+    init(nodes: [NodeOptions], endsWithTerminal: Bool = false, whenReady: @escaping @Sendable () -> Void) {
         self.nodes = nodes
+        self.endsWithTerminal = endsWithTerminal
         self.whenReady = whenReady
     }
 
     func run() async throws {
+        // From here on, SIGHUP does not end the process. Opening a log may take seconds.
+        let hangUps: UnixSignalsSequence = await UnixSignalsSequence(trapping: .sighup)
         let logger = Logger(label: "millrace")
         let files = OpenFileLimit.raise() / nodes.count
         let group = MultiThreadedEventLoopGroup(numberOfThreads: Node.frontEndThreads)
@@ -40,11 +45,33 @@ struct NodeProcess {
         // Operators do not need the service group's own log messages.
         var quiet = logger
         quiet.logLevel = max(logger.logLevel, .error)
+        let reloads: Reloads = Reloads(
+            hangUps: hangUps, nodes: running, endsWithTerminal: endsWithTerminal && isatty(STDOUT_FILENO) == 1)
         try await ServiceGroup(
-            services: [NodeGroup(running)], gracefulShutdownSignals: [.sigterm, .sigint], logger: quiet
+            services: [reloads, NodeGroup(running)], gracefulShutdownSignals: [.sigterm, .sigint], logger: quiet
         ).run()
         // Everything is closed. The threads end with the process.
         group.shutdownGracefully { _ in }
+    }
+}
+
+/// Lets the nodes reload their files after each SIGHUP.
+private struct Reloads: Service {
+    let hangUps: UnixSignalsSequence
+    let nodes: [Node]
+    /// Whether the output is a terminal, and the process should not outlive it.
+    let endsWithTerminal: Bool
+
+    func run() async throws {
+        await cancelWhenGracefulShutdown {
+            for await _ in hangUps {
+                if endsWithTerminal, isatty(STDOUT_FILENO) == 0 {
+                    kill(getpid(), SIGTERM)
+                } else {
+                    for node in nodes { node.reload() }
+                }
+            }
+        }
     }
 }
 

@@ -11,7 +11,8 @@ struct Serve: AsyncParsableCommand {
         discussion: """
             Start the same command on each machine with its own --node and --data. Flags may also come from a YAML file \
             (--config, with the flags' names as keys) and from the environment (MILLRACE_NODE, MILLRACE_CLUSTER, …); the \
-            command line wins, then the environment. SIGTERM stops the node cleanly: it hands its ranges over first.
+            command line wins, then the environment. SIGTERM stops the node cleanly: it hands its ranges over first. \
+            SIGHUP reloads its certificate, its tokens and an edited rules file.
             """)
 
     @Option(help: "This node's number in the cluster.")
@@ -39,6 +40,12 @@ struct Serve: AsyncParsableCommand {
         help: ArgumentHelp(
             "Where the other nodes reach this one; by default its place in --cluster.", valueName: "host:port"))
     var address: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "Where to listen for the other nodes, if not at the address where they reach this one.",
+            valueName: "host:port"))
+    var listen: String?
 
     @Option(help: ArgumentHelp("The folder for this node's log. No other node may use it.", valueName: "dir"))
     var data: String?
@@ -69,8 +76,14 @@ struct Serve: AsyncParsableCommand {
     @Option(help: ArgumentHelp("Where embedded clients connect.", valueName: "host:port"))
     var clients: String?
 
-    @Option(help: ArgumentHelp("Rules to apply once the cluster exists, if it has none yet.", valueName: "file"))
-    var rules: String?
+    @Option(
+        help: ArgumentHelp(
+            "Rules to apply once the cluster exists, if it has none yet. Repeat it for several.",
+            valueName: "file|folder"))
+    var rules: [String] = []
+
+    @Flag(help: "Apply --rules at each start, and whenever they change.")
+    var watchRules: Bool = false
 
     @Option(help: ArgumentHelp("A YAML file with any of these settings.", valueName: "file"))
     var config: String?
@@ -120,6 +133,18 @@ struct Serve: AsyncParsableCommand {
             valueName: "always|same-boot|never"))
     var outageRefill: String?
 
+    @Option(
+        help: ArgumentHelp(
+            "How long to wait at the start for a name that does not resolve or a port in use; by default 30s.",
+            valueName: "time"))
+    var startTimeout: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "How long to go on answering after SIGTERM, while not ready. By default 2s if health checks come, else 0s.",
+            valueName: "time"))
+    var stopDelay: String?
+
     @Option(help: ArgumentHelp("Scales all timeouts and intervals, in percent.", valueName: "percent"))
     var timescale: Int64?
 
@@ -141,6 +166,7 @@ struct Serve: AsyncParsableCommand {
             "size": size.map(String.init),
             "join": join,
             "address": address,
+            "listen": listen,
             "data": data,
             "http": http,
             "http-names": httpNames,
@@ -149,7 +175,8 @@ struct Serve: AsyncParsableCommand {
             "resp-announce": respAnnounce,
             "grpc": grpc,
             "clients": clients,
-            "rules": rules,
+            "rules": rules.isEmpty ? nil : rules.joined(separator: Settings.pathSeparator),
+            "watch-rules": watchRules ? "true" : nil,
             "resp-password": respPassword,
             "token": token,
             "secret-file": secretFile,
@@ -160,6 +187,8 @@ struct Serve: AsyncParsableCommand {
             "insecure": insecure ? "true" : nil,
             "key-memory": keyMemory,
             "outage-refill": outageRefill,
+            "start-timeout": startTimeout,
+            "stop-delay": stopDelay,
             "timescale": timescale.map(String.init),
             "udp": udp ? "true" : nil,
             "log-level": logLevel,
@@ -171,10 +200,12 @@ struct Serve: AsyncParsableCommand {
         try await withExitCodes {
             let settings = try Settings(
                 configFile: config, environment: ProcessInfo.processInfo.environment, flags: flags)
-            let options = try settings.nodeOptions()
-            setUpLogging(try settings.logLevel())
-            for warning in settings.warnings { Logger(label: "millrace").warning("\(warning)") }
-            try await NodeProcess(nodes: [options]) {}.run()
+            let start: Settings.Start = try settings.start()
+            setUpLogging(start.logLevel)
+            for warning in start.warnings { Logger(label: "millrace").warning("\(warning)") }
+            do { try await NodeProcess(nodes: [start.options]) {}.run() } catch let failure as StartFailure {
+                throw settings.withSources(failure)
+            }
         }
     }
 }

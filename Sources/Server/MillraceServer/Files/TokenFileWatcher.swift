@@ -1,35 +1,29 @@
 import AccessTokens
 import Foundation
 import Logging
-import NIOPosix
-import ServiceLifecycle
 
 /// Reloads the token file when it changes. If the new one is broken, the old tokens stay valid.
-///
-/// It reads the whole file every second. That also notices a link that now points to another file, which is how
-/// Kubernetes changes secrets.
-struct TokenFileWatcher: Service {
+struct TokenFileWatcher: FileWatcher {
     let file: TokenFile
     let logger: Logger
     /// Called after each change of the tokens.
     let onChange: @Sendable () -> Void
+    /// What the file contained at the last look; nil if it could not be read.
+    private var known: Data?
 
-    private static let interval = Duration.seconds(1)
+    static let interval: Duration = .seconds(1)
 
-    func run() async throws {
-        // The error only means that the node is stopping.
-        try? await cancelWhenGracefulShutdown { try await watch() }
+    init(file: TokenFile, logger: Logger, onChange: @escaping @Sendable () -> Void) {
+        self.file = file
+        self.logger = logger
+        self.onChange = onChange
+        known = file.text
     }
 
-    private func watch() async throws {
-        var known: Data? = file.text
-        while true {
-            try await Task.sleep(for: TokenFileWatcher.interval)
-            let text = try await NIOThreadPool.singleton.runIfActive { TokenFile.read(file.path) }
-            guard text != known else { continue }
-            known = text
-            apply(text)
-        }
+    mutating func look(isAsked: Bool) async {
+        guard let text: Data? = await blocking({ [file] in TokenFile.read(file.path) }), text != known else { return }
+        known = text
+        apply(text)
     }
 
     private func apply(_ text: Data?) {

@@ -4,7 +4,7 @@ import AccessTokens
 extension Node {
     /// The access to a port that also accepts `password`, from the setting with this name.
     func access(password: String?, setting: String) -> PortAccess {
-        PortAccess(tokens: tokenFile?.tokens, password: password, setting: setting)
+        PortAccess(tokens: files.tokens?.tokens, password: password, setting: setting)
     }
 
     /// Says why an embedded client with a token is refused. Nil if clients need none.
@@ -18,13 +18,6 @@ extension Node {
                     + "token file, or their --token"
             }
             return token.allows(.decide) ? nil : "the token '\(token.name)' does not have the scope 'decide'"
-        }
-    }
-
-    /// Watches the token file, if there is one.
-    var tokenFileWatcher: TokenFileWatcher? {
-        tokenFile.map { file in
-            TokenFileWatcher(file: file, logger: logger) { [driver] in driver.checkClientsAgain() }
         }
     }
 }

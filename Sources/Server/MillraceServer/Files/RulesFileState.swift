@@ -1,0 +1,66 @@
+/// Decides when a node applies the files of `--rules`, and when it only says that they are not in force.
+///
+/// A node acts on a change of its own files, and never on a change of the cluster's rules. So nodes whose files differ
+/// for a while do not undo each other's work again and again, and neither do they undo an operator's.
+struct RulesFileState: Equatable, Sendable {
+    enum Action: Equatable {
+        case none
+        case apply
+        /// Log that the files differ from the rules in force.
+        case warn
+    }
+
+    private enum Stage {
+        /// The files are as they were at the start, and the node has not seen the cluster's rules yet.
+        case starting
+        /// They have changed, and nobody has been told.
+        case edited
+        /// They have changed, and the node has said so, or the cluster has refused them. A reload applies them.
+        case waiting
+        /// They are to be applied, until the cluster has answered.
+        case due
+        /// Nothing is left to do. A reload, perhaps for a certificate, must not undo later changes of the rules.
+        case settled
+    }
+
+    private let watches: Bool
+    private var stage: Stage
+
+    init(watches: Bool) {
+        self.watches = watches
+        stage = watches ? .due : .starting
+    }
+
+    /// Whether ``compared(differs:clusterHasRules:)`` may have something to do, so it needs the newest rules.
+    var needsCluster: Bool { stage != .waiting && stage != .settled }
+
+    /// The files were read again, are valid, and say something else than before.
+    mutating func edited() { if stage != .starting { stage = watches ? .due : .edited } }
+
+    /// The operator has asked for a reload.
+    mutating func asked() { if stage == .edited || stage == .waiting { stage = .due } }
+
+    /// The files were compared with the rules in force.
+    mutating func compared(differs: Bool, clusterHasRules: Bool) -> Action {
+        guard differs else {
+            stage = .settled
+            return .none
+        }
+        switch stage {
+        case .starting where !clusterHasRules, .due:
+            stage = .due
+            return .apply
+        case .starting, .edited:
+            // After a restart, nobody knows whether the files or the rules were changed.
+            stage = stage == .starting ? .settled : .waiting
+            return .warn
+        case .waiting, .settled: return .none
+        }
+    }
+
+    /// The cluster has answered. Without an answer, the files stay due.
+    mutating func answered(isApplied: Bool) { stage = isApplied ? .settled : .waiting }
+
+    /// Whether a reload would apply the files.
+    var waitsForReload: Bool { stage == .waiting }
+}
