@@ -32,7 +32,7 @@ extension Settings {
         return start
     }
 
-    package func nodeOptions() throws(StartFailure) -> NodeOptions {
+    func nodeOptions() throws(StartFailure) -> NodeOptions {
         do throws(StartFailure) {
             var options: NodeOptions = try clusterOptions()
             try readPorts(into: &options)

@@ -34,7 +34,7 @@ struct Check: AsyncParsableCommand {
                 if !TextFile.isFolder(path) {
                     let file: TextFile = try Check.read(path)
                     if file.hasSettings(named: Settings.names) {
-                        _ = try Settings(configFile: path, environment: [:]).nodeOptions()
+                        for warning in try Settings.check(file) { warn(warning) }
                         print("\(file.name): the configuration is valid")
                         continue
                     }

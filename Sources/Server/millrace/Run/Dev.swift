@@ -6,6 +6,7 @@ import Logging
 import MillraceServer
 import NIOPosix
 import PeerSecurity
+import RuleFiles
 import ServiceLifecycle
 
 /// `millrace dev`: a whole cluster in one process, to try things out.
@@ -59,8 +60,10 @@ struct Dev: AsyncParsableCommand {
                 options.http = Address(host: "127.0.0.1", port: 8080 + portOffset + Int(member.id))
                 options.grpc = Address(host: "127.0.0.1", port: 9080 + portOffset + Int(member.id))
                 options.clients = Address(host: "127.0.0.1", port: 7200 + portOffset + Int(member.id))
-                // One node is enough, and a pipe can be read only once.
-                if member.id == 1 { (options.rulesPaths, options.watchesRules) = (rules, watchRules) }
+                // A node with the files is ready only when it knows their rules. But a pipe can be read only once.
+                if member.id == 1 || !rules.contains(where: TextFile.isPipe) {
+                    (options.rulesPaths, options.watchesRules) = (rules, watchRules)
+                }
                 options.keyMemory = KeyMemory.standard(nodes: nodes)
                 return options
             }
