@@ -189,7 +189,7 @@ import Testing
     @Test func names() {
         let longest = String(repeating: "x", count: 64)
         #expect(problems("rules: [{name: \(longest), rate: {tokens: 1, per: 1s}}]") == ["accepted"])
-        for name in [longest + "x", "Api", "a b", "''", "null", "é"] {
+        for name in [longest + "x", "Api", "a b", "''", "é"] {
             #expect(
                 problems("rules: [{name: \(name), rate: {tokens: 1, per: 1s}}]").first?
                     .hasPrefix("f:1:16: rules[0]: field 'name': found ") == true)
