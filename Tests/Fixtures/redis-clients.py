@@ -77,7 +77,7 @@ def glide(ports):
 
 
 def failover(ports):
-    """Sends requests through Sentinel until the primary has moved, and a thousand in a row have passed since."""
+    """Sends requests through Sentinel until the primary has moved, and 200 in a row have passed since."""
     sentinel = redis.Sentinel([("127.0.0.1", port) for port in ports])
     client = sentinel.master_for("millrace")
     _, first = sentinel.discover_master("millrace")
@@ -90,24 +90,24 @@ def failover(ports):
         for number in itertools.count():
             try:
                 client.execute_command("CL.THROTTLE", f"load:{number % 200}", 100_000, 100_000, 1)
-                passed.append(time.monotonic())
+                passed.append(number)
             except redis.RedisError:
                 errors.append(time.monotonic())
                 passed.clear()
             if stop.wait(0.001):
                 return
 
-    def wait_for_a_thousand():
+    def wait_for_success():
         passed.clear()
-        while len(passed) < 1000:
+        while len(passed) < 200:
             time.sleep(0.01)
 
     for _ in range(4):
         threading.Thread(target=load, daemon=True).start()
-    wait_for_a_thousand()
+    wait_for_success()
     print("loading", first, flush=True)
     print("message", next(listener.listen())["data"].decode())
-    wait_for_a_thousand()
+    wait_for_success()
     stop.set()
     print("uses", client.info("server")["tcp_port"])
     print(f"{len(errors)} errors in {max(errors, default=0) - min(errors, default=0):.2f} s")

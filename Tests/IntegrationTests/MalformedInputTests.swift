@@ -50,7 +50,7 @@ extension SystemTests {
                 (["CL.THROTTLE", "key", "9223372036854775807", "1", "9223372036854775807"], "too long"),
                 (["MR.ACQUIRE", "no-such-rule", "key"], "no such rule"), (["MR.ACQUIRE", "rule"], "wrong number"),
                 (["NO.SUCH.COMMAND", "a", "b"], "unknown command"), (["HELLO", "9"], "NOPROTO"),
-                (["SELECT", "1"], "out of range"),
+                (["SELECT", "16"], "out of range"),
                 (["CL.THROTTLE", String(repeating: "k", count: 10_000), "15", "30", "60"], "bytes"),
             ]
             for (words, mention) in cases {

@@ -28,7 +28,8 @@ import Testing
         #expect(conversation.send("SENTINEL MASTER millrace") == "*18|" + primary)
         #expect(
             conversation.send("SENTINEL SENTINELS millrace")
-                == "*2|*10|$4|name|\(Self.id(2))|$2|ip|$2|n2|$4|port|$4|7002|$5|runid|\(Self.id(2))|$5|flags|$8|sentinel"
+                == "*2|*10|$4|name|\(Self.id(2))|$2|ip|$2|n2|$4|port|$4|7002|$5|runid|\(Self.id(2))"
+                + "|$5|flags|$8|sentinel"
                 + "|*10|$4|name|\(Self.id(3))|$2|ip|$2|n3|$4|port|$4|7003|$5|runid|\(Self.id(3))"
                 + "|$5|flags|$28|s_down,sentinel,disconnected")
         #expect(conversation.send("SENTINEL REPLICAS millrace\nSENTINEL SLAVES millrace") == "*0|*0")
