@@ -151,6 +151,52 @@ tests:
               runbook: runbook.md#millracerulerefusesmost
   - interval: 15s
     input_series:
+      - {series: 'millrace_disk_free_bytes{instance="a"}', values: '104857600x40'}
+      - {series: 'millrace_disk_size_bytes{instance="a"}', values: '2147483648x40'}
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: MillraceDiskNearlyFull
+        exp_alerts:
+          - exp_labels: {instance: a, severity: warning}
+            exp_annotations:
+              summary: "the disk of a has 100MiB left"
+              runbook: runbook.md#millracedisknearlyfull
+  - interval: 15s
+    input_series:
+      - {series: 'millrace_certificate_expiry_timestamp_seconds{instance="a"}', values: '86760x40'}
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: MillraceCertificateExpiresSoon
+        exp_alerts:
+          - exp_labels: {instance: a, severity: warning}
+            exp_annotations:
+              summary: "the certificate of a has 1d 0h 0m 0s left"
+              runbook: runbook.md#millracecertificateexpiressoon
+  - interval: 15s
+    input_series:
+      - {series: 'millrace_rules_file_ok{instance="a"}', values: '0x60'}
+    alert_rule_test:
+      - eval_time: 11m
+        alertname: MillraceRulesFileNotInForce
+        exp_alerts:
+          - exp_labels: {instance: a, severity: warning}
+            exp_annotations:
+              summary: "the rules files of a are invalid or not in force"
+              runbook: runbook.md#millracerulesfilenotinforce
+  - interval: 15s
+    input_series:
+      - {series: 'millrace_build_info{instance="a", version="0.2.0"}', values: '1x260'}
+      - {series: 'millrace_build_info{instance="b", version="0.3.0"}', values: '1x260'}
+    alert_rule_test:
+      - eval_time: 61m
+        alertname: MillraceMixedVersions
+        exp_alerts:
+          - exp_labels: {severity: info}
+            exp_annotations:
+              summary: "the nodes run 2 different versions"
+              runbook: runbook.md#millracemixedversions
+  - interval: 15s
+    input_series:
       - {series: 'up{job="millrace", instance="a"}', values: '1x100'}
       - {series: 'millrace_ready{instance="a"}', values: '1x100'}
       - {series: 'millrace_raft_leader{instance="a"}', values: '2x100'}
@@ -166,6 +212,12 @@ tests:
       - {series: 'millrace_owner_no_room_total{instance="a"}', values: '3x100'}
       - {series: 'millrace_clock_bracket_seconds{instance="a"}', values: '0.001x100'}
       - {series: 'millrace_peer_violations_total{instance="a"}', values: '0x100'}
+      - {series: 'millrace_disk_free_bytes{instance="a"}', values: '1500000000x260'}
+      - {series: 'millrace_disk_size_bytes{instance="a"}', values: '2147483648x260'}
+      - {series: 'millrace_certificate_expiry_timestamp_seconds{instance="a"}', values: '2592000x260'}
+      - {series: 'millrace_rules_file_ok{instance="a"}', values: '1x260'}
+      - {series: 'millrace_build_info{instance="a", version="0.2.0"}', values: '1x260'}
+      - {series: 'millrace_build_info{instance="b", version="0.2.0"}', values: '1x260'}
     alert_rule_test:
       - {eval_time: 22m, alertname: MillraceNodeDown, exp_alerts: []}
       - {eval_time: 22m, alertname: MillraceNotReady, exp_alerts: []}
@@ -180,3 +232,7 @@ tests:
       - {eval_time: 22m, alertname: MillraceWideClocks, exp_alerts: []}
       - {eval_time: 22m, alertname: MillracePeerViolations, exp_alerts: []}
       - {eval_time: 22m, alertname: MillraceRuleRefusesMost, exp_alerts: []}
+      - {eval_time: 62m, alertname: MillraceDiskNearlyFull, exp_alerts: []}
+      - {eval_time: 62m, alertname: MillraceCertificateExpiresSoon, exp_alerts: []}
+      - {eval_time: 62m, alertname: MillraceRulesFileNotInForce, exp_alerts: []}
+      - {eval_time: 62m, alertname: MillraceMixedVersions, exp_alerts: []}

@@ -54,6 +54,34 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for a write"
           runbook: runbook.md#millraceslowdisk
+      - alert: MillraceDiskNearlyFull
+        expr: millrace_disk_free_bytes < 2e9 and millrace_disk_free_bytes / millrace_disk_size_bytes < 0.2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left"
+          runbook: runbook.md#millracedisknearlyfull
+      - alert: MillraceCertificateExpiresSoon
+        expr: millrace_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the certificate of {{ $labels.instance }} has {{ $value | humanizeDuration }} left"
+          runbook: runbook.md#millracecertificateexpiressoon
+      - alert: MillraceRulesFileNotInForce
+        expr: millrace_rules_file_ok == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "the rules files of {{ $labels.instance }} are invalid or not in force"
+          runbook: runbook.md#millracerulesfilenotinforce
+      - alert: MillraceMixedVersions
+        expr: count(count by (version) (millrace_build_info)) > 1
+        for: 60m
+        labels: {severity: info}
+        annotations:
+          summary: "the nodes run {{ $value }} different versions"
+          runbook: runbook.md#millracemixedversions
       - alert: MillraceBudgetNearlyUsed
         expr: millrace_budget_used_ratio > 0.9
         for: 1m
