@@ -144,7 +144,8 @@ class Pod:
             value = variable.get("value") or fields[variable["valueFrom"]["fieldRef"]["fieldPath"]]
             variables[variable["name"]] = self._moved(value)
         enter = f"ip netns exec {network} setpriv --reuid={self.user} --regid={self.user} --clear-groups".split()
-        self.process = kubernetes.start(network, enter + list(map(self._moved, self.container["command"])), env=variables)
+        command = [self._moved(word) for word in self.container["command"]]
+        self.process = kubernetes.start(network, enter + command, env=variables)
 
     def _moved(self, text: str) -> str:
         """The text with the paths of the pod's volumes under its own folder."""
