@@ -1,10 +1,9 @@
-# docker build -f docs/deploy/Dockerfile -t millrace .
+# docker build -f docs/deploy/Dockerfile -t millrace:0.2.0 .
 # Both stages use the same Debian, because the program needs a C library as new as the one it was built with.
 FROM swift:6.3-bookworm AS build
 WORKDIR /src
 COPY . .
-RUN swift build -c release --product millrace --static-swift-stdlib \
-    && install "$(swift build -c release --show-bin-path)/millrace" /usr/local/bin/millrace
+RUN .ci/build && install --strip .build/release/millrace /usr/local/bin/millrace
 
 FROM debian:bookworm-slim
 RUN useradd --system --uid 10001 millrace && install -d -o millrace /data

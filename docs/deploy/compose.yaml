@@ -1,17 +1,18 @@
-# Three nodes on one machine. 'millrace secret new > secret' comes first.
+# Three nodes on one machine. The file 'secret' comes first: see README.md.
 version: "3.8"
 
 x-node: &node
-  image: millrace
+  image: millrace:0.2.0
   build:
     context: ../..
     dockerfile: docs/deploy/Dockerfile
-  restart: on-failure
-  stop_grace_period: 10s
+  restart: unless-stopped
+  stop_grace_period: 15s
   secrets: [secret]
 
 x-settings: &settings
   MILLRACE_CLUSTER: 1=node-1:7100,2=node-2:7100,3=node-3:7100
+  MILLRACE_LISTEN: 0.0.0.0:7100
   MILLRACE_DATA: /data
   MILLRACE_SECRET_FILE: /run/secrets/secret
   MILLRACE_HTTP: 0.0.0.0:8080
@@ -23,19 +24,19 @@ services:
   node-1:
     <<: *node
     hostname: node-1
-    environment: {<<: *settings, MILLRACE_NODE: "1"}
+    environment: {<<: *settings, MILLRACE_NODE: "1", MILLRACE_RESP_ANNOUNCE: "127.0.0.1:6381"}
     ports: ["127.0.0.1:8081:8080", "127.0.0.1:6381:6380"]
     volumes: ["data-1:/data"]
   node-2:
     <<: *node
     hostname: node-2
-    environment: {<<: *settings, MILLRACE_NODE: "2"}
+    environment: {<<: *settings, MILLRACE_NODE: "2", MILLRACE_RESP_ANNOUNCE: "127.0.0.1:6382"}
     ports: ["127.0.0.1:8082:8080", "127.0.0.1:6382:6380"]
     volumes: ["data-2:/data"]
   node-3:
     <<: *node
     hostname: node-3
-    environment: {<<: *settings, MILLRACE_NODE: "3"}
+    environment: {<<: *settings, MILLRACE_NODE: "3", MILLRACE_RESP_ANNOUNCE: "127.0.0.1:6383"}
     ports: ["127.0.0.1:8083:8080", "127.0.0.1:6383:6380"]
     volumes: ["data-3:/data"]
 

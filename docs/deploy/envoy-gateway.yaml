@@ -29,6 +29,11 @@ spec:
               transport_api_version: V3
               grpc_service:
                 envoy_grpc: {cluster_name: millrace}
+                # Only calls that no node has seen are repeated. Envoy takes max_interval as each attempt's timeout.
+                retry_policy:
+                  num_retries: 2
+                  retry_on: connect-failure,refused-stream
+                  retry_back_off: {base_interval: 0.001s, max_interval: 10s}
                 initial_metadata: [{key: authorization, value: Bearer TOKEN}]
     - type: type.googleapis.com/envoy.config.cluster.v3.Cluster
       name: millrace

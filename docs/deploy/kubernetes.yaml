@@ -54,7 +54,7 @@ spec:
     metadata:
       labels: {app: millrace}
     spec:
-      terminationGracePeriodSeconds: 10
+      terminationGracePeriodSeconds: 20
       # Otherwise Kubernetes adds variables such as MILLRACE_API_PORT, which are no settings of Millrace.
       enableServiceLinks: false
       securityContext: {runAsUser: 10001, runAsNonRoot: true, fsGroup: 10001}
@@ -68,16 +68,22 @@ spec:
                   matchLabels: {app: millrace}
       containers:
         - name: millrace
-          image: millrace
+          # Build it from the Dockerfile, and put the name that it has in your registry here.
+          image: millrace:0.2.0
+          imagePullPolicy: IfNotPresent
           command:
             - /bin/sh
             - -c
             - |
-              # The name of a new pod takes a moment to appear.
-              until getent hosts "$HOSTNAME.millrace" >/dev/null; do sleep 0.2; done
               # Pod millrace-0 is node 1.
-              exec millrace serve --node $(( ${HOSTNAME##*-} + 1 )) --address "$HOSTNAME.millrace:7100"
+              exec millrace serve --node $(( ${HOSTNAME##*-} + 1 )) --address "$HOSTNAME.millrace:7100" \
+                --resp-announce "$HOSTNAME.millrace.$NAMESPACE.svc:6380"
           env:
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            # The pod's own name may still be unknown, or lead to its predecessor.
+            - {name: MILLRACE_LISTEN, value: "0.0.0.0:7100"}
+            # After SIGTERM it goes on answering until the services and the gateways have noticed.
+            - {name: MILLRACE_STOP_DELAY, value: 5s}
             # The first three nodes form the cluster, and the others join it. All are behind this name.
             - {name: MILLRACE_CLUSTER, value: "millrace:7100"}
             - {name: MILLRACE_SIZE, value: "3"}
@@ -96,6 +102,11 @@ spec:
             - {name: redis, containerPort: 6380}
             - {name: clients, containerPort: 7200}
             - {name: grpc, containerPort: 9080}
+          # A large log takes a while to read.
+          startupProbe:
+            httpGet: {path: /healthz, port: http}
+            periodSeconds: 2
+            failureThreshold: 150
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 1
