@@ -35,7 +35,6 @@ let hummingbird = product("Hummingbird", of: "hummingbird", for: "Hummingbird")
 
 let argumentParser = product("ArgumentParser", of: "swift-argument-parser", for: "Server")
 let asn1 = product("SwiftASN1", of: "swift-asn1", for: "Server")
-let asyncHTTPClient = product("AsyncHTTPClient", of: "async-http-client", for: "Server")
 let crypto = product("Crypto", of: "swift-crypto", for: "Server")
 let cryptoExtras = product("_CryptoExtras", of: "swift-crypto", for: "Server")
 let histogram = product("Histogram", of: "hdrhistogram-swift", for: "Server")
@@ -115,14 +114,15 @@ let sources: [Target] = [
         "Slots", httpTypes, hummingbirdCore, lifecycle, logging, nioHTTP1, nioHTTPTypes, nioPosix,
         embed: ["Page/page.html", "Page/page.css", "Page/page.js", "OpenAPI/openapi.json"]),
     library(
-        "Sources/Frontends/RESPFrontend", "AccessTokens", "FrontendBudget", "Slots", crypto, lifecycle, logging, nioPosix),
+        "Sources/Frontends/RESPFrontend", "AccessTokens", "FrontendBudget", "Slots", crypto, lifecycle, logging,
+        nioPosix),
 
     library(
         "Sources/Server/MillraceServer", "Discovery", "GRPCFrontend", "HTTPFrontend", "NodeRuntime", "PeerSecurity",
         "RESPFrontend", "SystemTime", "WriteAheadLog", histogram),
     library("Sources/Server/CommandLineSupport", "MillraceServer", argumentParser),
     library("Sources/Server/TerminalOutput"),
-    program("Sources/Server/millrace", "CommandLineSupport", "TerminalOutput", asyncHTTPClient, unixSignals),
+    program("Sources/Server/millrace", "CommandLineSupport", "TerminalOutput", nioHTTP1, nioSSL, unixSignals),
 ]
 
 let simulations: [Target] = [
@@ -224,15 +224,18 @@ let package = Package(
         .default(enabledTraits: ["Server", "Hummingbird"]),
     ],
     dependencies: [
+        // The client compiles with these versions. For the server, Hummingbird asks for newer ones.
+        .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.3.0"),
+        .package(url: "https://github.com/apple/swift-http-types", from: "1.3.0"),
+        .package(url: "https://github.com/apple/swift-log", from: "1.6.0"),
+        .package(url: "https://github.com/apple/swift-metrics", from: "2.5.0"),
+        .package(url: "https://github.com/apple/swift-nio", from: "2.81.0"),
+        .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.8.0"),
+
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
         .package(url: "https://github.com/apple/swift-asn1", from: "1.7.4"),
         .package(url: "https://github.com/apple/swift-certificates", from: "1.21.1"),
         .package(url: "https://github.com/apple/swift-crypto", from: "4.5.2"),
-        .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
-        .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
-        .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
-        .package(url: "https://github.com/apple/swift-metrics", from: "2.5.0"),
-        .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
         .package(url: "https://github.com/apple/swift-nio-extras.git", from: "1.35.2"),
         .package(url: "https://github.com/apple/swift-nio-http2", from: "1.46.0"),
         .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.6"),
@@ -240,8 +243,6 @@ let package = Package(
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", .upToNextMinor(from: "0.2.0")),
         .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: ["FullFoundation"]),
         .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
-        .package(url: "https://github.com/swift-server/async-http-client", from: "1.37.0"),
-        .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
     ],
     targets: targets
 )
