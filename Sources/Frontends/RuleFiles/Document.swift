@@ -90,11 +90,15 @@ package struct Document: Sendable {
     /// The beginning of a text, without control characters, for messages.
     package static func excerpt(_ text: String) -> String { printable(text, limit: 40) }
 
-    /// At most `limit` characters of a text, without control characters.
+    /// At most `limit` characters of a text, without control characters, and with invisible ones spelled out.
     static func printable(_ text: String, limit: Int) -> String {
         var excerpt = ""
         for scalar in text.unicodeScalars.prefix(limit) {
-            excerpt.unicodeScalars.append(scalar.properties.generalCategory == .control ? "\u{FFFD}" : scalar)
+            switch scalar.properties.generalCategory {
+            case .control: excerpt.unicodeScalars.append("\u{FFFD}")
+            case .spaceSeparator where scalar != " ", .format: excerpt += "\\u{\(String(scalar.value, radix: 16))}"
+            default: excerpt.unicodeScalars.append(scalar)
+            }
         }
         return text.unicodeScalars.dropFirst(limit).isEmpty ? excerpt : excerpt + "…"
     }

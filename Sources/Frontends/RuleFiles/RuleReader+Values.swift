@@ -24,7 +24,7 @@ extension RuleReader {
         return fields
     }
 
-    /// The fields that have a value. Generators write a null for a field that is not set, but so does a broken template.
+    /// The fields that have a value. Generators write a null for what is not set, but so does a broken template.
     mutating func values(of node: Document, path: String, known: [String], ignored: [String] = []) -> [String:
         Document]?
     {

@@ -112,7 +112,7 @@ struct RuleSetReader {
             }
             manifests += 1
             for entry in root.configMapEntries {
-                if lines == nil { lines = Array(file.text.utf8).split(separator: 10, omittingEmptySubsequences: false) }
+                if lines == nil { lines = Array(file.text.utf8).firstLines }
                 add(entry, of: file.name, origin: entry.value.blockOrigin(in: lines ?? []))
             }
         }

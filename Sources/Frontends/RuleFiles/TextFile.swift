@@ -16,9 +16,16 @@ public struct TextFile: Equatable, Sendable {
             self.text = text
             return
         }
-        let lines = Array(text.utf8).split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
-        let kept = lines.map { $0.starts(with: mark) ? $0.dropFirst(mark.count) : $0 }
-        self.text = String(decoding: Array(kept.joined(separator: [UInt8(ascii: "\n")])), as: UTF8.self)
+        var bytes: [UInt8] = []
+        var lineStart: Int = 0
+        for byte in text.utf8 {
+            bytes.append(byte)
+            if byte == UInt8(ascii: "\n") { lineStart = bytes.count }
+            if bytes.count == lineStart + mark.count, bytes[lineStart...].elementsEqual(mark) {
+                bytes.removeLast(mark.count)
+            }
+        }
+        self.text = String(decoding: bytes, as: UTF8.self)
     }
 
     /// Decodes UTF-8. Any other encoding is refused, because a wrong guess would change keys without notice.
@@ -94,6 +101,15 @@ public struct TextFile: Equatable, Sendable {
             // A pipe has no name that says JSON, and YAML lacks JSON's escapes for emoji.
             guard let root = try? JSONDocument.read(text, at: origin) else { throw error }
             return ([root], true)
+        }
+    }
+}
+
+extension Collection<UInt8> {
+    /// The lines of a text, for better messages. There is a limit, because each line takes far more memory than a byte.
+    var firstLines: [SubSequence] {
+        split(separator: UInt8(ascii: "\n"), maxSplits: 200_000, omittingEmptySubsequences: false).prefix(200_000).map {
+            $0
         }
     }
 }

@@ -140,7 +140,12 @@ package struct YAMLDocument: ~Copyable {
         while case let key = try nextEvent(), key.kind != .end {
             guard case .scalar(let name, let isQuoted) = key.kind, key.anchor == nil,
                 let value = try value(depth: depth + 1)
-            else { throw DocumentError(position: key.position, message: "a field's name must be plain text") }
+            else {
+                throw DocumentError(
+                    position: key.position,
+                    message: "a field's name must be plain text"
+                        + (key.kind == .mapping ? " (if this is a template, render it first)" : ""))
+            }
             if let first = places.updateValue(key.position, forKey: name), !allowsRepeats {
                 throw DocumentError(
                     position: first, message: "'\(Document.excerpt(name))' is given more than once here: keep one")

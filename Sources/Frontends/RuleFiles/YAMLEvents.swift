@@ -86,12 +86,30 @@ struct YAMLEvents: ~Copyable {
         let state = parser.pointee
         let problem = [state.context, state.problem].compactMap { $0.map { String(cString: $0) } }.joined(
             separator: " ")
-        let hint = problem.hasSuffix("cannot start any token") ? " (indent with spaces, not with tabs)" : ""
         var position = Self.position(of: state.problem_mark)
         if state.error == YAML_READER_ERROR {
             position = .start
             for byte in bytes.prefix(state.problem_offset) { position.advance(over: byte) }
         }
-        return DocumentError(position: inFile(position), message: "not valid YAML: \(problem)\(hint)")
+        return DocumentError(position: inFile(position), message: "not valid YAML: \(problem)\(hint(at: position))")
+    }
+
+    /// The likely cause of an error, if the text was pasted from a web page or a chat, or is a template.
+    private func hint(at position: Position) -> String {
+        let lines = bytes.firstLines
+        // The parser may notice a mistake only in the next line.
+        for number in [position.line, position.line - 1] where lines.indices.contains(number - 1) {
+            let line = lines[number - 1]
+            if line.starts(with: "```".utf8) { return " (remove the lines with ```)" }
+            if line.first(where: { $0 != UInt8(ascii: " ") }) == UInt8(ascii: "\t") {
+                return " (indent with spaces, not with tabs)"
+            }
+            let pairs = zip(line, line.dropFirst())
+            if pairs.contains(where: { $0 == (0xC2, 0xA0) }) {
+                return " (line \(number + origin.line - 1) has a no-break space: replace it with a space)"
+            }
+            if pairs.contains(where: { $0 == (0x7B, 0x7B) }) { return " (if this is a template, render it first)" }
+        }
+        return ""
     }
 }

@@ -274,6 +274,16 @@ import Testing
         }
     }
 
+    @Test(arguments: [
+        ("```yaml\nrules: []\n```", "(remove the lines with ```)"),
+        ("rules:\n- name:\u{A0}a\n  rate: 1/s", "(line 2 has a no-break space"),
+        ("rules:\n- name: a\n  \u{A0}rate: 1/s", #"unknown field '\u{a0}rate'"#),
+        ("rules:\n- name: a\n  rate: {{ .rate }}/s", "render it first"),
+    ])
+    func pastedText(text: String, cause: String) {
+        #expect(problems(text).contains { $0.contains(cause) }, "\(problems(text))")
+    }
+
     @Test func filesUpToTheLimit() {
         let head = "rules: []\n#"
         let longest = head + String(repeating: "x", count: RuleFile.maximumBytes - head.utf8.count)

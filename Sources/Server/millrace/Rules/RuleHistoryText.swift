@@ -24,7 +24,7 @@ struct RuleHistoryText {
         let domains: [Entry] = (answer.domainChanges ?? []).map {
             Entry(version: $0.version, atMs: $0.atMs, by: $0.by, lines: $0.difference.lines)
         }
-        let rules: [Entry] = answer.changes.map {
+        let rules: [Entry] = answer.changes.reversed().map {
             let isKnown: Bool = [$0.before, $0.after].allSatisfy { $0 == nil || $0?.rule != nil }
             let lines: [String] = RuleDifference.lines(from: $0.before?.rule, to: $0.after?.rule)
             return Entry(version: $0.version, atMs: $0.atMs, by: $0.by, lines: isKnown ? lines : ["? \($0.rule)"])
