@@ -217,15 +217,16 @@ public final class FileDisk: Disk {
     }
 
     /// Creates the folder and its missing parents. Syncs each parent, so that the new folder survives a crash.
-    private static func makeDirectory(_ path: String) throws(DiskError) {
+    private static func makeDirectory(_ path: String, makesParents: Bool = true) throws(DiskError) {
         if mkdir(path, 0o700) == 0 {
             let parent = Glibc.open(self.parent(of: path), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
             guard parent >= 0 else { throw error("making the folder", path) }
             defer { _ = Glibc.close(parent) }
             guard fsync(parent) == 0 else { throw error("making the folder", path) }
-        } else if errno == ENOENT, parent(of: path) != path {
+        } else if errno == ENOENT, makesParents, parent(of: path) != path {
             try makeDirectory(parent(of: path))
-            try makeDirectory(path)
+            // The parent may exist and still take no folder, for example if it is a link to nothing.
+            try makeDirectory(path, makesParents: false)
         } else if errno != EEXIST {
             throw error("making the folder", path)
         }

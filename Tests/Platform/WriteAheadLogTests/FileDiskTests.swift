@@ -59,6 +59,15 @@ import WriteAheadLog
         }
     }
 
+    @Test func aFolderUnderALinkToNothingIsAnError() throws {
+        try Self.withFolder { path in
+            try Self.open(path).log.close()
+            try #require(symlink("nothing", path + "/link") == 0)
+            let error = #expect(throws: WALError.self) { try Self.open(path + "/link/data") }
+            #expect(error.map { "\($0)".contains("making the folder") } == true)
+        }
+    }
+
     @Test func aFolderIsForOneProcessAtATime() throws {
         try Self.withFolder { path in
             let (log, _) = try Self.open(path)
