@@ -76,7 +76,8 @@ extension Owner {
             returnedTo.append(item.id)
         }
         var turn = tenures[range].shares.begin(item, of: bucket.id, for: conversation, now: now)
-        let (before, closed) = (tenures[range].shownTat(of: bucket, axis: axis), turn.share.closed)
+        let closed = turn.share.closed
+        let before = tenures[range].shownTat(of: bucket, axis: axis)
         for group in item.waiting {
             let isAnyRefused = decide(waiter(group), in: range, &bucket, closed: closed, state: state, now: now)
             turn.isHungry = turn.isHungry || isAnyRefused
