@@ -93,7 +93,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     private var isReadWanted = false
     private var healthWatch: Scheduled<Void>?
     private var frames = FrameCutter()
-    private var entry: (gate: Gate, seat: FrontendBudget.Seat)?
+    private var entry: (gate: Gate, place: FrontendBudget.Place)?
     private var isStranger = true
     private var growth = BufferGrowth()
     /// The minimum time for which the connection will have been idle at the next ``IdleCheck``.
@@ -136,9 +136,9 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     // MARK: Lifecycle
 
     /// Puts the connection under the budget, with a pacer before the HTTP/2 handler.
-    func join(_ budget: FrontendBudget, at seat: FrontendBudget.Seat, of gate: Gate) throws {
+    func join(_ budget: FrontendBudget, at place: FrontendBudget.Place, of gate: Gate) throws {
         guard let pipeline = context?.pipeline.syncOperations else { throw ChannelError.ioOnClosedChannel }
-        entry = (gate, seat)
+        entry = (gate, place)
         let http2 = try pipeline.handler(type: NIOHTTP2Handler.self)
         try pipeline.addHandler(InputPacer(for: self, budget: budget), position: .before(http2))
         try pipeline.addHandler(HeaderTableRemover(), position: .before(http2))
@@ -148,7 +148,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
 
     func handlerRemoved(context: ChannelHandlerContext) {
         leave()
-        if let (gate, seat) = entry.take() { gate.remove(context.channel, from: seat) }
+        if let (gate, place) = entry.take() { gate.remove(context.channel, from: place) }
     }
 
     func channelInactive(context: ChannelHandlerContext) {
@@ -306,7 +306,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
                 }
                 if method.needsToken {
                     try caller.check(head.authorization)
-                    if isStranger { entry?.seat.recognize() }
+                    if isStranger { entry?.place.recognize() }
                     isStranger = false
                 }
                 let timeout = try head.timeout.map { text throws(CallFailure) in try CallTimeout.parse(text) }

@@ -46,7 +46,7 @@ final class Gate: Sendable {
         let budget = options.budget
         // The state of HTTP/2 takes nearly all the memory that an idle connection may use.
         try ReadBuffers.use(for: channel, keptBytes: 16)
-        guard let seat = budget.enter(channel) else {
+        guard let place = budget.enter(channel) else {
             return try channel.pipeline.syncOperations.addHandler(RefusingHandler(answer: Gate.refusal, budget: budget))
         }
         guard let waiting = waiting[ObjectIdentifier(channel.eventLoop)] else {
@@ -59,16 +59,16 @@ final class Gate: Sendable {
         do {
             guard !isClosed else { throw ChannelError.ioOnClosedChannel }
             try addHandlers(to: channel, waiting: waiting)
-            try channel.pipeline.syncOperations.handler(type: ConnectionHandler.self).join(budget, at: seat, of: self)
+            try channel.pipeline.syncOperations.handler(type: ConnectionHandler.self).join(budget, at: place, of: self)
         } catch {
-            remove(channel, from: seat)
+            remove(channel, from: place)
             throw error
         }
     }
 
     /// Forgets a closed connection. Its handler calls this, which needs less memory than a callback.
-    func remove(_ channel: any Channel, from seat: FrontendBudget.Seat) {
-        seat.leave()
+    func remove(_ channel: any Channel, from place: FrontendBudget.Place) {
+        place.leave()
         state.withLock { $0.connections[ObjectIdentifier(channel)] = nil }
     }
 

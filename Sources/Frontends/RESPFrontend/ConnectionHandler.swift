@@ -20,8 +20,8 @@ final class ConnectionHandler: ChannelDuplexHandler {
     private let slots: any SlotHandler
     private let totals: SharedCounts
     private var allotment: FrontendBudget.Allotment
-    /// The seat of the connection, until the client is known.
-    var strangerSeat: FrontendBudget.Seat?
+    /// The place of the connection, until the client is known.
+    var strangerPlace: FrontendBudget.Place?
     private let idleTimeout: TimeAmount?
     private let logger: Logger
     /// Nil after the connection has been closed.
@@ -237,7 +237,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
 
     private func send(_ context: ChannelHandlerContext) {
         guard !session.output.isEmpty else { return }
-        if strangerSeat != nil, session.isAuthenticated { strangerSeat.take()?.recognize() }
+        if strangerPlace != nil, session.isAuthenticated { strangerPlace.take()?.recognize() }
         outgoing.clear()
         _ = session.output.withBytes { outgoing.writeBytes($0) }
         session.output.removeAll()

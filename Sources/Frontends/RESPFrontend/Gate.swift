@@ -49,7 +49,7 @@ final class Gate: Sendable {
         let (totals, budget) = (totals, options.budget)
         try options.prepareConnection?(channel)
         try ReadBuffers.use(for: channel, keptBytes: 2 << 10)
-        guard let seat = budget.enter(channel) else {
+        guard let place = budget.enter(channel) else {
             totals.add(.refusedConnections)
             return try channel.pipeline.syncOperations.addHandler(
                 RefusingHandler(answer: Gate.refusal, budget: budget))
@@ -58,7 +58,7 @@ final class Gate: Sendable {
         totals.add(.openConnections)
         channel.closeFuture.whenComplete { _ in
             totals.add(.openConnections, -1)
-            seat.leave()
+            place.leave()
         }
         guard let mailbox = mailboxes[ObjectIdentifier(channel.eventLoop)] else {
             preconditionFailure("the connection's event loop does not belong to the server's group")
@@ -73,7 +73,7 @@ final class Gate: Sendable {
             options: options, path: path, totals: totals, state: state)
         let handler = ConnectionHandler(
             session: session, mailbox: mailbox, slots: slots, totals: totals, options: options, logger: logger)
-        handler.strangerSeat = seat
+        handler.strangerPlace = place
         try channel.pipeline.syncOperations.addHandler(handler)
     }
 }

@@ -2,7 +2,7 @@ public import NIOCore
 
 /// Why the node closes a connection. Its handlers get this as an event just before, so that they can tell the client.
 public enum Dismissal: Error {
-    /// The node has too many connections, and another client needs this one's seat.
+    /// The node has too many connections, and another client needs this one's place.
     case connections
     /// The node is short of memory, and this connection uses the most.
     case memory

@@ -20,7 +20,7 @@ public final class FrontendBudget: Sendable {
     static let sparedStrangers = 16
 
     private struct Connections {
-        var seats: Seats<String>
+        var table: ConnectionTable<String>
         var channels: [UInt64: any Channel] = [:]
     }
 
@@ -40,48 +40,48 @@ public final class FrontendBudget: Sendable {
         self.maximumRefusals = maximumRefusals
         self.maximumBytes = maximumBytes
         connections = Mutex(
-            Connections(seats: Seats(maximum: maximumConnections, sparedStrangers: Self.sparedStrangers)))
+            Connections(table: ConnectionTable(maximum: maximumConnections, sparedStrangers: Self.sparedStrangers)))
         state = Mutex(State(allotments: Allotments(maximumBytes: maximumBytes)))
     }
 
     // MARK: Connections
 
     /// The number of open connections.
-    public var connectionCount: Int { connections.withLock { $0.seats.count } }
+    public var connectionCount: Int { connections.withLock { $0.table.count } }
 
     /// The place of one connection in the budget.
-    public struct Seat: Sendable {
+    public struct Place: Sendable {
         fileprivate let budget: FrontendBudget
         fileprivate let number: UInt64
         fileprivate let address: String
 
         /// Records that the client has presented a token, or has sent a request where it needs none.
-        public func recognize() { budget.connections.withLock { $0.seats.recognize(number, from: address) } }
+        public func recognize() { budget.connections.withLock { $0.table.recognize(number, from: address) } }
 
         /// Records that the connection is closed.
         public func leave() {
             budget.connections.withLock { connections in
-                connections.seats.leave(number, from: address)
+                connections.table.leave(number, from: address)
                 connections.channels[number] = nil
             }
         }
     }
 
-    /// Adds a connection. If there are too many, ``Seats`` picks one to close with a ``Dismissal``. Returns nil if the
-    /// new connection is the one that loses.
-    public func enter(_ channel: any Channel) -> Seat? {
-        let seat = Seat(
+    /// Adds a connection. If there are too many, ``ConnectionTable`` picks one to close with a ``Dismissal``. Returns
+    /// nil if the new connection is the one that loses.
+    public func enter(_ channel: any Channel) -> Place? {
+        let place = Place(
             budget: self, number: lastNumber.add(1, ordering: .relaxed).newValue,
             address: channel.remoteAddress?.countedAddress ?? "")
         let (isGranted, loser) = connections.withLock { connections -> (Bool, (any Channel)?) in
-            let outcome = connections.seats.enter(seat.number, from: seat.address)
+            let outcome = connections.table.enter(place.number, from: place.address)
             if outcome == .refused { return (false, nil) }
-            connections.channels[seat.number] = channel
+            connections.channels[place.number] = channel
             guard case .grantedInstead(let loser) = outcome else { return (true, nil) }
             return (true, connections.channels.removeValue(forKey: loser))
         }
         if let loser { Dismissal.connections.close(loser) }
-        return isGranted ? seat : nil
+        return isGranted ? place : nil
     }
 
     // MARK: File descriptors

@@ -69,7 +69,7 @@ public final class PeerTransport {
     package internal(set) var nextPulse = NIODeadline.distantFuture
     /// Embedded clients, by the number of their connection.
     var clients: [UInt64: ClientLink] = [:]
-    var clientSeats: Seats<String>
+    var clientTable: ConnectionTable<String>
     var dirtyClients: [ClientLink] = []
     var nextClient: UInt64 = 0
     var totals = PeerTransportStatistics()
@@ -97,7 +97,7 @@ public final class PeerTransport {
         self.logger = logger
         handshakes = HandshakePlaces(maximum: configuration.maximumHandshakes)
         clientHandshakes = HandshakePlaces(maximum: configuration.maximumHandshakes)
-        clientSeats = Seats(maximum: configuration.maximumClients, sparedStrangers: 0)
+        clientTable = ConnectionTable(maximum: configuration.maximumClients, sparedStrangers: 0)
         routes = RouteTable(
             silenceLimit: TimeAmount(configuration.silenceLimit),
             checkInterval: TimeAmount(configuration.pulseInterval))

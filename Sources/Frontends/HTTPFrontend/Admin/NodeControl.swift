@@ -30,8 +30,8 @@ public protocol NodeControl: SlotHandler {
     /// Deletes a rule. False if there was none with this name.
     func delete(rule name: String, by author: String) async throws(ControlError) -> Bool
 
-    /// Adds or replaces rules, and domains of Envoy's rate limit service: all of them, or none. Returns the index of the
-    /// log entry after its commit.
+    /// Adds or replaces rules, and domains of Envoy's rate limit service: all of them, or none. Returns the index of
+    /// the log entry after its commit.
     func apply(parts: [RuleFile.Contents], by author: String) async throws(ControlError) -> UInt64
 
     /// The domains that this node knows, sorted by name. They may be outdated, like ``rules()``.

@@ -52,8 +52,8 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     private var isReading = false
     private var lastActive = NIODeadline.now()
     private var idleCheck: Scheduled<Void>?
-    /// The seat of the connection, until the client is known.
-    private var strangerSeat: FrontendBudget.Seat?
+    /// The place of the connection, until the client is known.
+    private var strangerPlace: FrontendBudget.Place?
     /// The number of bytes that the decoder has got since it last found a part of a request.
     private var undecodedBytes = 0
     private var longestHead = 0
@@ -71,8 +71,8 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     /// The memory that a short decoded request needs, in bytes.
     static let requestBytes = 1_536
 
-    init(router: Router, mailbox: AcquireMailbox, date: HTTPDate, idleTime: TimeAmount, seat: FrontendBudget.Seat) {
-        strangerSeat = seat
+    init(router: Router, mailbox: AcquireMailbox, date: HTTPDate, idleTime: TimeAmount, place: FrontendBudget.Place) {
+        strangerPlace = place
         self.router = router
         self.mailbox = mailbox
         self.date = date
@@ -164,8 +164,8 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
         }
         longestHead = max(longestHead, undecodedBytes)
         undecodedBytes = 0
-        if strangerSeat != nil, case .head(let head) = part, router.knows(head.headers) {
-            strangerSeat.take()?.recognize()
+        if strangerPlace != nil, case .head(let head) = part, router.knows(head.headers) {
+            strangerPlace.take()?.recognize()
         }
         take(.part(part), context)
     }

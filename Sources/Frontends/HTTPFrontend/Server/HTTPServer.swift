@@ -153,9 +153,9 @@ public final class HTTPServer: Service {
             // It only sets up the pipeline, so its responder is never called.
             base: HTTP1Channel(responder: { _, _, _ in }, configuration: channelConfiguration), budget: budget,
             respond: { try await self.respond(to: $0, in: $1) }, prepare: configuration.prepareConnection,
-            extend: { [self] channel, seat in
+            extend: { [self] channel, place in
                 guard let mailbox = mailboxes?[ObjectIdentifier(channel.eventLoop)] else { return }
-                try AcquireHandler(router: router, mailbox: mailbox, date: date, idleTime: idleTime, seat: seat)
+                try AcquireHandler(router: router, mailbox: mailbox, date: date, idleTime: idleTime, place: place)
                     .join(channel, budget: budget)
             })
         let onRunning: @Sendable (any Channel) async -> Void = { [self, logger] channel in

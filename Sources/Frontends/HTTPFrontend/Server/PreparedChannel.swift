@@ -12,36 +12,36 @@ struct PreparedChannel: ServerChildChannel {
     /// Called before the HTTP handlers are added, for example to add TLS.
     let prepare: (@Sendable (any Channel) throws -> Void)?
     /// Called after the HTTP handlers are added, unless the connection is refused.
-    let extend: @Sendable (any Channel, FrontendBudget.Seat) throws -> Void
+    let extend: @Sendable (any Channel, FrontendBudget.Place) throws -> Void
 
     /// The number of unsent bytes at which a connection gets no further answers.
     static let maximumUnsentBytes = 16 << 10
 
     func setup(channel: any Channel, logger: Logger) -> EventLoopFuture<HTTP1Channel.Value> {
-        channel.eventLoop.makeCompletedFuture { try admit(channel) }.flatMap { seat in
+        channel.eventLoop.makeCompletedFuture { try admit(channel) }.flatMap { place in
             base.setup(channel: channel, logger: logger).flatMapThrowing { value in
                 // A server that is stopping drops new connections, and NIO traps if nobody has closed what is dropped.
                 channel.closeFuture.whenComplete { _ in withExtendedLifetime(value) {} }
-                guard let seat else { return value }
+                guard let place else { return value }
                 let pipeline = channel.pipeline.syncOperations
                 let decoder = try pipeline.handler(type: ByteToMessageHandler<HTTPRequestDecoder>.self)
                 try pipeline.addHandler(LastRequestMarker(), position: .after(decoder))
-                try extend(channel, seat)
+                try extend(channel, place)
                 return value
             }
         }
     }
 
-    private func admit(_ channel: any Channel) throws -> FrontendBudget.Seat? {
+    private func admit(_ channel: any Channel) throws -> FrontendBudget.Place? {
         try prepare?(channel)
         try limitBuffers(of: channel)
-        guard let seat = budget.enter(channel) else {
+        guard let place = budget.enter(channel) else {
             try channel.pipeline.syncOperations.addHandler(
                 RefusingHandler(answer: Problem.dismissed(.connections).finalAnswer, budget: budget))
             return nil
         }
-        channel.closeFuture.whenComplete { _ in seat.leave() }
-        return seat
+        channel.closeFuture.whenComplete { _ in place.leave() }
+        return place
     }
 
     private func limitBuffers(of channel: any Channel) throws {

@@ -111,12 +111,12 @@ extension PeerTransport {
         let client = ClientLink(
             id: nextClient, hello: hello, port: port, connection: connection, budget: configuration.clientBudget,
             at: loop.now)
-        switch clientSeats.enter(client.id, from: client.address) {
+        switch clientTable.enter(client.id, from: client.address) {
         case .granted: break
         case .grantedInstead(let loser): clients[loser]?.dismiss(refusalOfTooManyClients)
         case .refused: return nil
         }
-        clientSeats.recognize(client.id, from: client.address)
+        clientTable.recognize(client.id, from: client.address)
         clients[client.id] = client
         totals.clientConnects += 1
         logger.debug(
@@ -159,7 +159,7 @@ extension PeerTransport {
 
     func clientGone(_ client: ClientLink) {
         guard clients.removeValue(forKey: client.id) != nil else { return }
-        clientSeats.leave(client.id, from: client.address)
+        clientTable.leave(client.id, from: client.address)
         delegate?.clientDisconnected(client.id)
     }
 }

@@ -2,10 +2,10 @@
 ///
 /// A connection is a stranger until it has presented a token, or, where none is needed, has sent a request. Strangers
 /// are evicted first, and then the address with the most connections. So no address can lock the others out.
-package struct Seats<Address: Hashable> {
+package struct ConnectionTable<Address: Hashable> {
     package enum Outcome: Equatable {
         case granted
-        /// The connection has taken the seat of this one.
+        /// The connection has taken the place of this one.
         case grantedInstead(of: UInt64)
         case refused
     }
@@ -32,7 +32,7 @@ package struct Seats<Address: Hashable> {
         self.sparedStrangers = sparedStrangers
     }
 
-    /// Adds a connection. Newer ones have higher numbers. If all seats are taken, this looks at every address.
+    /// Adds a connection. Newer ones have higher numbers. If the table is full, this looks at every address.
     package mutating func enter(_ number: UInt64, from address: Address) -> Outcome {
         var outcome = Outcome.granted
         if count >= maximum {
@@ -54,7 +54,7 @@ package struct Seats<Address: Hashable> {
         strangers -= 1
     }
 
-    /// Removes a connection, unless it has lost its seat already.
+    /// Removes a connection, unless it has lost its place already.
     package mutating func leave(_ number: UInt64, from address: Address) {
         recognize(number, from: address)
         guard let index = parties[address]?.known.lastIndex(of: number) else { return }
