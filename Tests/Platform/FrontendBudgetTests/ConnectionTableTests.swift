@@ -3,7 +3,8 @@ import Testing
 @testable import FrontendBudget
 
 @Suite struct ConnectionTableTests {
-    /// A full table, with one connection for each letter, numbered from 0. Capital letters are known, the others strangers.
+    /// A full table, with one connection for each letter, numbered from 0. Capital letters are known, the others
+    /// strangers.
     private func full(_ letters: String) -> ConnectionTable<String> {
         var table = ConnectionTable<String>(maximum: letters.count, sparedStrangers: 2)
         for (number, letter) in zip(UInt64(0)..., letters) {
@@ -28,7 +29,7 @@ import Testing
         #expect(table.count == letters.count)
     }
 
-    @Test func aSeatIsFreedOnlyOnce() {
+    @Test func aPlaceIsFreedOnlyOnce() {
         var table = full("AA")
         #expect(table.enter(2, from: "b") == .grantedInstead(of: 1))
         table.leave(1, from: "a")
