@@ -1,4 +1,4 @@
-import Telling
+import RunReports
 import TerminalOutput
 
 extension Comparison {

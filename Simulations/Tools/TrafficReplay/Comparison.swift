@@ -1,5 +1,5 @@
 import LimiterCore
-import Telling
+import RunReports
 
 /// Two replays of a recording side by side: by rule, over time, and by the keys that change most.
 package struct Comparison: Sendable {

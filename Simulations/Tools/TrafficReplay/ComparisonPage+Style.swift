@@ -2,14 +2,14 @@ extension ComparisonPage {
     /// The page looks like the one that every node serves. A test compares the colours.
     static let style = """
         :root {
-          --back: #f6f7f9; --card: #ffffff; --text: #1b2027; --quiet: #565f6b; --edge: #d9dde3;
-          --good: #0b62a4; --bad: #b3261e; --accent: #0b62a4;
+          --back: #f3f5f8; --card: #ffffff; --text: #171c24; --quiet: #59626f; --edge: #dfe3e9;
+          --blue: #1461c4; --red: #bd1f24;
           font: 16px/1.45 system-ui, sans-serif; background: var(--back); color: var(--text);
         }
         @media (prefers-color-scheme: dark) {
           :root {
-            --back: #14171b; --card: #1d2127; --text: #e8eaed; --quiet: #a7afba; --edge: #363c45;
-            --good: #7db8ea; --bad: #ff9a90; --accent: #7db8ea;
+            --back: #101318; --card: #1a1e25; --text: #e8ebef; --quiet: #a0a9b6; --edge: #2d333d;
+            --blue: #74b0ff; --red: #ff8a85;
           }
         }
         * { box-sizing: border-box; }
@@ -28,12 +28,12 @@ extension ComparisonPage {
         .figures b { display: block; font-size: 1.4rem; font-weight: 400; font-variant-numeric: tabular-nums; }
         .figures small { color: var(--quiet); font-size: .85rem; }
         svg { width: 100%; height: 8rem; display: block; border-bottom: 1px solid var(--edge); }
-        polyline { fill: none; stroke: var(--good); stroke-width: 2; vector-effect: non-scaling-stroke; }
-        polyline.bad { stroke: var(--bad); stroke-dasharray: 5 3; }
-        .incident { fill: var(--bad); fill-opacity: .12; }
-        .swatch { display: inline-block; width: 1.4rem; border-top: 2px solid var(--good); vertical-align: middle;
+        polyline { fill: none; stroke: var(--blue); stroke-width: 2; vector-effect: non-scaling-stroke; }
+        polyline.bad { stroke: var(--red); stroke-dasharray: 5 3; }
+        .incident { fill: var(--red); fill-opacity: .12; }
+        .swatch { display: inline-block; width: 1.4rem; border-top: 2px solid var(--blue); vertical-align: middle;
           margin-right: .3rem; }
-        .swatch.bad { border-top: 2px dashed var(--bad); margin-left: .8rem; }
+        .swatch.bad { border-top: 2px dashed var(--red); margin-left: .8rem; }
         .scroll { overflow-x: auto; }
         table { border-collapse: collapse; width: 100%; font-variant-numeric: tabular-nums; font-size: .9rem; }
         th, td { text-align: left; padding: .3rem .8rem .3rem 0; border-bottom: 1px solid var(--edge);
@@ -42,8 +42,8 @@ extension ComparisonPage {
         thead th { white-space: normal; vertical-align: bottom; }
         tbody th { font-weight: 400; white-space: normal; word-break: break-all; min-width: 8rem; }
         .n { text-align: right; }
-        .wrong { color: var(--bad); }
-        :focus-visible { outline: 3px solid var(--accent); outline-offset: 2px; }
+        .wrong { color: var(--red); }
+        :focus-visible { outline: 3px solid var(--blue); outline-offset: 2px; }
         @media (max-width: 50rem) { main { grid-template-columns: minmax(0, 1fr); } }
         """
 }

@@ -1,6 +1,6 @@
 import LimiterCore
 import RuleFiles
-import Telling
+import RunReports
 import TerminalOutput
 
 extension Comparison {

@@ -2,7 +2,7 @@ import ArgumentParser
 import Foundation
 import LimiterCore
 import Simulator
-import Telling
+import RunReports
 import WorkloadFiles
 
 /// Schedules as JSON.

@@ -1,7 +1,7 @@
 import ArgumentParser
 import Foundation
 import Simulator
-import Telling
+import RunReports
 import WorkloadFiles
 
 /// The options that choose a run.
@@ -66,11 +66,11 @@ struct RunCommand: AsyncParsableCommand {
     var seed: UInt64
 
     @OptionGroup var choice: Choice
-    @OptionGroup var telling: Telling
+    @OptionGroup var reports: ReportOptions
 
     func run() async throws {
-        try telling.plantBug()
-        try telling.tell(choice.maker()(seed))
+        try reports.plantBug()
+        try reports.tell(choice.maker()(seed))
     }
 }
 
@@ -80,16 +80,16 @@ struct ReplayCommand: AsyncParsableCommand {
     @Argument(help: "A schedule, as `shrink --save` and `run --save` write it.")
     var file: String
 
-    @OptionGroup var telling: Telling
+    @OptionGroup var reports: ReportOptions
 
     func run() async throws {
-        try telling.plantBug()
-        try telling.tell(try ScheduleFile.read(file))
+        try reports.plantBug()
+        try reports.tell(try ScheduleFile.read(file))
     }
 }
 
 /// How a run is reported.
-struct Telling: ParsableArguments {
+struct ReportOptions: ParsableArguments {
     @Option(help: "Write every event to this file, one JSON object a line.")
     var trace: String?
 

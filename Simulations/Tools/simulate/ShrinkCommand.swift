@@ -14,14 +14,14 @@ struct ShrinkCommand: AsyncParsableCommand {
     var file: String?
 
     @OptionGroup var choice: Choice
-    @OptionGroup var telling: Telling
+    @OptionGroup var reports: ReportOptions
 
     func validate() throws {
         guard (seed == nil) != (file == nil) else { throw ValidationError("name either --seed N or --file FILE") }
     }
 
     func run() async throws {
-        try telling.plantBug()
+        try reports.plantBug()
         let schedule = try file.map { try ScheduleFile.read($0) } ?? choice.maker()(seed!)
         let progress = CommandProgress("shrink")
         progress.begin("\(schedule.faults.count) faults of seed \(schedule.seed)")
@@ -35,6 +35,6 @@ struct ShrinkCommand: AsyncParsableCommand {
         }
         say("\(smallest.faults.count) faults are left after \(tries) runs:")
         for fault in smallest.faults { say("  \(fault.at / 1_000_000) ms: \(fault.text)") }
-        try telling.tell(smallest, tellsAlways: true)
+        try reports.tell(smallest, tellsAlways: true)
     }
 }

@@ -1,7 +1,7 @@
 import Basics
 import Foundation
 import Raft
-import Telling
+import RunReports
 import Testing
 import TestSupport
 

@@ -1,6 +1,6 @@
 import Foundation
 import Simulator
-import Telling
+import RunReports
 import TestSupport
 import Testing
 

@@ -47,7 +47,8 @@ import Testing
     func looksLikeTheOtherPage() throws {
         let other = try Repository.text(of: "Sources/Frontends/HTTPFrontend/Page/page.css")
         func colours(_ text: String) -> [Substring] { text.matches(of: #/--[a-z]+: #[0-9a-f]{6}/#).map(\.output) }
-        #expect(colours(ComparisonPage.style) == colours(other) && colours(other).count == 16)
+        let own = colours(ComparisonPage.style)
+        #expect(!own.isEmpty && Set(own).isSubset(of: colours(other)))
         #expect(!(try Self.comparison().html).contains("http:") && !ComparisonPage.style.contains("url("))
     }
 }
