@@ -6,15 +6,28 @@ extension Document {
     /// Whether it is an object of Kubernetes.
     var isManifest: Bool { self["kind"] != nil && (self["apiVersion"] != nil || self["data"] != nil) }
 
-    /// Whether it is meant to have limits. Other programs have the fields `domain` and `rules` in their files, too.
+    /// Whether it is meant to have limits, even with a typo. Other programs have the fields `domain` and `rules` in
+    /// their files, too.
     var looksLikeLimits: Bool {
-        if let rules = self["rules"] {
-            let limits: [String] = ["rate", "burst", "concurrency", "quota"]
-            return rules.items.contains { $0.fieldNames.contains(where: limits.contains) }
-        }
         if self["descriptors"] != nil { return true }
-        return isDomain
-            && fieldNames.contains { !NearestName.near($0, among: ["descriptors", "rate_limit"], limit: 1).isEmpty }
+        if hasField(near: ["domain"]), hasField(near: ["descriptors", "rate_limit"]) { return true }
+        return entries.contains { entry in
+            // 'roles' is a word of its own, and no typo.
+            entry.key != "roles" && Document.isName(entry.key, near: ["rules"])
+                && (entry.value.items + [entry.value]).contains(where: \.looksLikeRule)
+        }
+    }
+
+    private var looksLikeRule: Bool {
+        hasField(near: ["rate", "burst", "concurrency", "quota"])
+            || self["name"]?.scalar != nil && fieldNames.allSatisfy(RuleReader.ruleFields.contains)
+    }
+
+    private func hasField(near names: [String]) -> Bool { fieldNames.contains { Document.isName($0, near: names) } }
+
+    /// Without a space after its colon, a field's value is part of its name.
+    private static func isName(_ name: String, near names: [String]) -> Bool {
+        !NearestName.near(String(name.prefix { $0 != ":" }), among: names, limit: 1).isEmpty
     }
 
     /// The entries of `data` if this is a ConfigMap, or those of all ConfigMaps if it is a list of objects.

@@ -151,6 +151,12 @@ package struct RuleReader {
     private mutating func keySource(_ node: Document?, path: String) -> KeySource? {
         guard let node, text(node) != "address" else { return .address }
         if node.fieldNames == ["header"], let name = node["header"].flatMap(text) {
+            if ["x-forwarded-for", "forwarded"].contains(name.lowercased()) {
+                warn(
+                    node.position,
+                    "\(path): field 'key': visitors can write \(name) themselves, and so choose their key: "
+                        + "use 'key: address'")
+            }
             return .header(Document.printable(name, limit: 2 * KeySource.maximumHeaderLength))
         }
         report(node.position, "\(path): field 'key': found \(node.summary); expected address or {header: X-Api-Key}")

@@ -121,12 +121,15 @@ struct RuleSetReader {
 
     /// Adds an entry of a ConfigMap. If its lines are lines of the file, messages have their place in the file.
     private mutating func add(_ entry: Document.Entry, of file: String, origin: Position?) {
-        guard let text = entry.value.scalar else { return }
-        let inner = TextFile(name: "\(file)/\(Document.excerpt(entry.key))", text: text)
-        if addIfLimits(inner, shownAs: origin == nil ? inner.name : file, origin: origin ?? .start) { return }
-        guard inner.mentionsLimits else { return }
-        let message: String = "'\(Document.excerpt(entry.key))' is skipped, because it has neither rules nor a domain"
-        warn(.init(file: file, at: entry.position, message))
+        let key: String = Document.excerpt(entry.key)
+        if let text = entry.value.scalar {
+            let inner = TextFile(name: "\(file)/\(key)", text: text)
+            if addIfLimits(inner, shownAs: origin == nil ? inner.name : file, origin: origin ?? .start) { return }
+        } else if entry.value.looksLikeLimits {
+            let message: String = "'\(key)' must be a text, like every entry of a ConfigMap: write '\(key): |'"
+            return report(RuleFileError(problems: [.init(file: file, at: entry.position, message)]))
+        }
+        warn(.init(file: file, at: entry.position, "'\(key)' is skipped, because it has neither rules nor a domain"))
     }
 
     /// Adds a text that may belong to another program. False if it does not look like limits.
@@ -192,10 +195,11 @@ struct RuleSetReader {
 }
 
 extension TextFile {
-    /// Whether a text that cannot be parsed, or has no limits at its top, was probably meant to have some.
+    /// Whether a text that cannot be parsed was probably meant to have limits.
     fileprivate var mentionsLimits: Bool {
         let words = Set(text.utf8.split { !(0x5F...0x7A).contains($0) }.map { String(decoding: $0, as: UTF8.self) })
         return words.isSuperset(of: ["descriptors", "key"]) && !words.isDisjoint(with: ["domain", "rate_limit"])
-            || words.isSuperset(of: ["rules", "name", "rate"]) && !words.contains("expr")
+            || words.isSuperset(of: ["rules", "name"]) && !words.contains("expr")
+                && !words.isDisjoint(with: ["rate", "burst", "concurrency", "quota"])
     }
 }

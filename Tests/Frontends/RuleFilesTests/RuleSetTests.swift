@@ -61,6 +61,7 @@ import Testing
         let others: KeyValuePairs<String, String> = [
             "mapper.yaml": "mappings: [{match: a}]", "start.sh": "{{ not YAML", "grafana.yaml": "domain: example.com",
             "adapter.yaml": "rules: [{seriesQuery: up, name: {as: x}}]",
+            "users.yaml": "roles: [{name: admin, quota: 5}]", "routes.yaml": "rules: [{name: a, match: /a}]",
         ]
         let text: String = [
             "apiVersion: v1\nkind: Secret\nstringData: {password: hunter2}\n", Self.configMap(others),
@@ -68,7 +69,10 @@ import Testing
         ].joined(separator: "---\n")
         let set = try RuleSet(TextFile(name: "f", text: text))
         #expect(try names(set) == ["envoy.web.user", "api"])
-        #expect(set.warnings.isEmpty && !set.body.text.contains("hunter2"))
+        #expect(!set.body.text.contains("hunter2"))
+        #expect(
+            set.warnings.map(\.message)
+                == others.map { "'\($0.key)' is skipped, because it has neither rules nor a domain" })
         #expect(problem(try self.names(in: Self.configMap(others))).hasPrefix("f: no ConfigMap in it has limits"))
         #expect(try names(in: Self.configMap(["a": Self.web]) + "---\n" + Self.api) == ["envoy.web.user", "api"])
     }
@@ -86,6 +90,36 @@ import Testing
     func aMistakeInAConfigMapHasItsPlaceInTheFile(right: String, wrong: String, message: String) {
         let text: String = Self.configMap(["config.yaml": Self.web.replacing(right, with: wrong)])
         #expect(problem(try self.names(in: text)).hasPrefix(message))
+    }
+
+    @Test(arguments: [
+        "rules: [{name: api, rat: 10/s}]", "rules: [{name: api, Rate: 10/s}]", "rule: [{name: api, rate: 10/s}]",
+        "Rules: [{name: api, rat: 10/s}]", "rules: {name: api, rate: 10/s}", "rules: [{name: api, shadow: true}]",
+        "rules: [{name: api, concurency: 5}]", "Domain: a\nDescriptors: []",
+    ])
+    func aTypoBesideAValidEntryGetsTheErrorOfAPlainFile(text: String) throws {
+        func messages(_ text: String) -> [String] {
+            do throws(RuleFileError) { _ = try RuleSet(TextFile(name: "f", text: text)) } catch {
+                return error.problems.map(\.message)
+            }
+            return []
+        }
+        try #require(!messages(text).isEmpty)
+        #expect(messages(Self.configMap(["api.yaml": text, "web.yaml": Self.web])) == messages(text))
+        try write("web.yaml", Self.web)
+        try write("api", text)
+        #expect(problem(try RuleSet(loading: [self.folder])).hasPrefix("api:1:"))
+    }
+
+    @Test func anEntryWithoutItsBarIsAnError() {
+        let text: String = Self.configMap(["web.yaml": Self.web, "a": Self.api]).replacing("a: |", with: "a:")
+        #expect(problem(try self.names(in: text)).hasPrefix("f:9:3: 'a' must be a text"))
+    }
+
+    @Test(arguments: [("X-Forwarded-For", 1), ("forwarded", 1), ("X-Api-Key", 0)])
+    func aKeyFromAForwardedFieldGetsAWarning(field: String, count: Int) throws {
+        let set = try RuleSet(TextFile(name: "f", text: "rules: [{name: a, rate: 1/s, key: {header: \(field)}}]"))
+        #expect(set.warnings.count == count && set.warnings.allSatisfy { $0.message.hasSuffix("'key: address'") })
     }
 
     @Test func aliasesOfAllEntriesShareOneLimit() {
