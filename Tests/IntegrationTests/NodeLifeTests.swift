@@ -99,6 +99,8 @@ extension SystemTests {
                 try cluster.waitUntilWhole()
                 try waitFor("rules apply -f \(file)", times: 2, in: node)
                 #expect(try burst(of: "a", at: node) == 50)
+                node.process?.send(SIGHUP)
+                try waitFor(burst: 500, of: "a", at: node)
             }
         }
 

@@ -11,18 +11,32 @@ struct RulesFileStateTests {
         #expect(state.next(clusterHasRules: false) == .none, "an operator has deleted the rules")
     }
 
-    @Test func aDifferenceAtTheStartIsLoggedOnceAndAReloadLeavesIt() {
+    @Test func aDifferenceAtTheStartIsLoggedOnceAndAReloadAppliesIt() {
         var state: RulesFileState = RulesFileState(watches: false)
         #expect(state.next() == .warn)
-        state.asked()
         #expect(state.next() == .none)
+        state.asked()
+        #expect(state.next() == .apply)
+    }
+
+    @Test func aReloadBeforeTheFirstComparisonCounts() {
+        var state: RulesFileState = RulesFileState(watches: false)
+        state.asked()
+        #expect(state.next() == .apply)
+    }
+
+    @Test func aReloadLeavesLaterChangesOfTheRules() {
+        var state: RulesFileState = RulesFileState(watches: false)
+        #expect(state.next(differs: false) == .none)
+        state.asked()
+        #expect(state.next() == .none && state.isSettled)
     }
 
     @Test func anEditIsLoggedAndAReloadAppliesIt() {
         var state: RulesFileState = RulesFileState(watches: false)
         #expect(state.next(differs: false) == .none)
         state.edited()
-        #expect(state.next() == .warn && state.waitsForReload)
+        #expect(state.next() == .warn && !state.isSettled)
         #expect(state.next() == .none)
         state.asked()
         #expect(state.next() == .apply)

@@ -15,7 +15,7 @@ struct RulesFileState: Equatable, Sendable {
         case starting
         /// They have changed, and nobody has been told.
         case edited
-        /// They have changed, and the node has said so, or the cluster has refused them. A reload applies them.
+        /// They differ from the rules, and the node has said so, or the cluster has refused them. A reload applies them.
         case waiting
         /// They are to be applied, until the cluster has answered.
         case due
@@ -38,7 +38,7 @@ struct RulesFileState: Equatable, Sendable {
     mutating func edited() { if stage != .starting { stage = watches ? .due : .edited } }
 
     /// The operator has asked for a reload.
-    mutating func asked() { if stage == .edited || stage == .waiting { stage = .due } }
+    mutating func asked() { if stage != .settled { stage = .due } }
 
     /// The files were compared with the rules in force.
     mutating func compared(differs: Bool, clusterHasRules: Bool) -> Action {
@@ -51,8 +51,8 @@ struct RulesFileState: Equatable, Sendable {
             stage = .due
             return .apply
         case .starting, .edited:
-            // After a restart, nobody knows whether the files or the rules were changed.
-            stage = stage == .starting ? .settled : .waiting
+            // After a restart, only the operator knows whether the files or the rules were changed.
+            stage = .waiting
             return .warn
         case .waiting, .settled: return .none
         }
@@ -61,6 +61,6 @@ struct RulesFileState: Equatable, Sendable {
     /// The cluster has answered. Without an answer, the files stay due.
     mutating func answered(isApplied: Bool) { stage = isApplied ? .settled : .waiting }
 
-    /// Whether a reload would apply the files.
-    var waitsForReload: Bool { stage == .waiting }
+    /// Whether the files have been in force since their last change, so that a reload leaves the rules alone.
+    var isSettled: Bool { stage == .settled }
 }

@@ -49,6 +49,11 @@ struct RulesFileWatcher: FileWatcher {
         await readIfChanged(isAsked: isAsked)
         if isAsked { state.asked() }
         if fault == nil { await compare() }
+        if isAsked, fault == nil, state.isSettled, !differences.isEmpty {
+            logger.warning(
+                "the rules were changed after the rules file, and stay as they are: 'millrace rules apply' applies it",
+                metadata: ["differences": "\(Self.list(differences))"])
+        }
         node.rulesFileIsInForce.withLock { $0 = fault == nil && differences.isEmpty }
         node.rulesFileWasHandled.reach()
     }
@@ -93,10 +98,9 @@ struct RulesFileWatcher: FileWatcher {
         case .none: break
         case .apply: await apply()
         case .warn:
-            let how: String = state.waitsForReload ? "send SIGHUP, " : ""
             logger.warning(
                 """
-                the rules file differs from the rules in force, and was not applied: \(how)run \
+                the rules file differs from the rules in force, and was not applied: send SIGHUP, run \
                 'millrace rules apply -f \(paths.joined(separator: " -f "))', or start with --watch-rules
                 """, metadata: ["differences": "\(Self.list(differences))"])
         }
