@@ -7,9 +7,11 @@ extension Session {
 
     private static func advice(for command: String) -> String {
         switch command {
-        case "del", "delex", "unlink", "getdel", "expire", "pexpire", "expireat", "pexpireat", "flushdb", "flushall":
+        case "del", "delex", "unlink", "getdel", "flushdb", "flushall":
             "to reset a key, give its tokens back: CL.THROTTLE with the key's usual numbers and a negative quantity"
-        case "get", "mget", "exists", "ttl", "pttl", "type":
+        case "expire", "pexpire", "expireat", "pexpireat", "persist", "setex", "psetex", "getex", "hexpire", "hpexpire":
+            "keys expire by themselves once their bucket is full again, so CL.THROTTLE is the only command needed"
+        case "get", "mget", "exists", "ttl", "pttl", "expiretime", "pexpiretime", "type":
             "to look at a key, use CL.THROTTLE with the key's usual numbers and a quantity of 0"
         case "incr", "incrby", "increx", "decr", "decrby", "hincrby", "zadd":
             "to count requests against a limit, use CL.THROTTLE key max_burst count period [quantity]"

@@ -57,7 +57,8 @@ import Testing
 
     @Test(arguments: [
         ("DEL", "a negative quantity"), ("unlink", "a negative quantity"), ("GETDEL", "a negative quantity"),
-        ("EXPIRE", "a negative quantity"), ("FLUSHDB", "a negative quantity"), ("TTL", "a quantity of 0"),
+        ("EXPIRE", "expire by themselves"), ("pexpireat", "expire by themselves"), ("SETEX", "expire by themselves"),
+        ("FLUSHDB", "a negative quantity"), ("TTL", "a quantity of 0"),
         ("INCR", "CL.THROTTLE key"), ("WATCH", "without WATCH"), ("FCALL", "EVAL"), ("SCAN", "millrace top"),
         ("CLUSTER", "This instance has cluster support disabled"), ("LPUSH", "COMMAND LIST"),
     ])
