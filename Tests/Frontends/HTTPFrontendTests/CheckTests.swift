@@ -136,11 +136,12 @@ import Testing
     @Test func anErrorForHEADHasNoBodyAndNamesNoOtherRule() async throws {
         try await run { (bench) async throws in
             try await Client.connect(port: bench.port) { session in
-                for path in ["/v1/check/apu", "/v1/check/", "/v1/check/%61pi", "/nothing"] {
-                    #expect(try await session.call("HEAD", path).status == 404)
+                for path in ["/v1/check/apu", "/v1/check/", "/v1/check/%61pi", "/v1/auth-request/apu"] {
+                    #expect(try await session.call("HEAD", path).status == 500)
                 }
+                #expect(try await session.call("HEAD", "/nothing").status == 404)
                 let answer = try await session.call("GET", "/v1/check/apu")
-                #expect(answer.status == 404 && answer.body.contains(#""near":[]"#))
+                #expect(answer.status == 500 && answer.body.contains(#""near":[]"#))
             }
         }
     }

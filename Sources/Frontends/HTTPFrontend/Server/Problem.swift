@@ -101,10 +101,10 @@ struct Problem: Error, Equatable {
             headers: [HTTPField(name: .retryAfter, value: String(seconds))])
     }
 
-    static func unknownRule(_ name: String, near: [String]) -> Problem {
+    static func unknownRule(_ name: String, near: [String], status: HTTPResponse.Status = .notFound) -> Problem {
         let hint = near.isEmpty ? "" : "; did you mean \(near.map { "'\($0)'" }.joined(separator: " or "))?"
         return Problem(
-            status: .notFound, name: "unknown-rule", title: "There is no such rule",
+            status: status, name: "unknown-rule", title: "There is no such rule",
             detail: "no rule is called '\(String(name.prefix(80)))'\(hint)",
             remedy: "GET /v1/rules lists the rules; PUT /v1/rules/{name} adds one",
             members: [("near", "[\(near.map { RuleFile.quoted($0) }.joined(separator: ","))]")])
