@@ -61,7 +61,9 @@ final class CarriedTokens: Invariant {
                 used = carried(used, through: versions[previous.index...index], in: first.time - last, isOneTenure)
                 last = max(last, first.time)
             }
-            for (time, span, _) in admitted {
+            for (when, span, _) in admitted {
+                // What comes back late must not move the time at which the next version begins.
+                let time = min(when, end)
                 used =
                     max(min(used, 0), used - refill(of: version.terms, in: time - last)) + version.terms.worth(of: span)
                 last = max(last, time)

@@ -29,7 +29,9 @@ public struct LimitTag: Hashable, Sendable, BitwiseCopyable {
     public static func limit(ofRule rule: UInt64) -> UInt64 { rule | 1 << 63 }
 
     /// Whether the caller supplied the limit.
-    public var isOfCaller: Bool { limit != 0 && limit >> 63 == 0 }
+    public var isOfCaller: Bool { limit != 0 && !isOfRule }
+
+    var isOfRule: Bool { limit >> 63 == 1 }
 
     /// Whether virtual time is worth the same under both.
     public func hasSameRate(as other: LimitTag) -> Bool {
@@ -54,12 +56,11 @@ public struct LimitTag: Hashable, Sendable, BitwiseCopyable {
 package struct LimitTags: Sendable {
     private var entries: [(tag: LimitTag, keys: Int)] = []
     private var indexes: [LimitTag: UInt32] = [:]
+    /// The keys of each rule. It has several tags while its rate changes, and if it has overrides.
+    private var keysOfRules: [UInt64: Int] = [:]
     private var free: [UInt32] = []
     /// Most keys have the same tag as the one before, and need no look-up.
     private var last: UInt32 = 0
-
-    /// The number of keys whose callers supplied the limit.
-    package private(set) var keysOfCallers = 0
 
     package init() {}
 
@@ -70,8 +71,9 @@ package struct LimitTags: Sendable {
         return isLast ? last : indexes[tag]
     }
 
-    /// The number of keys that have this tag.
+    /// The number of keys of this tag's limit: those of its rule, or those whose callers bring the same numbers.
     package func keys(of tag: LimitTag) -> Int {
+        guard !tag.isOfRule else { return keysOfRules[tag.limit] ?? 0 }
         guard entries.count > 4 else { return entries.reduce(0) { $0 + ($1.tag == tag ? $1.keys : 0) } }
         return index(of: tag).map { entries[Int($0)].keys } ?? 0
     }
@@ -89,14 +91,16 @@ package struct LimitTags: Sendable {
             indexes[tag] = last
         }
         entries[Int(last)].keys += 1
-        if tag.isOfCaller { keysOfCallers += 1 }
+        if tag.isOfRule { keysOfRules[tag.limit, default: 0] += 1 }
         return last
     }
 
     /// Counts a key less.
     package mutating func remove(_ index: UInt32) {
         entries[Int(index)].keys -= 1
-        if self[index].isOfCaller { keysOfCallers -= 1 }
+        if self[index].isOfRule, let keys = keysOfRules[self[index].limit] {
+            keysOfRules[self[index].limit] = keys > 1 ? keys - 1 : nil
+        }
         guard entries[Int(index)].keys == 0 else { return }
         indexes[self[index]] = nil
         free.append(index)

@@ -219,6 +219,7 @@ public struct Owner: ~Copyable {
                 guard tenures[range].phase == .serving else { continue }
                 noteCover(of: range, now: now)
                 tenures[range].isCovered = true
+                tenures[range].boundsApplied(log: state[range])
                 serveWaiting(range, state: state, now: now)
             case .stamped(let range):
                 let stamp = Stamp(range: range, epoch: state.epoch(of: range), axis: state.stamp(of: range))
@@ -255,6 +256,7 @@ public struct Owner: ~Copyable {
                 // An assignment raises the floor to the horizon, and only a cover of its own epoch raises the horizon
                 // again.
                 if state.horizon(of: range) > state.floor(of: range) { tenures[range].isCovered = true }
+                tenures[range].boundsApplied(log: state[range])
                 serveWaiting(range, state: state, now: now)
             } else if tenures[range].phase == .none, isOurs(state.owner(of: range)),
                 state.epoch(of: range) > lastEpochs[range.index]

@@ -111,7 +111,14 @@ extension Tenure {
         record.loweredAt = proposedBounds
     }
 
+    /// Notes that the log has taken further bounds.
+    mutating func boundsApplied(log: borrowing RangeState) {
+        let applied = log.appliedBounds
+        firstBounds.removeFirst(firstBounds.prefix { $0 < applied }.count)
+    }
+
     private mutating func append(_ bound: AxisTime, of id: BucketID, _ record: inout BucketRecord) {
+        if !isLegacy, record.proposed == .never { firstBounds.append(proposedBounds) }
         record.proposed = bound
         pendingBounds.append(Bound(id: id, time: bound, tag: isLegacy ? .none : tags[record.tag]))
         proposedBounds += 1

@@ -30,6 +30,8 @@ extension Tenure {
         returned.forget(bucket.id)
         if let at = activities.find(bucket.id) { activities.remove(at: at) }
         let hasBound = max(old.proposed, log.bounds.bound(bucket.id)) > axis - parameters.margin
+        // The next bound is not its first one.
+        if hasBound { bucket.record.proposed = max(old.proposed, axis) }
         if hasBound || new.tat > axis + parameters.slack(of: bucket.terms) { lowerBound(of: bucket.id, &bucket.record) }
         buckets[buckets.find(bucket.id)!] = bucket.record
     }

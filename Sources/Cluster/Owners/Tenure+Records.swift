@@ -20,7 +20,7 @@ extension Tenure {
         /// It only reads the bucket, or reports on it.
         case look
         case borrow
-        /// It takes or gives tokens, and so puts its rate in force.
+        /// It asks for tokens or gives them, and so puts its rate in force, even if it is refused.
         case change
     }
 
@@ -111,22 +111,22 @@ extension Tenure {
     /// A limit may have this many keys for each place that is still free. So a flood ends at eight ninths of the
     /// budget, a second one at eight ninths of the rest, and smaller limits always find room.
     static let keysPerFreePlace = 8
+    /// The last 64th of the budget is only for rules.
+    private static let partOfRules = 64
     /// Below this number of records, only the ticks remove full buckets.
     static let fewBuckets = 1_024
 
     /// The number of live keys, as far as the budget is concerned.
     func liveKeys(log: borrowing RangeState) -> Int {
-        let pending = isLegacy ? 0 : Int(clamping: proposedBounds - min(proposedBounds, log.appliedBounds))
-        return max(buckets.count, log.bounds.count + min(pending, buckets.count))
+        max(buckets.count, log.bounds.count + firstBounds.count)
     }
 
     private func hasRoom(for tag: LimitTag, _ budget: Int, log: borrowing RangeState) -> Bool {
         let free = budget - liveKeys(log: log)
         guard free < budget / 2 else { return free > 0 }
         // Each key of a flood may bring other numbers. Rules must still find room.
-        let ofCallers = tag.isOfCaller ? max(tags.keysOfCallers, log.bounds.tags.keysOfCallers) : 0
-        let own = max(tags.keys(of: tag), log.bounds.tags.keys(of: tag))
-        return max(own, ofCallers / Tenure.keysPerFreePlace) < Tenure.keysPerFreePlace * free
+        guard !tag.isOfCaller || free > budget / Tenure.partOfRules else { return false }
+        return max(tags.keys(of: tag), log.bounds.tags.keys(of: tag)) < Tenure.keysPerFreePlace * free
     }
 
     private mutating func makeRoom(

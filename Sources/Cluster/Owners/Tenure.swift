@@ -63,6 +63,8 @@ struct Tenure: ~Copyable {
     var pendingBounds: [Bound] = []
     /// The number of bounds that it has proposed, including the pending ones.
     var proposedBounds: UInt64 = 0
+    /// The numbers of those that are their keys' first, and are not applied yet. They will take places in the log.
+    var firstBounds: [UInt64] = []
     /// Until this axis time, slow buckets request the bound for their next token in advance.
     var preparesUntil = AxisTime.never
     var waiting: [Waiter] = []

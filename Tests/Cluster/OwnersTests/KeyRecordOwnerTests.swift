@@ -72,13 +72,16 @@ struct KeyRecordOwnerTests {
             self.count(answer.verdicts)
         }
 
-        /// Asks for one token of each of these new keys, and returns how many are admitted. `terms` gives a key's
-        /// limit.
-        func admitted(of keys: Range<UInt64>, rule: UInt64 = 0, terms: (UInt64) -> BucketTerms) -> Int64 {
+        /// Asks for one token of each of these keys, and returns how many are admitted. `terms` gives a key's limit,
+        /// and `last` the rule of the last key.
+        func admitted(of keys: Range<UInt64>, rule: UInt64 = 0, last: UInt64? = nil, terms: (UInt64) -> BucketTerms)
+            -> Int64
+        {
             let before = admitted
             number += 1
             let items = keys.map { i in
                 var item = ReportItem(range: bucket.range, id: BucketID(high: i + 1, low: 1), terms: terms(i))
+                let rule = i == keys.last ? last ?? rule : rule
                 item.key = KeyIdentity(id: BucketID(high: i + 1, low: 2), rule: rule, version: 0)
                 item.waiting = [
                     WaitingGroup(firstTicket: number << 16 + i, count: 1, time: item.terms.tolerance, maximumWait: 0)
@@ -168,6 +171,15 @@ struct KeyRecordOwnerTests {
         bench.commit([.budget(keys: 650 * RangeID.count)])
         #expect(bench.admitted(of: 0..<700) { once(every: 1_000 + $0) } == 640)
         #expect(bench.admitted(of: 700..<705, rule: 9) { _ in once(every: 1_000) } == 5)
+    }
+
+    @Test func aChangeOfRateMakesNoRoomAndTakesNone() throws {
+        let bench = try Bench(.keys)
+        bench.commit([.budget(keys: 90 * RangeID.count)])
+        #expect(bench.admitted(of: 0..<100, rule: 9) { _ in once(every: 1_000) } == 80)
+        #expect(bench.admitted(of: 100..<200, rule: 9) { _ in once(every: 2_000) } == 0)
+        // Keys are converted, and one of another rule comes while their bounds are on their way.
+        #expect(bench.admitted(of: 19..<100, rule: 9, last: 8) { _ in once(every: 3_000) } == 1)
     }
 
     @Test func keysThatHaveRefilledMakeRoomAlthoughNobodyAsks() throws {
