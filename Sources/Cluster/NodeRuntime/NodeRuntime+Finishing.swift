@@ -168,9 +168,7 @@ extension NodeRuntime {
 
     private mutating func enableFeatures(of format: Format) {
         raft.mayChangeMembers = format >= .members
-        holder.canSettle = format >= .members
-        holder.canReportSpent = format >= .offers
-        holder.namesKeys = format >= .keys
+        holder.enableFeatures(of: format)
     }
 
     private mutating func renewDirectory() {

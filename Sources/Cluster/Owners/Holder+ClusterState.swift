@@ -5,6 +5,13 @@ public import LimiterCore
 // How a node's holder follows the log, which says who owns which range. An embedded client knows only its node.
 
 extension Holder {
+    /// Lets it say what all owners understand once the log has this format.
+    package mutating func enableFeatures(of format: Format) {
+        canSettle = format >= .members
+        canReportSpent = format >= .offers
+        namesKeys = format >= .keys
+    }
+
     /// Handles applied entries: requests follow their ranges to new owners, and conversations with dead processes end.
     public mutating func applied(_ effects: [Effect], state: borrowing ReplicatedState, now: ClockTime) {
         var moved: UInt64 = 0

@@ -30,7 +30,8 @@ import Testing
         var lines = 0
         for page in pages {
             let text = try Repository.text(of: page).replacing(/(?m)^ *\/\/\/ ?/, with: "")
-            for snippet in text.matches(of: /(?s)```swift\n(.*?)```/) {
+            // `PackageByURLTests` tries the lines of a manifest.
+            for snippet in text.matches(of: /(?s)```swift\n(.*?)```/) where !snippet.1.contains(".package(") {
                 for line in snippet.1.split(separator: "\n") where !Self.bare(line).isEmpty {
                     lines += 1
                     #expect(compiled.contains(Self.bare(line)), "\(page) shows a line that no SnippetTests.swift has")

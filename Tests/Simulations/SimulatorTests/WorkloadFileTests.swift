@@ -234,7 +234,7 @@ import WorkloadFiles
         }
         for good in ["nodes: 3", "nodes: 5", "seconds: 1", "seconds: 3600"] { #expect(problems(good) == []) }
         for bad in [
-            "nodes: 1", "nodes: 7", "nodes: -3", "seconds: 3601", "seconds: 1e2", "seconds: 99999999999999999999",
+            "nodes: 1", "nodes: 7", "nodes: -3", "seconds: 3601", "seconds: 1.5", "seconds: 99999999999999999999",
         ] {
             #expect(problems(bad).count == 1, "\(bad)")
         }

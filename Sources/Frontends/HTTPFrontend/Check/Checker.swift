@@ -35,8 +35,8 @@ final class Checker: Sendable {
     func step(_ request: CheckRequest, from peer: SocketAddress?) throws(Problem) -> Acquirer.Step {
         try authorize(request.fields)
         guard let directory = acquirer.path.directory else { throw Acquirer.problem(.starting) }
-        // Visitors see the answer, so it does not suggest other rules, and is no 404, which would mean their page. It is
-        // no 503 either, for which proxies avoid the node.
+        // Visitors see the answer, so it does not suggest other rules, and is no 404, which would mean their page. It
+        // is no 503 either, for which proxies avoid the node.
         var unknown: Problem { .unknownRule(request.rule, near: [], status: .internalServerError) }
         guard Rule.isName(request.rule), let place = directory.rules.place(ofRule: request.rule) else { throw unknown }
         let source = directory.rules[place].rule.keySource

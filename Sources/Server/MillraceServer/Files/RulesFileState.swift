@@ -15,7 +15,8 @@ struct RulesFileState: Equatable, Sendable {
         case starting
         /// They have changed, and nobody has been told.
         case edited
-        /// They differ from the rules, and the node has said so, or the cluster has refused them. A reload applies them.
+        /// They differ from the rules, and the node has said so, or the cluster has refused them. A reload applies
+        /// them.
         case waiting
         /// They are to be applied, until the cluster has answered.
         case due
