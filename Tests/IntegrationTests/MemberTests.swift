@@ -277,7 +277,7 @@ extension SystemTests {
             var first: ClusterHarness.Node?
             try ClusterHarness.run(
                 nodes: 3,
-                prepare: { node in
+                beforeStart: { node in
                     node.extraArguments = ["--cluster", "file:\(path)", "--size", "3", "--address", node.address]
                     if let first {
                         let isExplained = eventually(within: 30) {

@@ -58,7 +58,7 @@ final class Audit {
         probes.use(busy, times: cluster.draws.within(10...150, .probes), during: 3 * Audit.second / 2)
         probes.useWithChangingLimits(Audit.changingKey, times: 6, during: 3 * Audit.second / 2)
         cluster.run(for: 3 * Audit.second / 2)
-        let fault = drawFault()
+        let (fault, struck) = (drawFault(), cluster.time)
         let cost = suffer(fault)
         judge(quiet + Probes.keys("new"), "after \(fault.text)", since: calm) { key, _ in cost + rested[key, default: 0]
         }
@@ -66,7 +66,10 @@ final class Audit {
         let isClean = fault.kind == .stop || fault.kind == .stopEverybody
         judge(busy, "after \(fault.text)", since: calm) { _, ledger in
             let traffic = isClean || ledger.terms.isExact ? 0 : ledger.busiest(2 * Audit.second, since: began)
-            return cost + traffic + Audit.expiring(ledger)
+            // The next owner admits a request in flight again, although the last one has logged its token.
+            let inFlight =
+                isClean ? 0 : ledger.offered.count { (struck - Audit.second / 5...struck).contains($0.time) }
+            return cost + traffic + Double(inFlight) / ledger.terms.worth(of: 1) + Audit.expiring(ledger)
         }
         judgeChangingKey()
         cluster.marks.reach(.audited)

@@ -37,7 +37,8 @@ final class Expiry: Invariant {
     override func heard(_ answer: Answer, by node: Int, _ cluster: SimulatedCluster) {
         guard let process = cluster.nodes[node].process else { return }
         for item in answer.items {
-            guard let known = lent[item.id], let last = known.last,
+            // A later epoch hands returned spans out again, so their places do not say who has lent them.
+            guard !cluster.books.reusesSpans(of: item.id), let known = lent[item.id], let last = known.last,
                 last.epoch != newest[item.range.index] || known.first!.epoch != last.epoch,
                 let held = process.store.table.contents(of: item.id)
             else { continue }

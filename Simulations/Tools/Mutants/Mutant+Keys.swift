@@ -91,7 +91,7 @@ extension Mutant {
         Mutant(
             "keys.wide-look-ahead",
             "A bound looks ahead by a tenth of the burst, whatever its key has spent.",
-            .expression("max(quiet, spending(of: bucket.id, at: axis) / 4)", becomes: "terms.tolerance", in: bounds)),
+            .expression("max(quiet, busy)", becomes: "terms.tolerance", in: bounds)),
         Mutant(
             "keys.never-lowers",
             "The bound of a key that has gone quiet stays where it is.",

@@ -89,13 +89,18 @@ extension Tenure {
     private func lookAhead(_ bucket: OwnedBucket, from end: AxisTime, axis: AxisTime, commitTime: Int64) -> Int64 {
         let terms = bucket.terms
         let quiet = ClusterParameters.quietTime(emissionInterval: terms.emissionInterval)
-        // The span of a full bucket begins at the axis, which moves on while the request waits for the log.
-        let soon = min(ClusterParameters.quietTime, max(250_000_000, 2 * commitTime))
+        // While a request waits for the log, the axis moves on. So does its span, if the bucket is nearly full or has
+        // returned time.
+        let isFixed =
+            quiet == 0 && bucket.tat > axis + Owner.logTimeout && shownTat(of: bucket, axis: axis) == bucket.tat
+        let soon = isFixed ? 0 : min(ClusterParameters.quietTime, max(250_000_000, 2 * commitTime))
+        // A part of a token would be of no use.
+        let busy = spending(of: bucket.id, at: axis) / 4 / terms.emissionInterval * terms.emissionInterval
         let ahead =
             terms.isExact
             ? min(terms.tolerance / 50, quiet / 2)
             : min(
-                terms.tolerance / 10, max(quiet, spending(of: bucket.id, at: axis) / 4),
+                terms.tolerance / 10, max(quiet, busy),
                 terms.emptyTat(at: axis) + soon - end)
         return min(terms.tolerance, max(soon, ahead))
     }

@@ -141,6 +141,12 @@ struct KeyRecordOwnerTests {
         #expect(bench.admitted == 121 && bench.covered == 121)
     }
 
+    @Test func theBoundOfAQuietSlowKeyIsExact() throws {
+        let bench = try Bench(.keys)
+        for _ in 0..<3 { bench.spend(1) }
+        #expect(bench.state.bound(of: bench.key.id, in: bench.bucket.range).ns % (100 * Self.second) < 20_000_000)
+    }
+
     @Test func requestsThatArriveTogetherNeedOneRound() throws {
         let bench = try Bench(.keys)
         for _ in 0..<50 { bench.ask(1) }

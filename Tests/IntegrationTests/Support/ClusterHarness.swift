@@ -97,11 +97,11 @@ final class ClusterHarness {
     }
 
     /// Runs `body` with a formed cluster, and always ends all processes. The nodes use the loopback interface, or
-    /// `network`. The spares are not started, and do not belong to the cluster yet. `prepare` sees each node before it
-    /// starts.
+    /// `network`. The spares are not started, and do not belong to the cluster yet. `prepare` sees each node before any
+    /// starts, and `beforeStart` each founder when those before it are running.
     static func run<Result>(
         nodes count: Int, spares: Int = 0, in network: TestNetwork? = nil, with arguments: [String] = [],
-        prepare: (Node) -> Void = { _ in },
+        prepare: (Node) -> Void = { _ in }, beforeStart: (Node) -> Void = { _ in },
         _ body: (ClusterHarness) throws -> Result
     ) throws -> Result {
         let cluster = try ClusterHarness(nodes: count, spares: spares, in: network)
@@ -110,7 +110,10 @@ final class ClusterHarness {
             node.extraArguments = arguments
             prepare(node)
         }
-        for node in cluster.nodes where node.isFounder { try cluster.start(node) }
+        for node in cluster.nodes where node.isFounder {
+            beforeStart(node)
+            try cluster.start(node)
+        }
         try cluster.waitUntilWhole()
         return try body(cluster)
     }
