@@ -118,6 +118,13 @@ extension SystemTests {
                         }).filter((order, i, all) => order !== all[i - 1]);
                         """)
                     #expect(orders as? [String] == ["abcdefgh", "abzdefgh"])
+                    let marks = try browser.run(
+                        """
+                        const box = document.querySelector('.chart').cloneNode(true);
+                        drawChart(box, {ms: 1000, series: [], points: [], least: 1});
+                        return box.firstElementChild.childElementCount;
+                        """)
+                    #expect(marks as? Int == 0, "a chart without width has no marks")
                 }
             }
         }

@@ -100,7 +100,11 @@ extension SystemTests {
                 if node.id == 2 { disk = try FreezableDisk(at: node.dataFolder, in: folder) }
             }) { cluster, prometheus, client in
                 defer { disk = nil }
-                let expected = try Self.alerts()
+                // Only `promtool` tests these. They need a full disk, a certificate, a rules file or another release.
+                let expected = try Self.alerts().subtracting([
+                    "MillraceDiskNearlyFull", "MillraceCertificateExpiresSoon", "MillraceRulesFileNotInForce",
+                    "MillraceMixedVersions",
+                ])
                 var fired: Set<String> = []
                 func wait(for alerts: Set<String>, _ provoke: () throws -> Void) throws {
                     let isFired = try eventually(within: 60) {
@@ -159,7 +163,12 @@ extension SystemTests {
                     $0.split(separator: " ").first.map(String.init)
                 }
                 let invented = try Self.testedSeries().subtracting(series)
-                #expect(invented == [], "a node has no such series")
+                // `TLSTests` and `NodeLifeTests` find the first two at nodes with such settings.
+                let elsewhere: Set<String> = [
+                    "millrace_certificate_expiry_timestamp_seconds", "millrace_rules_file_ok",
+                    #"millrace_build_info{version="0.3.0"}"#,
+                ]
+                #expect(invented == elsewhere, "a node has no such series")
             }
         }
     }

@@ -99,6 +99,8 @@ function drawChart(box, chart) {
   const x = at => Math.min(right, right - (right - left) * (now - at) / ms);
   const y = value => bottom - (bottom - top) * value / levels.at(-1);
   svg.replaceChildren();
+  // A hidden chart has no width.
+  if (right <= left) return;
   const add = (tag, attributes, text = '') => {
     const element = svg.appendChild(document.createElementNS(svg.namespaceURI, tag));
     for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
