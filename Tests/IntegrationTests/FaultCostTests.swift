@@ -28,9 +28,11 @@ extension SystemTests {
         func monthlyQuota(nodes: Int) throws {
             try ClusterHarness.run(nodes: nodes) { cluster in
                 let keys = numberedKeys("quota", 60)
+                // Swift 6.3 mixes up a closure inside `#expect` with the next one here.
+                let calls = keys.map { Throttle.monthly.command($0) }
                 for round in 0..<4 {
                     let node = cluster.nodes[round % nodes]
-                    #expect(try node.client().admitted(of: keys.map { Throttle.monthly.command($0) }) == keys.count)
+                    #expect(try node.client().admitted(of: calls) == keys.count)
                     cluster.kill(node)
                     try cluster.startAll()
                 }
