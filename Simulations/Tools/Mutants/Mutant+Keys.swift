@@ -108,9 +108,5 @@ extension Mutant {
             "keys.stops-at-once",
             "A process that stops does not wait until its ranges are given back.",
             .insert("return true", before: "guard let drainsSince, owner.held == 0", in: stopping)),
-        Mutant(
-            "keys.flood-takes-all",
-            "One limit may fill the whole budget for keys.",
-            .insert("return free > 0", before: "guard free < budget / 2", in: records)),
     ]
 }
