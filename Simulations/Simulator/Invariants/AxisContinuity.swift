@@ -1,11 +1,15 @@
+import ClusterState
 import LimiterCore
 import NodeRuntime
+import Raft
 
 /// No range's axis ever jumps ahead (design, section 4).
 ///
 /// When a tenure begins, its axis reads at most what the last tenure's axis reads at that moment. If no process knows
-/// that axis any more, the limit is what a clock can have counted since it was last seen. Tenures that could hand out
-/// nothing do not count.
+/// that axis any more, the limit is what a clock can have counted since it was last seen.
+///
+/// Only tenures with a cover in the log count, since the others can hand out nothing. The invariant reads that from the
+/// committed entries. A process's anchors do not tell: they are what is being checked.
 final class AxisContinuity: Invariant {
     /// A reading of a tenure's axis.
     private struct Reading {
@@ -14,12 +18,29 @@ final class AxisContinuity: Invariant {
         var time: Int64
     }
 
-    /// The newest tenure with an applied cover. A tenure without one has handed out nothing.
+    /// What the committed entries say about a range.
+    private struct Logged {
+        var epoch: UInt64 = 0
+        /// The parts of this epoch's release.
+        var parts: Set<UInt32> = []
+        var isReleased = false
+        /// The newest epoch with a cover.
+        var covered: UInt64 = 0
+    }
+
+    /// The first reading of a tenure, and how far that was ahead.
+    private struct Beginning {
+        var reading: Reading
+        var excess: Int64
+        var node: Int
+    }
+
+    /// The newest tenure that its owner was seen to serve with a cover.
     @exclusivity(unchecked) private var newest: [Reading?] = Array(repeating: nil, count: RangeID.count)
-    /// Tenures that have begun but have not yet been seen with a cover, and how far their axes were ahead. A tenure may
-    /// be covered for less than the interval between two checks. The first tenure of a range cannot be wrong.
-    @exclusivity(unchecked) private var begun: [[UInt64: (reading: Reading, excess: Int64)]] = Array(
-        repeating: [:], count: RangeID.count)
+    /// Later tenures, by epoch. A tenure may be covered for less than the interval between two checks.
+    @exclusivity(unchecked) private var begun: [[UInt64: Beginning]] = Array(repeating: [:], count: RangeID.count)
+    @exclusivity(unchecked) private var logged: [Logged] = Array(repeating: Logged(), count: RangeID.count)
+    @exclusivity(unchecked) private var lastEntry: LogIndex = 0
     @exclusivity(unchecked) private var served: PerNode<(incarnation: UInt64, mask: UInt64)> = PerNode()
     private let rho: Int64
 
@@ -30,52 +51,75 @@ final class AxisContinuity: Invariant {
 
     override func acted(_ node: Int, _ cluster: SimulatedCluster) {
         guard let process = cluster.nodes[node].process else { return }
+        while lastEntry < process.vitals.commitIndex {
+            lastEntry += 1
+            guard let entry = process.runtime.entry(at: lastEntry), entry.kind == .command,
+                let command = try? Command(decoding: entry.payload)
+            else { continue }
+            committed(command, at: cluster.time)
+        }
         let mask = process.vitals.served
         let known = served[node].map { $0.incarnation == process.incarnation ? $0.mask : 0 } ?? 0
         served[node] = (process.incarnation, mask)
-        guard mask & ~known != 0 else { return }
-        for range in RangeID.all where mask & ~known & 1 << UInt64(range.rawValue) != 0 {
-            began(range, at: node, process, cluster)
-        }
+        for range in RangeMask(mask & ~known) { began(range, at: node, process, cluster) }
     }
 
     override func looked(_ cluster: SimulatedCluster) {
         for node in cluster.living {
             let now = cluster.nodes[node].clock(at: cluster.time)
             cluster.nodes[node].process!.runtime.forEachCovered(now: now) { range, epoch, axis in
-                note(range, epoch, axis.ns, node, cluster)
+                guard epoch >= newest[range.index]?.epoch ?? 0 else { return }
+                newest[range.index] = Reading(epoch: epoch, axis: axis.ns, time: cluster.time)
+                if !begun[range.index].isEmpty { begun[range.index] = begun[range.index].filter { $0.key > epoch } }
             }
         }
+    }
+
+    private func committed(_ command: Command, at time: Int64) {
+        switch command {
+        case .assign(let assignments):
+            for assignment in assignments where assignment.replaces == logged[assignment.range.index].epoch {
+                logged[assignment.range.index] = Logged(
+                    epoch: lastEntry, covered: logged[assignment.range.index].covered)
+            }
+        case .release(let part) where part.epoch == logged[part.range.index].epoch:
+            logged[part.range.index].parts.insert(part.chunk)
+            logged[part.range.index].isReleased = logged[part.range.index].parts.count == Int(part.count)
+        case .covers(let covers, _):
+            for cover in covers { covered(cover.range, in: cover.epoch, at: time) }
+        default:
+            break
+        }
+    }
+
+    private func covered(_ range: RangeID, in epoch: UInt64, at time: Int64) {
+        let i = range.index
+        guard epoch != logged[i].covered, epoch == logged[i].epoch, !logged[i].isReleased else { return }
+        logged[i].covered = epoch
+        guard let tenure = begun[i][epoch], tenure.excess > 0 else { return }
+        violated("range \(range) began \(tenure.excess) ns too far at node \(tenure.node + 1)", at: time)
     }
 
     private func began(
         _ range: RangeID, at node: Int, _ process: SimulatedNode.Process, _ cluster: SimulatedCluster
     ) {
-        guard let seen = newest[range.index], let axis = axis(of: range, node, cluster) else { return }
-        let epoch = process.runtime.epoch(of: range)
-        let last = process.runtime.coveredEpoch(of: range).flatMap { begun[range.index][$0]?.reading } ?? seen
-        // A process that still serves under the last tenure's epoch knows its axis.
-        var ceiling: Int64?
-        for other in cluster.living where other != node {
-            let runtime = cluster.nodes[other].process!
-            if runtime.runtime.epoch(of: range) == last.epoch, let reading = self.axis(of: range, other, cluster) {
-                ceiling = reading
-            }
-        }
-        let elapsed = cluster.time - last.time
-        let limit = ceiling ?? last.axis + elapsed + Int64(Int128(elapsed) * Int128(rho) / 2_000_000_000) + 2
-        let reading = Reading(epoch: epoch, axis: axis, time: cluster.time)
-        begun[range.index][epoch] = (reading, axis - limit)
+        guard let axis = axis(of: range, node, cluster) else { return }
+        let reading = Reading(epoch: process.runtime.epoch(of: range), axis: axis, time: cluster.time)
+        // The first tenure of a range cannot be wrong.
+        let last = begun[range.index][logged[range.index].covered]?.reading ?? newest[range.index]
+        let excess = last.map { axis - limit(of: range, after: $0, beside: node, cluster) } ?? 0
+        begun[range.index][reading.epoch] = Beginning(reading: reading, excess: excess, node: node)
     }
 
-    private func note(_ range: RangeID, _ epoch: UInt64, _ axis: Int64, _ node: Int, _ cluster: SimulatedCluster) {
-        guard epoch >= newest[range.index]?.epoch ?? 0 else { return }
-        newest[range.index] = Reading(epoch: epoch, axis: axis, time: cluster.time)
-        guard !begun[range.index].isEmpty else { return }
-        if let tenure = begun[range.index][epoch], tenure.excess > 0 {
-            violated("range \(range) began \(tenure.excess) ns too far at node \(node + 1)", at: cluster.time)
+    /// The most that the axis of an earlier tenure can read now.
+    private func limit(of range: RangeID, after last: Reading, beside node: Int, _ cluster: SimulatedCluster) -> Int64 {
+        // A process that still serves under that tenure's epoch knows its axis.
+        for other in cluster.living
+        where other != node && cluster.nodes[other].process!.runtime.epoch(of: range) == last.epoch {
+            if let reading = axis(of: range, other, cluster) { return reading }
         }
-        begun[range.index] = begun[range.index].filter { $0.key > epoch }
+        let elapsed = cluster.time - last.time
+        return last.axis + elapsed + Int64(Int128(elapsed) * Int128(rho) / 2_000_000_000) + 2
     }
 
     private func axis(of range: RangeID, _ node: Int, _ cluster: SimulatedCluster) -> Int64? {

@@ -54,7 +54,8 @@ struct Anchors {
     /// Forgets all anchors, because the clock cannot be trusted. Only what the log says still counts.
     mutating func forgetAll() { (anchors, changes) = (Array(repeating: nil, count: RangeID.count), changes + 1) }
 
-    /// The last tenure whose cover this process saw applied.
+    /// The epoch of the range's anchor: the last one in which this process saw a cover applied, or an outage measured.
+    /// An outage is also measured in an epoch that was released without a cover.
     func epoch(of range: RangeID) -> UInt64? { anchors[range.index]?.epoch }
 
     /// A reading that the range's axis has certainly reached: the last stamp, plus what our clock has counted since,

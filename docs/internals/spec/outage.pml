@@ -1,8 +1,9 @@
 /*
  * Outages: restarted nodes tell the log how far a range's axis has come while they were down.
  *
- * Invariant: the stamp never passes the newest tenure's axis, as if its owner had kept running. So the next owner's
- * axis does not jump ahead. It is "Outages" of docs/internals/proof.md; docs/internals/design.md, section 4.
+ * Invariant: the stamp never passes the axis of the newest tenure that has a cover or may get one, as if its owner had
+ * kept running. So the next owner's axis does not jump ahead.
+ * It is "Outages" of docs/internals/proof.md; docs/internals/design.md, section 4.
  *
  * An axis is real time less its lag. Clocks do not drift here: see axis.pml. A reading may reach the log at any time,
  * any number of times, or never. The wall clock of node 0 may gain during a reboot; that is a minority.
@@ -30,6 +31,7 @@ byte now = START;
 byte lag;              /* of the newest tenure */
 byte anchorLag;        /* of the last tenure that was covered, which is all that other nodes know */
 bool isCovered;
+bool isReleased;
 
 #define axis (now - lag)
 
@@ -38,6 +40,7 @@ inline assign(reading) {
     lag = now - (reading);
     epoch++;
     isCovered = false;
+    isReleased = false;
 #ifndef NO_GUARD_NEW_ESTIMATES
     estimate[0] = 0;
     estimate[1] = 0;
@@ -53,9 +56,17 @@ inline cover() {
     printf("%d: epoch %d is covered, stamp %d\n", now, epoch, stamp)
 }
 
+/* A tenure that ends without a cover has handed out nothing, so the axis before it goes on. */
+inline release() {
+    stamp = max(stamp, axis);
+    lag = anchorLag;
+    isReleased = true;
+    printf("%d: epoch %d is released\n", now, epoch)
+}
+
 /* An epoch without a cover may have begun below the anchor. */
 #ifndef NO_GUARD_BEGUN
-#define maySave isCovered
+#define maySave (isCovered || isReleased)
 #else
 #define maySave true
 #endif
@@ -108,7 +119,8 @@ init {
     do
     :: d_step { epoch < TENURES -> assign(stamp) }
     :: d_step { epoch < TENURES -> assign(axis) }
-    :: d_step { cover() }
+    :: d_step { !isReleased -> cover() }
+    :: d_step { !isReleased -> release() }
     :: step(0)
     :: step(1)
     :: step(2)
