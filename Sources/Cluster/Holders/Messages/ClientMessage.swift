@@ -111,7 +111,7 @@ extension ClientMessage {
             }
             if !item.predecessors.isEmpty { throw InvalidValue("a client's bucket with predecessors") }
             if item.weight > Report.maximumClientWeight { throw InvalidValue("a client of weight \(item.weight)") }
-            if item.waiting.contains(where: { $0.purpose == .giveBack }) {
+            if item.waiting.contains(where: { $0.purpose == .giveBack || $0.purpose == .reset }) {
                 throw InvalidValue("a client that gives back without a reservation")
             }
             if item.waiting.contains(where: { $0.closed != 0 }) {

@@ -201,7 +201,12 @@ extension ReportItem {
         case .take: 0
         case .charge: charges
         case .giveBack: givesBack
+        case .reset: charges | givesBack
         }
+    }
+
+    private static func purpose(of bits: UInt32) -> Purpose {
+        bits & charges != 0 ? (bits & givesBack != 0 ? .reset : .charge) : bits & givesBack != 0 ? .giveBack : .take
     }
 
     fileprivate init(from reader: inout ByteReader) throws(DecodingFailure) {
@@ -256,12 +261,9 @@ extension ReportItem {
         groups.reserveCapacity(count)
         for _ in 0..<count {
             let (ticket, count) = (try reader.read(UInt64.self), try reader.read(UInt32.self))
-            if count & charges != 0, count & givesBack != 0 {
-                throw DecodingFailure("requests that charge and give back, at offset \(reader.consumed)")
-            }
             var group = WaitingGroup(
                 firstTicket: ticket, count: count & ~(gathers | critical | closed | charges | givesBack),
-                purpose: count & charges != 0 ? .charge : count & givesBack != 0 ? .giveBack : .take,
+                purpose: purpose(of: count),
                 time: try reader.read(), maximumWait: try reader.read(),
                 priority: count & critical != 0 ? .critical : .normal)
             group.gathers = count & gathers != 0

@@ -358,8 +358,8 @@ extension Report {
                 if !(0...max(Rule.maximumDelay, debt)).contains(group.maximumWait) {
                     throw InvalidValue("a wait of \(group.maximumWait) ns")
                 }
-                if group.purpose != .take, group.gathers || group.time == 0 {
-                    throw InvalidValue("a \(group.purpose) must not gather or have a time of 0")
+                if group.purpose != .take, group.gathers || (group.time == 0) != (group.purpose == .reset) {
+                    throw InvalidValue("a \(group.purpose) must not gather or have a time of \(group.time)")
                 }
                 if !(0...item.terms.tolerance).contains(group.closed) {
                     throw InvalidValue("\(group.closed) ns closed")

@@ -44,6 +44,9 @@ public struct Decision: Equatable, Sendable {
     /// Nanoseconds that an allowed request must still wait for its turn (`onLimit: delay`); 0 if it may go ahead at
     /// once.
     public var dueIn: Int64
+    /// The plan, the block and all limits of a key that has an account: see ``RequestedBucket/listsLimits``. The other
+    /// fields then describe the limit that is nearest.
+    public var account: AccountDetails?
 
     public init(
         outcome: Outcome, limit: Int64, remaining: Int64 = 0, retryAfter: Int64 = -1, resetAfter: Int64 = 0,

@@ -17,6 +17,8 @@ public struct PendingRequest: Sendable {
     /// The part of the bucket that it cannot use, in nanoseconds of virtual time, because it comes from a client that
     /// has had more than its share.
     public var closed: Int64 = 0
+    /// Whether the key may be blocked, although its rule has no accounts. Then its account decides first all the same.
+    package var mayBeBlocked: Bool = false
     /// The caller's own number for the request, returned with the decision.
     public var number: UInt64
 
@@ -36,6 +38,7 @@ public struct PendingRequest: Sendable {
     public var time: Int64? {
         switch purpose {
         case .take: bucket.time(of: cost)
+        case .reset: 0
         case .charge: bucket.terms.time(ofCharge: cost)
         // Nobody can give back more than a full bucket.
         case .giveBack: cost < 0 ? nil : bucket.terms.time(of: cost, for: .critical) ?? bucket.terms.tolerance

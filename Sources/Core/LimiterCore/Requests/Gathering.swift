@@ -36,6 +36,7 @@ public struct Gathering: Sendable {
 
     public private(set) var permits: [Permit]
     private let drift: DriftBound
+    private let since: ClockTime
     /// What was decided about each permit.
     public private(set) var decisions: [Decision?]
     private var held: [HeldTokens] = []
@@ -55,7 +56,7 @@ public struct Gathering: Sendable {
     ) {
         precondition(!permits.isEmpty, "nothing to gather")
         self.permits = permits
-        self.drift = drift
+        (self.drift, since) = (drift, now)
         decidesAll = failsWith != nil
         decisions = Array(repeating: nil, count: permits.count)
         // With a single permit that goes to its owner anyway, skip the table: the owner's answer is more recent.
@@ -108,13 +109,14 @@ public struct Gathering: Sendable {
         if decision.isAllowed, permit.cost > 0 {
             held.append(
                 HeldTokens(
-                    bucket: permit.bucket, key: permit.key, cost: permit.cost, span: span, decision: decision))
+                    bucket: permit.bucket, key: permit.key, cost: permit.cost, since: since, span: span,
+                    decision: decision))
         }
     }
 
     /// The spans that are held and can be put back, for the simulator's invariants.
     package var spans: [(id: BucketID, span: HeldSpan)] {
-        held.compactMap { tokens in tokens.span.map { (tokens.bucket.id, $0) } }
+        held.compactMap { tokens in tokens.rate.flatMap { rate in tokens.span.map { (rate.id, $0) } } }
     }
 
     /// Whether all have been decided.

@@ -6,6 +6,8 @@ struct HeldTokens: Sendable {
     /// The key's own bytes.
     var key: [UInt8]
     var cost: Int64
+    /// When the caller asked for them.
+    var since: ClockTime
     /// Their span; nil if they cannot be put back, because the epoch of the owner that gave them is not known here.
     var span: HeldSpan?
     /// When they were taken out of an allowance here; nil if they came from the owner, which has counted them.
@@ -20,22 +22,36 @@ struct HeldTokens: Sendable {
         used: Int64, returns: Bool = false, on store: some AllowanceStore, drift: DriftBound, now: ClockTime
     ) {
         precondition(used >= 0 && used <= cost, "\(used) of \(cost) tokens")
-        if used > 0, let takenAt { store.spent(used, of: bucket, at: takenAt) }
-        let scaled = drift.longest(now.ns)
-        store.withTable(for: bucket.id) { table in
-            if used > 0, takenAt != nil { table.noteUse(of: used, bucket.id) }
-            guard let span, let time = bucket.time(of: used) else { return }
-            var settled = SettledReservation(bucket: bucket, key: key, span: span, used: time)
-            // The owner keeps a receipt until it is settled, even if nothing is left.
-            guard used < cost || span.receipt != nil else { return table.settle(spent: settled, scaled: scaled) }
-            settled.isStored = table.putBack(settled.rest, of: bucket.id, scaled: scaled)
-            if returns || !settled.isStored { table.settle(settled) }
+        if used < cost, let view = decision?.account?.view {
+            store.withTable(for: view.account.id) { $0.accounts.putBack(cost - used, of: view) }
         }
+        if let rate { settle(used: used, of: rate, returns: returns, on: store, scaled: drift.longest(now.ns)) }
         if bucket.isWatched, used > 0, let decision {
             store.tell(
                 WatchedRequest(bucket, key: key, cost: used, purpose: purpose, decision: decision, arrived: now))
         }
     }
+
+    /// The token bucket that they are from; nil if they are only from quotas.
+    var rate: RequestedBucket? { bucket.isAccount ? decision?.account?.view?.rate(for: bucket) : bucket }
+
+    private func settle(
+        used: Int64, of rate: RequestedBucket, returns: Bool, on store: some AllowanceStore, scaled: Int64
+    ) {
+        if used > 0, let takenAt { store.spent(used, of: rate, at: takenAt) }
+        store.withTable(for: rate.id) { table in
+            if used > 0, takenAt != nil { table.noteUse(of: used, rate.id) }
+            guard let span, let time = rate.time(of: used), !table.wasReset(rate.id, since: since) else { return }
+            var settled = SettledReservation(bucket: rate, key: key, span: span, used: time)
+            // The owner keeps a receipt until it is settled, even if nothing is left.
+            guard used < cost || span.receipt != nil else { return table.settle(spent: settled, scaled: scaled) }
+            settled.isStored = table.putBack(settled.rest, of: rate.id, scaled: scaled)
+            if returns || !settled.isStored { table.settle(settled) }
+        }
+    }
+
+    /// Whether unused tokens can go back.
+    var canGoBack: Bool { span != nil || decision?.account?.view?.hasQuotas == true }
 }
 
 extension AllowanceStore {
@@ -45,6 +61,9 @@ extension AllowanceStore {
         _ bucket: RequestedBucket, key: [UInt8], cost: Int64, drift: DriftBound, now: ClockTime
     ) -> (held: HeldTokens, decision: Decision)? {
         guard cost > 0, let time = bucket.time(of: cost) else { return nil }
+        if bucket.isAccount {
+            return hold(account: bucket, key: key, cost: cost, drift: drift, now: now).map { ($0, $0.decision!) }
+        }
         let scaled = drift.longest(now.ns)
         return withTable(for: bucket.id) { table in
             guard
@@ -56,7 +75,8 @@ extension AllowanceStore {
             table.decisions.noteAllowed(bucket.ruleIndex, bucket.ruleHash)
             let decision = bucket.decision(allowed: true, cost: cost, tat: tat, at: standing.axis)
             return (
-                HeldTokens(bucket: bucket, key: key, cost: cost, span: span, takenAt: now, decision: decision),
+                HeldTokens(
+                    bucket: bucket, key: key, cost: cost, since: now, span: span, takenAt: now, decision: decision),
                 decision
             )
         }
@@ -66,14 +86,18 @@ extension AllowanceStore {
     public func refusal(
         of cost: Int64, by bucket: RequestedBucket, drift: DriftBound, now: ClockTime
     ) -> Decision? {
-        guard !bucket.isShadow, let time = bucket.time(of: cost) else { return nil }
-        return withTable(for: bucket.id) { table in
-            guard
-                let (tat, axis) = table.refusal(
-                    bucket.id, time: time, tolerance: bucket.room, scaled: drift.longest(now.ns))
-            else { return nil }
-            table.decisions.noteLimited(bucket.ruleIndex, bucket.ruleHash, isShadowed: false)
-            return bucket.decision(allowed: false, cost: cost, tat: tat, at: axis)
-        }
+        guard !bucket.isShadow else { return nil }
+        if bucket.isAccount { return refusal(of: cost, account: bucket, drift: drift, now: now) }
+        guard let refusal = knownRefusal(of: cost, by: bucket, drift: drift, now: now) else { return nil }
+        withTable(for: bucket.id) { $0.decisions.noteLimited(bucket.ruleIndex, bucket.ruleHash, isShadowed: false) }
+        return refusal
+    }
+
+    /// The same for a token bucket, without counting the decision.
+    func knownRefusal(of cost: Int64, by bucket: RequestedBucket, drift: DriftBound, now: ClockTime) -> Decision? {
+        guard let time = bucket.time(of: cost) else { return nil }
+        let scaled: Int64 = drift.longest(now.ns)
+        return withTable(for: bucket.id) { $0.refusal(bucket.id, time: time, tolerance: bucket.room, scaled: scaled) }
+            .map { bucket.decision(allowed: false, cost: cost, tat: $0.0, at: $0.1) }
     }
 }

@@ -7,4 +7,6 @@ public enum Purpose: UInt8, Hashable, Sendable, CaseIterable, BitwiseCopyable {
     case charge = 1
     /// Gives back tokens that were taken and not used.
     case giveBack = 2
+    /// Forgets what the key has used. Its cost is 0, and its decision describes the key before.
+    case reset = 3
 }

@@ -13,13 +13,20 @@ public struct RequestedBucket: Sendable {
     public var isShadow = false
     /// Whether its decisions are reported to watchers: see ``WatchedRequest``.
     public var isWatched = false
+    /// Whether an account's admission must have its ``Decision/account``, which costs an allocation. All other decisions
+    /// of accounts have it anyway.
+    public var listsLimits: Bool = false
+    @usableFromInline var kind: Kind = .tokenBucket
+    var windowOptions: CallerWindow.Options = []
     /// The rule's index in its ``RuleDirectory``; -1 if the caller supplied the limit.
     public var ruleIndex: Int32 = -1
     /// The keyed hash of the rule's name, which finds the rule when its place has changed; 0 if the caller supplied the
     /// limit.
-    var ruleHash: UInt64 = 0
+    package internal(set) var ruleHash: UInt64 = 0
     /// The rule's version. Rules that were applied together have the same one.
     public var ruleVersion: UInt64 = 0
+    /// See ``Kind``.
+    var accountValue: Int64 = 0
 
     /// `burst` is the number of tokens in the whole bucket; nil if only the terms are known.
     public init(id: BucketID, range: RangeID, terms: BucketTerms, burst: Int64? = nil) {

@@ -41,7 +41,7 @@ public struct Reservation: Sendable {
         }
         held.settle(used: min(actual, cost), returns: true, on: store, drift: drift, now: now)
         if actual > cost { return .exceeded }
-        return .returned(held.span == nil ? 0 : cost - actual)
+        return .returned(held.canGoBack ? cost - actual : 0)
     }
 
     /// Ends a reservation that was not settled in time. All of its tokens count as used.

@@ -68,11 +68,6 @@ public struct Concurrency: Hashable, Sendable {
 }
 
 extension Limit {
-    /// The effectively unlimited rate of a rule that limits only slots.
+    /// The effectively unlimited rate of a rule that has only slots or quotas.
     public static let unlimited = try! Limit(tokens: 1_000_000_000, per: 1_000_000_000, burst: 1_000_000_000)
-}
-
-extension Rule {
-    /// Whether it limits the rate, and not only the requests in progress.
-    public var limitsRate: Bool { concurrency == nil || limit != .unlimited }
 }

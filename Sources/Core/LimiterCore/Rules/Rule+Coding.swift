@@ -36,13 +36,15 @@ extension ByteWriter {
         write(rule.maximumWait)
         write(rule.onIsolation.rawValue)
         write(rule.exact)
-        write(UInt8(rule.tries != nil ? 2 : rule.shadow ? 1 : 0) | (rule.keySource == .address ? 0 : 0x80))
+        let parts: UInt8 = (rule.keySource == .address ? 0 : 0x80) | (rule.hasAccounts ? 0x40 : 0)
+        write(UInt8(rule.tries != nil ? 2 : rule.shadow ? 1 : 0) | parts)
         // An earlier version refuses a reserve above 99 %, so it does not misread what follows.
         write(UInt8(rule.reserveForCritical) | (rule.concurrency == nil ? 0 : 0x80))
         write(rule.overrides)
         if let concurrency = rule.concurrency { write(concurrency) }
         if let tries = rule.tries { write(tries) }
         if case .header(let name) = rule.keySource { write(name) }
+        if rule.hasAccounts { write(accountsOf: rule) }
     }
 
     /// Writes a rule with its newest earlier versions, as embedded clients get it.
@@ -108,19 +110,23 @@ extension ByteReader {
             throw DecodingFailure("rule '\(name)' has an unknown onIsolation")
         }
         let (exact, flags, reserve) = (try readBool(), try read(UInt8.self), try read(UInt8.self))
-        let kind = flags & 0x7F
+        let kind = flags & 0x3F
         guard kind <= 2 else { throw DecodingFailure("rule '\(name)' is of an unknown kind \(kind)") }
         let overrides = try readOverrides()
         let concurrency = reserve & 0x80 != 0 ? try readConcurrency() : nil
         let tries = kind == 2 ? try readString(limit: Rule.maximumNameLength) : nil
         let source: KeySource =
             flags & 0x80 != 0 ? .header(try readString(limit: KeySource.maximumHeaderLength)) : .address
+        let accounts: AccountParts = flags & 0x40 != 0 ? try readAccountParts() : ([], [], nil, nil)
         do {
             return try Rule(
                 name: name, limit: limit, onLimit: wait == 0 ? .reject : .delay(wait), onIsolation: isolation,
                 exact: exact, shadow: kind != 0
             ).reserving(percentForCritical: Int(reserve & 0x7F)).overriding(overrides).limiting(to: concurrency)
                 .trying(beside: tries).keyed(by: source)
+                .with(
+                    quotas: accounts.quotas, plans: accounts.plans, blockFor: accounts.blockFor,
+                    planHeader: accounts.planHeader)
         } catch {
             throw DecodingFailure("\(error)")
         }

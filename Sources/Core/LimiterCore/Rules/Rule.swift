@@ -52,6 +52,14 @@ public struct Rule: Hashable, Sendable {
     public private(set) var keySource: KeySource = .address
     /// Limits for individual keys, sorted by key.
     public private(set) var overrides: [Override] = []
+    /// Limits for each window. A request passes only if the rate and all quotas have its tokens.
+    public internal(set) var quotas: [Quota] = []
+    /// Sorted by name.
+    public internal(set) var plans: [Plan] = []
+    /// How long a refusal blocks the key, in nanoseconds; nil if it does not.
+    public internal(set) var blockFor: Int64?
+    /// The header field that names the plan when a reverse proxy asks.
+    public internal(set) var planHeader: String?
 
     public struct Override: Hashable, Sendable {
         public var key: String
@@ -150,12 +158,13 @@ public struct Rule: Hashable, Sendable {
     }
 
     /// Returns a changed copy. Throws if its parts contradict each other.
-    private func changed(_ change: (inout Rule) -> Void) throws(RuleError) -> Rule {
+    func changed(_ change: (inout Rule) -> Void) throws(RuleError) -> Rule {
         var rule = self
         change(&rule)
         guard rule.tries == nil || rule.concurrency == nil else {
             throw RuleError("rule '\(name)': a trial rule can limit only the rate: omit 'concurrency'")
         }
+        if let fault = rule.faultOfAccounts { throw RuleError("rule '\(name)': \(fault)") }
         if rule.reserveForCritical > 0 { try rule.validateReserve() }
         return rule
     }
@@ -167,7 +176,8 @@ public struct Rule: Hashable, Sendable {
                 "rule '\(name)': waiting requests would use what is kept for critical ones: use onLimit: reject, or keep "
                     + "nothing")
         }
-        for limit in [limit] + overrides.map(\.limit) where limit.part(percent: reserveForCritical) == nil {
+        let limits: [Limit] = [limit] + overrides.map(\.limit) + plans.compactMap(\.limit)
+        for limit in limits where limit.part(percent: reserveForCritical) == nil {
             throw RuleError(
                 "rule '\(name)': a burst of \(limit.burst) is too small to keep a part for critical requests: raise it to "
                     + "at least \(2 * limit.unit)")

@@ -20,22 +20,42 @@ extension RuleDirectory {
             let (range, id) = bucket(terms: reported.terms, key: key)
             return (range, id) == (reported.range, reported.id) ? reported : nil
         }
-        if let known = bucket(rule: rule.span.bytes, key: key.span.bytes), known.id == reported.id {
-            let isSame = known.range == reported.range && known.terms.hasSameArithmetic(as: reported.terms)
-            return isSame ? known : nil
+        let place: Int? = rules.place(ofRule: String(decoding: rule, as: UTF8.self))
+        if let place, let known = known(reported, ofRule: place, key: key) { return known }
+        let seed: UInt64 = hash.seed(ofRule: rule.span.bytes)
+        func isReported(_ variant: UInt64) -> Bool {
+            hash.bucket(rule: seed, key: key.span.bytes, identity: (version, variant), tau: reported.terms.tolerance)
+                == (reported.range, reported.id)
         }
-        let place = rules.place(ofRule: String(decoding: rule, as: UTF8.self))
+        // A client that knows no accounts asks for the bucket that the rule would have without them.
+        if let place, compiled[place].account >= 0, isReported(0) {
+            return bucket(at: locate(ruleIndex: place, key: key.span.bytes))
+        }
         guard place.map({ rules[$0].version }) != version else { return nil }
         // No caller uses an earlier version any more, so its limit matters to nobody else.
-        let (range, id) = KeyedHash.bucket(
-            hash.prefix(ofRule: hash.seed(ofRule: rule.span.bytes)), key: key.span.bytes, identity: (version, 0)
-        ) { _ in reported.terms.tolerance }
         var earlier = reported
-        earlier.ruleHash = hash.seed(ofRule: rule.span.bytes)
+        if !isReported(0) {
+            let plans: [PlanID] = place.map { policies[$0].tiers.map(\.id) } ?? [.none]
+            guard let plan = plans.first(where: { isReported(RuleDirectory.variant(of: $0)) }) else { return nil }
+            earlier.kind = .rateOfPlan
+            earlier.plan = plan
+        }
         // With these, the node finds the version in force, and decides by that.
-        earlier.ruleIndex = Int32(place ?? -1)
-        earlier.ruleVersion = version
-        return (range, id) == (reported.range, reported.id) ? earlier : nil
+        (earlier.ruleHash, earlier.ruleIndex, earlier.ruleVersion) = (seed, Int32(place ?? -1), version)
+        return earlier
+    }
+
+    /// The token bucket of a rule's version in force that is the reported one.
+    private func known(_ reported: RequestedBucket, ofRule index: Int, key: [UInt8]) -> RequestedBucket? {
+        for tier in policies[index].tiers.indices {
+            // Comparing terms is cheaper than hashing the key for each plan.
+            let terms: BucketTerms = templates[template(ofRule: index, tier: tier)].terms
+            guard compiled[index].hasOverrides || terms.hasSameArithmetic(as: reported.terms) else { continue }
+            let known: RequestedBucket = rate(ofRule: index, tier: tier, key: key)
+            guard (known.range, known.id) == (reported.range, reported.id) else { continue }
+            return known.terms.hasSameArithmetic(as: reported.terms) ? known : nil
+        }
+        return nil
     }
 
     /// The bucket of a key under terms that the caller supplies.

@@ -2,7 +2,7 @@
 /// when rules change.
 public final class RuleDirectory: Sendable {
     /// A rule as the fast path needs it. It has only plain values, so that reading it needs no reference counting.
-    private struct Compiled: Sendable {
+    struct Compiled: Sendable {
         var nameHash: UInt64
         /// The keyed hash of the name, as in ``RequestedBucket/ruleHash``.
         var seed: UInt64
@@ -15,10 +15,12 @@ public final class RuleDirectory: Sendable {
         var hasOverrides: Bool
         /// The index of this rule's trial rule; -1 if there is none.
         var trial: Int32 = -1
+        /// The index of its account in ``templates``, which its plans' rates follow; -1 if it has no accounts.
+        var account: Int32 = -1
     }
 
     /// A key's own limit, by the keyed hash of the key. `template` is an index into ``templates``.
-    private typealias Overrides = [UInt64: (key: [UInt8], template: Int)]
+    typealias Overrides = [UInt64: (key: [UInt8], template: Int)]
 
     /// What is different for each key. It fits into registers, which a whole ``RequestedBucket`` does not.
     @usableFromInline typealias Location = (template: Int, range: RangeID, id: BucketID)
@@ -32,11 +34,13 @@ public final class RuleDirectory: Sendable {
     public let ruleIndex: (any RuleIndex)?
     /// Whether any bucket may have predecessors.
     let remembersVersions: Bool
-    private let compiled: [Compiled]
-    /// A bucket for each rule, and then for each override. Only its range and its identity are missing.
+    let compiled: [Compiled]
+    /// The quotas and plans of each rule.
+    package let policies: [AccountPolicy]
+    /// A bucket for each rule, and then for overrides, accounts and plans. Only its range and identity are missing.
     @usableFromInline let templates: [RequestedBucket]
     /// The overrides of each rule. The key itself is compared on a hit.
-    private let overrides: [Overrides]
+    let overrides: [Overrides]
     /// All names, one after the other.
     private let names: [UInt8]
     /// Open addressing by the name's hash: index + 1, or 0.
@@ -61,6 +65,7 @@ public final class RuleDirectory: Sendable {
         self.drift = drift
         self.rules = rules.sorted { $0.rule.name < $1.rule.name }
         remembersVersions = rules.contains { $0.previous.contains { $0.refilled > .never } }
+        policies = self.rules.map { AccountPolicy($0.rule) }
         var compiled: [Compiled] = []
         var overrides: [Overrides] = []
         var names: [UInt8] = []
@@ -81,6 +86,14 @@ public final class RuleDirectory: Sendable {
                     nameHash: RuleDirectory.nameHash(name.span.bytes), seed: seed,
                     nameStart: Int32(names.count), nameCount: Int32(name.count),
                     prefix: hash.prefix(ofRule: seed), version: versioned.version, hasOverrides: !byKey.isEmpty))
+            if versioned.rule.hasAccounts {
+                compiled[i].account = Int32(templates.count)
+                templates.append(RuleDirectory.account(of: versioned.rule, policies[i], like: templates[i]))
+                for tier in policies[i].tiers {
+                    templates.append(
+                        RuleDirectory.template(of: versioned, at: i, limit: tier.limit ?? .unlimited, hash))
+                }
+            }
             overrides.append(byKey)
             names += name
         }
@@ -113,7 +126,7 @@ public final class RuleDirectory: Sendable {
         (hash, drift, rules, ruleIndex) = (other.hash, other.drift, other.rules, other.ruleIndex)
         (remembersVersions, overrides, names) = (other.remembersVersions, other.overrides, other.names)
         (cells, mask, places, adHocPrefix) = (other.cells, other.mask, other.places, other.adHocPrefix)
-        compiled = other.compiled
+        (compiled, policies) = (other.compiled, other.policies)
         templates = RuleDirectory.watch(other.templates, other.compiled, isRecorded: isRecorded)
         self.isRecorded = isRecorded
     }
@@ -234,12 +247,18 @@ public final class RuleDirectory: Sendable {
     }
 
     @inline(__always)
-    private func locate(ruleIndex index: Int, key: RawSpan) -> Location {
-        var template = index
+    func locate(ruleIndex index: Int, key: RawSpan) -> Location {
+        guard compiled[index].account < 0 else { return locate(accountOfRule: index, key: key) }
+        return locate(ruleIndex: index, key: key, template: index, variant: 0)
+    }
+
+    /// A key's token bucket: that of `template`, unless the key has an override. `variant` is part of its identity.
+    @inline(__always)
+    func locate(ruleIndex index: Int, key: RawSpan, template: Int, variant: UInt64) -> Location {
+        var template = template
         let hasOverrides = compiled[index].hasOverrides
         let (range, id) = KeyedHash.bucket(
-            compiled[index].prefix, key: key,
-            identity: (compiled[index].version, 0)
+            compiled[index].prefix, key: key, identity: (compiled[index].version, variant)
         ) { keyHash in
             if hasOverrides, let override = overrides[index][keyHash], key.hasSameBytes(as: override.key) {
                 template = override.template
@@ -253,7 +272,7 @@ public final class RuleDirectory: Sendable {
     /// Nil if the directory does not have that version.
     package func current(_ bucket: RequestedBucket, key: [UInt8]) -> RequestedBucket? {
         guard let index = index(of: bucket) else { return nil }
-        let current = self.bucket(at: locate(ruleIndex: index, key: key.span.bytes))
+        let current = self.bucket(like: bucket, ofRule: index, key: key)
         return current.id == bucket.id ? current : nil
     }
 
@@ -261,7 +280,7 @@ public final class RuleDirectory: Sendable {
     /// or if the rule is gone.
     package func successor(of bucket: borrowing RequestedBucket, key: [UInt8]) -> RequestedBucket? {
         guard let index = place(of: bucket), compiled[index].version != bucket.ruleVersion else { return nil }
-        return self.bucket(at: locate(ruleIndex: index, key: key.span.bytes)).with(bucket.priority)
+        return self.bucket(like: copy bucket, ofRule: index, key: key).with(bucket.priority)
     }
 
     /// The terms of a rule's keys that have no override.
@@ -275,6 +294,7 @@ public final class RuleDirectory: Sendable {
         // Callers may override the rule's wait, and would do the same under the trial rule.
         if request.maximumWait != templates[index].maximumWait { bucket.maximumWait = request.maximumWait }
         if !bucket.mayWait { bucket.maximumWait = 0 }
+        if bucket.isAccount { bucket.plan = request.decision.account?.view?.answer.plan ?? request.bucket.plan }
         bucket.isWatched = false
         return bucket
     }

@@ -28,6 +28,12 @@ extension AllowanceStore {
 
     @inline(__always)
     func decideFromTable(_ bucket: RequestedBucket, cost: Int64, drift: DriftBound, now: ClockTime) -> Decision? {
+        if bucket.isAccount { return decide(account: bucket, cost: cost, drift: drift, now: now) }
+        return decideFromBucket(bucket, cost: cost, drift: drift, now: now)
+    }
+
+    @inline(__always)
+    func decideFromBucket(_ bucket: RequestedBucket, cost: Int64, drift: DriftBound, now: ClockTime) -> Decision? {
         guard let time = bucket.time(of: cost) else { return nil }
         let scaled = drift.longest(now.ns)
         let finding = withTable(for: bucket.id) { table in

@@ -85,6 +85,10 @@ public struct AllowanceTable: ~Copyable, Sendable {
     private var freeExtra: UInt16
     /// What this shard has decided, by rule.
     public var decisions = DecisionCounts()
+    /// The allowances of quotas.
+    package var accounts = AccountAllowances()
+    /// When buckets were last reset: see ``forget(_:isReset:now:)``.
+    var resets: [BucketID: ClockTime] = [:]
     /// How many times everything was discarded.
     var generation: UInt32 = 0
     /// Buckets with something to report, each listed once. The ring is as large as the table, so that all get their
@@ -401,6 +405,8 @@ public struct AllowanceTable: ~Copyable, Sendable {
         generation &+= 1
         table.removeAll()
         settled = []
+        // Their tokens can still go back, since that needs no clock.
+        accounts.expireAll()
         firstDirty = 0
         dirtyCount = 0
         for i in extras.indices { extras[i].next = i + 1 < extras.count ? UInt16(i + 2) : 0 }

@@ -1,0 +1,64 @@
+/// What the log has decided about a group of equal requests to an account (design, section 10).
+///
+/// Times are nanoseconds since 1970 by the cluster's clock.
+package struct AccountAnswer: Hashable, Sendable {
+    /// Why the requests beyond ``admitted`` did not pass.
+    package enum Refusal: UInt8, Sendable {
+        /// A quota has too few tokens left, or all requests have passed.
+        case quota
+        case blocked
+        /// The key is new, and its limit has used up its part of the memory for keys.
+        case noRoom
+        /// The next window cannot open yet, because allowances of the last one may still be in use. Ask again.
+        case notYet
+        case noRule
+        /// The log did not answer. The requests may have been counted.
+        case timeout
+        case overloaded
+        case notUpgraded
+    }
+
+    /// One quota before the requests. Its ``end`` is that after them, since they may have opened the window.
+    package struct Window: Hashable, Sendable, BitwiseCopyable {
+        package var limit: Int64
+        package var used: Int64
+        package var previousUsed: Int64
+        /// 0 if no window is open.
+        package var end: Int64
+        package var length: Int64
+        package var unit: CalendarUnit?
+
+        package init(limit: Int64, used: Int64, previousUsed: Int64, end: Int64, length: Int64, unit: CalendarUnit?) {
+            (self.limit, self.used, self.previousUsed) = (limit, used, previousUsed)
+            (self.end, self.length, self.unit) = (end, length, unit)
+        }
+    }
+
+    package var refusal: Refusal
+    package var plan: PlanID = .none
+    package var isPlanStored: Bool = false
+    /// When the requests were decided. Tokens that come back name this time, and so their window.
+    package var time: Int64 = 0
+    /// How many of the requests have passed. They are the first ones.
+    package var admitted: UInt32 = 0
+    /// The tokens that were counted for all requests together; negative if tokens were given back.
+    package var counted: Int64 = 0
+    /// The tokens of an allowance.
+    package var lent: Int64 = 0
+    /// How long the allowance and this answer hold, in nanoseconds from when the holder asked.
+    package var life: Int64 = 0
+    /// 0 if the key is not blocked.
+    package var blockedUntil: Int64 = 0
+    /// Whether holders may still return tokens, so that a refused request may pass before the window ends.
+    package var mayFall: Bool = false
+    /// Whether a holder may refuse what does not fit. If not, the log must hear of each refusal.
+    package var allowsRefusals: Bool = true
+    package var windows: [Window] = []
+
+    /// The longest ``life``. It is under a second, so that a change of a key reaches all holders within one.
+    package static let maximumLife: Int64 = 800_000_000
+    /// By when an allowance is back in the log after its life has ended, without faults.
+    package static let returningTime: Int64 = 400_000_000
+
+    package init(_ refusal: Refusal = .quota) { self.refusal = refusal }
+}

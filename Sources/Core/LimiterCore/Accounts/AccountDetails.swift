@@ -1,0 +1,37 @@
+/// What a decision says of a key that has quotas, a plan or a block.
+public final class AccountDetails: Equatable, Sendable {
+    /// The plan that has decided; nil for the rule's own limits.
+    public let plan: String?
+    /// Whether that plan is stored for the key.
+    public let isPlanStored: Bool
+    /// All limits after the decision: the rate, then the quotas in the rule's order. An unlimited plan has none.
+    public let limits: [LimitStanding]
+    /// When the key's block ends by the cluster's clock, in nanoseconds since 1970; nil if it is not blocked.
+    public let blockedUntil: Int64?
+    /// The tokens that the request has taken or given back. That is less than its cost only if it saturates, or if it
+    /// gives back more than was used.
+    public let tokens: Int64
+    /// Where the tokens came from, so that they can go back.
+    let view: AccountView?
+
+    /// Details for a stand-in in tests, or from a message.
+    public convenience init(
+        plan: String? = nil, isPlanStored: Bool = false, limits: [LimitStanding], blockedUntil: Int64? = nil,
+        tokens: Int64 = 0
+    ) {
+        self.init(plan: (plan, isPlanStored), limits: limits, blockedUntil: blockedUntil, tokens: tokens, view: nil)
+    }
+
+    init(
+        plan: (name: String?, isStored: Bool), limits: [LimitStanding], blockedUntil: Int64?, tokens: Int64,
+        view: AccountView?
+    ) {
+        (self.plan, isPlanStored) = plan
+        (self.limits, self.blockedUntil, self.tokens, self.view) = (limits, blockedUntil, tokens, view)
+    }
+
+    public static func == (a: AccountDetails, b: AccountDetails) -> Bool {
+        (a.plan, a.isPlanStored, a.limits, a.blockedUntil, a.tokens)
+            == (b.plan, b.isPlanStored, b.limits, b.blockedUntil, b.tokens)
+    }
+}

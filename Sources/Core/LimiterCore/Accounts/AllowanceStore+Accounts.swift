@@ -1,0 +1,97 @@
+// Requests to accounts that a holder decides by itself. A request takes its quotas' tokens first, and then asks the
+// rate's bucket. If that does not admit it, the tokens go back.
+
+extension AllowanceStore {
+    /// Decides a request from the account's allowance and the rate's; nil if the holder has to ask.
+    @inline(never)
+    func decide(account: RequestedBucket, cost: Int64, drift: DriftBound, now: ClockTime) -> Decision? {
+        guard cost > 0, account.time(of: cost) != nil else { return nil }
+        let finding: AccountAllowances.Finding = take(cost, of: account, now: now)
+        guard case .taken(let view, let spent) = finding else {
+            return refusal(finding, of: cost, by: account, drift: drift, now: now)
+        }
+        guard let rate = view.rate(for: account) else {
+            return view.decision(after: spent, tokens: cost, rate: nil, listsLimits: account.listsLimits, now: now)
+        }
+        if let decided = decideFromAllowance(rate, cost: cost, drift: drift, now: now) {
+            return view.decision(after: spent, tokens: cost, rate: decided, listsLimits: account.listsLimits, now: now)
+        }
+        withTable(for: account.id) { $0.accounts.putBack(cost, of: view) }
+        return refusal(.short(view, spent: spent - cost), of: cost, by: account, drift: drift, now: now)
+    }
+
+    /// Takes tokens out of the account's allowance and the rate's, to be spent or put back.
+    func hold(account: RequestedBucket, key: [UInt8], cost: Int64, drift: DriftBound, now: ClockTime) -> HeldTokens? {
+        guard case .taken(let view, let spent) = take(cost, of: account, now: now) else { return nil }
+        var held: HeldTokens = HeldTokens(bucket: account, key: key, cost: cost, since: now, takenAt: now)
+        if let rate = view.rate(for: account) {
+            guard let ofRate = hold(rate, key: key, cost: cost, drift: drift, now: now)?.held else {
+                withTable(for: account.id) { $0.accounts.putBack(cost, of: view) }
+                return nil
+            }
+            (held.span, held.decision) = (ofRate.span, ofRate.decision)
+        }
+        held.decision = view.decision(after: spent, tokens: cost, rate: held.decision, now: now)
+        return held
+    }
+
+    /// The decision about a request that the account or its rate would certainly refuse; nil if it may pass.
+    func refusal(of cost: Int64, account: RequestedBucket, drift: DriftBound, now: ClockTime) -> Decision? {
+        guard cost > 0 else { return nil }
+        let finding = withTable(for: account.id) { $0.accounts.take(cost, of: account, takes: false, now: now) }
+        return refusal(finding, of: cost, by: account, drift: drift, now: now)
+    }
+
+    private func take(_ cost: Int64, of account: RequestedBucket, now: ClockTime) -> AccountAllowances.Finding {
+        withTable(for: account.id) { table in
+            let finding: AccountAllowances.Finding = table.accounts.take(cost, of: account, now: now)
+            // If there is a rate, its bucket counts the admission.
+            if case .taken(let view, _) = finding, view.rate == nil {
+                table.decisions.noteAllowed(account.ruleIndex, account.ruleHash)
+            }
+            return finding
+        }
+    }
+
+    private func refusal(
+        _ finding: AccountAllowances.Finding, of cost: Int64, by account: RequestedBucket, drift: DriftBound,
+        now: ClockTime
+    ) -> Decision? {
+        var decision: Decision
+        switch finding {
+        case .refused(let view, let spent):
+            decision = view.refusal(of: cost, after: spent, counted: 0, rate: nil, now: now)
+        case .short(let view, let spent):
+            guard view.answer.allowsRefusals, let rate = view.rate(for: account), rate.maximumWait == 0,
+                let decided = knownRefusal(of: cost, by: rate, drift: drift, now: now)
+            else { return nil }
+            decision = view.decision(after: spent, tokens: 0, rate: decided, now: now)
+        case .taken, .unknown: return nil
+        }
+        withTable(for: account.id) { table in
+            table.decisions.noteLimited(account.ruleIndex, account.ruleHash, isShadowed: account.isShadow)
+            if case .short = finding { table.accounts.byAccount[account.id]?.refused += 1 }
+        }
+        if account.isShadow { (decision.outcome, decision.isShadowed) = (.allowed, true) }
+        return decision
+    }
+
+    /// Admits a request from a token bucket's allowance, and refuses none.
+    private func decideFromAllowance(_ rate: RequestedBucket, cost: Int64, drift: DriftBound, now: ClockTime)
+        -> Decision?
+    {
+        var rate: RequestedBucket = rate
+        // The table neither counts nor reports the refusal of a request that may wait.
+        rate.maximumWait = 1
+        return decideFromBucket(rate, cost: cost, drift: drift, now: now)
+    }
+}
+
+extension AccountView {
+    /// The rate's bucket as this request sees it.
+    package func rate(for request: borrowing RequestedBucket) -> RequestedBucket? {
+        guard var bucket = rate?.with(request.priority) else { return nil }
+        bucket.maximumWait = bucket.mayWait ? request.maximumWait : 0
+        return bucket
+    }
+}

@@ -1,0 +1,56 @@
+/// A quota that a caller brings with its request, as `INCREX` does. A key has one such window, whatever the numbers.
+public struct CallerWindow: Hashable, Sendable, BitwiseCopyable {
+    /// When the window ends, if this request opens it.
+    public enum End: Hashable, Sendable, BitwiseCopyable {
+        /// After so many nanoseconds.
+        case after(Int64)
+        /// At the next multiple of so many nanoseconds since 1970.
+        case aligned(Int64)
+        /// With this unit of the calendar, in UTC.
+        case calendar(CalendarUnit)
+        /// At this time, in nanoseconds since 1970.
+        case at(Int64)
+    }
+
+    /// How other limiters count, where that differs from a rule's quota.
+    public struct Options: OptionSet, Hashable, Sendable, BitwiseCopyable {
+        public let rawValue: UInt8
+
+        public init(rawValue: UInt8) { self.rawValue = rawValue }
+
+        /// The tokens of refused requests count too, until the window is used up.
+        public static let countsRefused: Options = Options(rawValue: 1)
+        /// A request that does not fit takes what is left, and is admitted.
+        public static let saturates: Options = Options(rawValue: 2)
+        /// Each admitted request sets the end anew. Such requests get no allowances.
+        public static let extends: Options = Options(rawValue: 4)
+        /// A request with a cost of 0 opens the window too.
+        public static let opensOnLook: Options = Options(rawValue: 8)
+        /// An open window ends as if it had been opened with this request's numbers.
+        public static let followsEnd: Options = Options(rawValue: 16)
+    }
+
+    public let tokens: Int64
+    public let end: End
+    public let options: Options
+
+    /// Throws if a number is out of range. A window may have 0 tokens.
+    public init(tokens: Int64, end: End, options: Options = []) throws(LimitError) {
+        guard (0...Quota.maximumTokens).contains(tokens) else {
+            throw LimitError("a window can have 0 to \(Quota.maximumTokens) tokens, not \(tokens)")
+        }
+        switch end {
+        case .after(let length) where !Period.lengths.contains(length),
+            .aligned(let length) where !Period.lengths.contains(length):
+            throw LimitError("a window must last from a millisecond to 36 years")
+        case .at(let time) where !(1...Period.latestTime).contains(time):
+            throw LimitError("a window must end between the years 1970 and 2116")
+        case .after, .aligned, .calendar, .at: break
+        }
+        self.init(checked: tokens, end: end, options: options)
+    }
+
+    init(checked tokens: Int64, end: End, options: Options) {
+        (self.tokens, self.end, self.options) = (tokens, end, options)
+    }
+}

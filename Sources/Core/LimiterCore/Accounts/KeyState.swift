@@ -1,0 +1,43 @@
+/// Where one key of a rule stands.
+public struct KeyState: Hashable, Sendable {
+    /// Nil for the rule's own limits.
+    public var plan: String?
+    /// Whether that plan is stored for the key.
+    public var isPlanStored: Bool
+    /// When its block ends, in nanoseconds since 1970; nil if it is not blocked.
+    public var blockedUntil: Int64?
+    /// The rate, then the quotas. An unlimited plan has none.
+    public var limits: [LimitStanding]
+
+    public init(plan: String? = nil, isPlanStored: Bool = false, blockedUntil: Int64? = nil, limits: [LimitStanding]) {
+        (self.plan, self.isPlanStored, self.blockedUntil, self.limits) = (plan, isPlanStored, blockedUntil, limits)
+    }
+
+    /// The tokens that a request could take now; nil if there is no limit.
+    public var remaining: Int64? { blockedUntil != nil ? 0 : limits.map(\.remaining).min() }
+}
+
+/// A change of keys, as the cluster remembers it.
+public struct PastKeyChange: Hashable, Sendable {
+    /// The index of the log entry with the change.
+    public var version: UInt64
+    public var rule: String
+    /// The key, cut off after ``maximumKeyBytes``.
+    public var key: [UInt8]
+    public var action: KeyRequest.Action
+    /// How many more changes the same request made. Only the first of a long list is remembered.
+    public var others: Int
+    public var origin: ChangeOrigin
+
+    /// How much of a key is remembered.
+    public static let maximumKeyBytes: Int = 256
+    /// How many changes are remembered.
+    public static let maximumCount: Int = 4_096
+
+    public init(
+        version: UInt64, rule: String, item: KeyRequest.Item, others: Int = 0, origin: ChangeOrigin
+    ) {
+        (self.version, self.rule, self.others, self.origin) = (version, rule, others, origin)
+        (key, action) = (Array(item.key.prefix(PastKeyChange.maximumKeyBytes)), item.action)
+    }
+}

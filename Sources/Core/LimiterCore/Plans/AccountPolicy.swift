@@ -1,0 +1,41 @@
+/// A rule as accounts need it: the limits of each plan, with what the plan does not name filled in.
+package final class AccountPolicy: Sendable {
+    /// The limits of the keys that have one plan, or none.
+    package struct Tier: Sendable {
+        package var id: PlanID
+        package var name: String?
+        /// Nil if there is no rate.
+        package var limit: Limit?
+        package var quotas: [Quota]
+        package var isUnlimited: Bool = false
+    }
+
+    /// The rule's own limits come first.
+    package let tiers: [Tier]
+    /// The periods of all plans. A key's usage is counted in each, so that it stays when its plan changes.
+    package let periods: [Period]
+    package let blockFor: Int64?
+    /// The narrowest ranges come first.
+    private let addresses: [(range: AddressRange, plan: PlanID)]
+
+    package init(_ rule: Rule) {
+        let own: Tier = Tier(id: .none, limit: rule.limitsRate ? rule.limit : nil, quotas: rule.quotas)
+        let others: [Tier] = rule.plans.map { plan in
+            Tier(
+                id: PlanID(name: plan.name), name: plan.name, limit: plan.isUnlimited ? nil : plan.limit ?? own.limit,
+                quotas: plan.isUnlimited ? [] : plan.quotas ?? own.quotas, isUnlimited: plan.isUnlimited)
+        }
+        (tiers, periods, blockFor) = ([own] + others, rule.periods, rule.blockFor)
+        addresses = rule.plans.flatMap { plan in plan.addresses.map { (range: $0, plan: PlanID(name: plan.name)) } }
+            .sorted { $0.range.length > $1.range.length }
+    }
+
+    /// The index of a plan in ``tiers``; nil if the rule has no such plan.
+    package func index(of plan: PlanID) -> Int? { tiers.firstIndex { $0.id == plan } }
+
+    /// The plan of a key that is an address in one of the plans' ranges.
+    package func plan(ofAddress key: [UInt8]) -> PlanID {
+        guard !addresses.isEmpty, let address = AddressRange(key) else { return .none }
+        return addresses.first { $0.range.contains(address) }?.plan ?? .none
+    }
+}

@@ -1,0 +1,33 @@
+/// Other limits for some keys of a rule. A plan replaces the limits that it names, and keeps the rule's other ones.
+public struct Plan: Hashable, Sendable {
+    public let name: String
+    /// The rate in place of the rule's; nil keeps that.
+    public let limit: Limit?
+    /// The quotas in place of all of the rule's; nil keeps those.
+    public let quotas: [Quota]?
+    /// Whether its keys have no rate and no quota. They can still be blocked.
+    public let isUnlimited: Bool
+    /// Keys that are addresses in these ranges have this plan, unless another one is stored or requested.
+    public let addresses: [AddressRange]
+
+    /// The maximum number of plans of a rule.
+    public static let maximumCount: Int = 64
+    /// The maximum number of address ranges in all plans of a rule.
+    public static let maximumAddresses: Int = 1_024
+
+    /// Throws if the name is not valid, or if an unlimited plan has limits.
+    public init(
+        name: String, limit: Limit? = nil, quotas: [Quota]? = nil, isUnlimited: Bool = false,
+        addresses: [AddressRange] = []
+    ) throws(RuleError) {
+        guard Rule.isName(name) else {
+            throw RuleError(
+                "'\(name.prefix(80))' is not a valid plan name: use 1 to 64 characters of a-z, 0-9, '.', '_' and '-'")
+        }
+        guard !isUnlimited || limit == nil && quotas == nil else {
+            throw RuleError("plan '\(name)' is unlimited, so it can have no rate or quota: omit one or the other")
+        }
+        (self.name, self.limit, self.quotas) = (name, limit, quotas)
+        (self.isUnlimited, self.addresses) = (isUnlimited, addresses)
+    }
+}

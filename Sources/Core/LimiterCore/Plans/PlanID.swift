@@ -1,0 +1,14 @@
+import Basics
+
+/// The number by which messages and the log name a plan. It follows from the name, so it survives changes of the rule.
+public struct PlanID: Hashable, Sendable, BitwiseCopyable {
+    package let rawValue: UInt64
+
+    /// No plan: the rule's own limits.
+    public static let none: PlanID = PlanID(rawValue: 0)
+
+    package init(rawValue: UInt64) { self.rawValue = rawValue }
+
+    /// The plan with this name.
+    public init(name: String) { rawValue = FNV1a.hash(Array(name.utf8)) | 1 << 63 }
+}

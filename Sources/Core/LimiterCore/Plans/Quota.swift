@@ -1,0 +1,32 @@
+/// A limit of so many tokens in each window (design, section 10).
+public struct Quota: Hashable, Sendable {
+    public let tokens: Int64
+    public let period: Period
+    /// Whether the tokens of refused requests count too, as in envoyproxy/ratelimit.
+    public let countsRefused: Bool
+
+    /// The maximum number of tokens in a window, and of tokens granted to it.
+    public static let maximumTokens: Int64 = 1 << 60
+    /// The maximum number of different periods in a rule and its plans.
+    public static let maximumPeriods: Int = 16
+
+    /// Throws if a number is out of range.
+    public init(tokens: Int64, per period: Period, countsRefused: Bool = false) throws(RuleError) {
+        guard (1...Quota.maximumTokens).contains(tokens) else {
+            throw RuleError("a quota must have 1 to \(Quota.maximumTokens) tokens, not \(tokens)")
+        }
+        switch period {
+        case .calendar(.week, _, let day) where !(1...7).contains(day):
+            throw RuleError("a week can start on monday to sunday, not on day \(day)")
+        case .calendar(.month, _, let day) where !(1...31).contains(day):
+            throw RuleError("a month can start on day 1 to 31, not on day \(day): write 31 for its last day")
+        case .calendar(let unit, _, let day) where unit != .week && unit != .month && day != 1:
+            throw RuleError("only weeks and months have a start day: omit 'startDay'")
+        case .duration(let length) where !Period.lengths.contains(length),
+            .aligned(let length) where !Period.lengths.contains(length):
+            throw RuleError("the window of a quota must last from a millisecond to 36 years")
+        case .calendar, .duration, .aligned: break
+        }
+        (self.tokens, self.period, self.countsRefused) = (tokens, period, countsRefused)
+    }
+}

@@ -1,0 +1,78 @@
+// The parts of a rule that need an account for each key: quotas, plans and lock-outs (design, section 10).
+
+extension Rule {
+    /// How long a key can be blocked, in nanoseconds: from a millisecond to 36 years.
+    public static let blockTimes: ClosedRange<Int64> = Period.lengths
+
+    /// Whether its requests are decided by the key's account first.
+    public var hasAccounts: Bool { !quotas.isEmpty || !plans.isEmpty || blockFor != nil }
+
+    /// Whether it has a rate of its own. If not, its ``limit`` is ``Limit/unlimited``.
+    public var limitsRate: Bool { limit != .unlimited || concurrency == nil && quotas.isEmpty && plans.isEmpty }
+
+    /// Whether it limits tokens, and not only the requests in progress.
+    public var limitsTokens: Bool { limitsRate || hasAccounts }
+
+    /// The same rule with these quotas and plans. With `blockFor`, a refusal blocks the key for so many nanoseconds.
+    /// `planHeader` names the header field in which a reverse proxy says which plan a visitor has.
+    public func with(
+        quotas: [Quota] = [], plans: [Plan] = [], blockFor: Int64? = nil, planHeader: String? = nil
+    ) throws(RuleError) -> Rule {
+        try changed { rule in
+            (rule.quotas, rule.plans) = (quotas, plans.sorted { $0.name < $1.name })
+            (rule.blockFor, rule.planHeader) = (blockFor, planHeader)
+        }
+    }
+
+    /// The rule as embedded clients of earlier releases get it. Their nodes decide for them, so the limit only says
+    /// which costs they may ask for, and what their answers show.
+    public var withoutAccounts: Rule {
+        guard hasAccounts else { return self }
+        var rule: Rule = self
+        (rule.quotas, rule.plans, rule.blockFor, rule.planHeader) = ([], [], nil, nil)
+        rule.limit = limitWithoutAccounts
+        return rule
+    }
+
+    var limitWithoutAccounts: Limit {
+        guard !limitsRate else { return limit }
+        let smallest: Quota? = quotas.min { $0.tokens < $1.tokens }
+        // Single tokens must count, so a faster rate will not do.
+        let spread: Limit? = smallest.flatMap { try? Limit(tokens: $0.tokens, per: $0.period.length, burst: $0.tokens) }
+        return spread.flatMap { $0.unit == 1 ? $0 : nil } ?? Rule.fastestLimit
+    }
+
+    private static let fastestLimit: Limit = try! Limit(tokens: 10_000_000, per: 1_000_000_000, burst: 1_000_000_000)
+
+    /// The periods of its quotas and those of its plans, one for each counter.
+    var periods: [Period] {
+        var seen: Set<UInt64> = []
+        return (quotas + plans.flatMap { $0.quotas ?? [] }).map(\.period).filter { seen.insert($0.counter).inserted }
+    }
+
+    /// Why its quotas and plans contradict each other or the rest of the rule; nil if they do not.
+    var faultOfAccounts: String? {
+        if plans.count > Plan.maximumCount { return "\(plans.count) plans, and the maximum is \(Plan.maximumCount)" }
+        if let twice = zip(plans, plans.dropFirst()).first(where: { $0.name == $1.name }) {
+            return "there are two plans called '\(twice.0.name)': keep one"
+        }
+        if plans.reduce(0, { $0 + $1.addresses.count }) > Plan.maximumAddresses {
+            return "its plans can have at most \(Plan.maximumAddresses) address ranges: store the plans of single keys"
+        }
+        for list in [quotas] + plans.compactMap(\.quotas) where Set(list.map(\.period.counter)).count < list.count {
+            return "two quotas have the same period: keep the smaller one"
+        }
+        if periods.count > Quota.maximumPeriods {
+            return "its quotas can have at most \(Quota.maximumPeriods) different periods"
+        }
+        if let blockFor, !Rule.blockTimes.contains(blockFor) { return "'blockFor' must be from 1 ms to 36 years" }
+        if let planHeader, !KeySource.isHeaderName(planHeader) {
+            return "'\(planHeader.prefix(80))' is not the name of a header: write only the name, such as X-Plan"
+        }
+        if planHeader != nil, plans.isEmpty { return "'planFrom' needs plans: add some, or omit it" }
+        guard !quotas.isEmpty, !limitsRate else { return nil }
+        if onIsolation == .share { return "only a rate can be shared: add one, or use onIsolation: deny or allow" }
+        if onLimit != .reject { return "requests can wait only for a rate: add one, or use onLimit: reject" }
+        return reserveForCritical > 0 ? "only a rate keeps tokens for critical requests: add one, or keep none" : nil
+    }
+}

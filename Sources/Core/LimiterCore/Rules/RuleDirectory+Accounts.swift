@@ -1,0 +1,122 @@
+// A rule with quotas or plans has an account for each key, and behind it a token bucket for each plan's rate. All of a
+// key's buckets share one record at the owner, so its usage stays when its plan changes (design, section 10).
+
+extension RuleDirectory {
+    /// The same account for a request that names a plan; nil if its rule has no such plan.
+    public func bucket(_ bucket: RequestedBucket, plan name: String) -> RequestedBucket? {
+        let plan: PlanID = PlanID(name: name)
+        guard bucket.isAccount, policy(of: bucket)?.index(of: plan) != nil else { return nil }
+        var named: RequestedBucket = bucket
+        named.plan = plan
+        return named
+    }
+
+    /// The rule of a bucket, in its version in force; nil if the caller supplied the limit, or if the rule is gone.
+    public func rule(of bucket: RequestedBucket) -> Rule? { place(of: bucket).map { rules[$0].rule } }
+
+    /// The account of `key` under a window that the caller supplies. Any cost may be asked of it.
+    public func bucket(window: CallerWindow, key: RawSpan) -> RequestedBucket {
+        let (range, id) = KeyedHash.bucket(adHocPrefix, key: key, identity: (0, 0)) { _ in 0 }
+        var bucket: RequestedBucket = RequestedBucket(
+            account: id, range: range, limit: window.tokens, maximumCost: Quota.maximumTokens)
+        bucket.become(window)
+        return bucket
+    }
+
+    package func policy(of bucket: RequestedBucket) -> AccountPolicy? { place(of: bucket).map { policies[$0] } }
+
+    /// The account of a bucket's key. If its rule has no accounts, only a block can be in it.
+    package func account(of bucket: RequestedBucket, key: [UInt8]) -> RequestedBucket {
+        guard !bucket.isAccount else { return bucket }
+        var account: RequestedBucket = RequestedBucket(
+            account: identity(of: bucket, key: key.span.bytes).id, range: bucket.range, limit: bucket.burst,
+            maximumCost: Quota.maximumTokens)
+        account.takeSettings(of: bucket)
+        return account
+    }
+
+    /// The token bucket of an account's key under a plan; nil if there is no rate, or no such rule. Requests are
+    /// shadowed and watched at the account, so not here.
+    package func rate(of account: RequestedBucket, key: [UInt8], plan: PlanID) -> RequestedBucket? {
+        guard let index = place(of: account) else { return nil }
+        let tier: Int = policies[index].index(of: plan) ?? 0
+        let location: Location = locate(rateOfRule: index, tier: tier, key: key)
+        let isOverridden: Bool = location.template != template(ofRule: index, tier: tier)
+        guard !policies[index].tiers[tier].isUnlimited, policies[index].tiers[tier].limit != nil || isOverridden else {
+            return nil
+        }
+        var rate: RequestedBucket = rate(at: location, ofRule: index, tier: tier)
+        (rate.isShadow, rate.isWatched) = (false, false)
+        return rate
+    }
+
+    /// The token buckets that a key of a rule can have, whatever its plan.
+    package func rates(ofRule index: Int, key: [UInt8]) -> [RequestedBucket] {
+        policies[index].tiers.indices.map { rate(ofRule: index, tier: $0, key: key) }
+    }
+
+    /// The account or the token bucket that stands for `bucket` in the rule's version in force.
+    func bucket(like bucket: RequestedBucket, ofRule index: Int, key: [UInt8]) -> RequestedBucket {
+        guard bucket.isAccount else {
+            return rate(ofRule: index, tier: policies[index].index(of: bucket.plan) ?? 0, key: key)
+        }
+        var account: RequestedBucket = self.bucket(at: locate(ruleIndex: index, key: key.span.bytes))
+        if account.isAccount { account.plan = bucket.plan }
+        return account
+    }
+
+    func rate(ofRule index: Int, tier: Int, key: [UInt8]) -> RequestedBucket {
+        rate(at: locate(rateOfRule: index, tier: tier, key: key), ofRule: index, tier: tier)
+    }
+
+    /// The second word of the identity of a plan's bucket. It is never 0, which clients of earlier releases use.
+    static func variant(of plan: PlanID) -> UInt64 { max(1, plan.rawValue) }
+
+    func template(ofRule index: Int, tier: Int) -> Int {
+        compiled[index].account < 0 ? index : Int(compiled[index].account) + 1 + tier
+    }
+
+    private func locate(rateOfRule index: Int, tier: Int, key: [UInt8]) -> Location {
+        let variant: UInt64 =
+            compiled[index].account < 0 ? 0 : RuleDirectory.variant(of: policies[index].tiers[tier].id)
+        return locate(
+            ruleIndex: index, key: key.span.bytes, template: template(ofRule: index, tier: tier), variant: variant)
+    }
+
+    private func rate(at location: Location, ofRule index: Int, tier: Int) -> RequestedBucket {
+        var rate: RequestedBucket = bucket(at: location)
+        guard compiled[index].account >= 0 else { return rate }
+        rate.kind = .rateOfPlan
+        rate.plan = policies[index].tiers[tier].id
+        return rate
+    }
+
+    /// An account has the identity of its key, so no change of the rule touches it.
+    @inline(never)
+    func locate(accountOfRule index: Int, key: RawSpan) -> Location {
+        let (range, id) = KeyedHash.bucket(compiled[index].prefix, key: key, identity: (0, 0)) { _ in 0 }
+        return (Int(compiled[index].account), range, id)
+    }
+
+    /// The template of a rule's accounts. A request may cost as much as the most generous plan could ever admit.
+    static func account(of rule: Rule, _ policy: AccountPolicy, like bucket: RequestedBucket) -> RequestedBucket {
+        let overridden: Int64 = rule.overrides.map(\.limit.burst).max() ?? 0
+        let largest: [Int64] = policy.tiers.map { tier in
+            let ofRate: Int64 = tier.limit.map { max($0.burst, overridden) } ?? .max
+            return tier.quotas.reduce(min(Quota.maximumTokens, ofRate)) { min($0, $1.tokens) }
+        }
+        let limit: Int64 = largest.max()!
+        let countsAll: Bool = rule.quotas.contains(where: \.countsRefused)
+        var account: RequestedBucket = RequestedBucket(
+            account: .none, range: bucket.range, limit: limit, maximumCost: countsAll ? Quota.maximumTokens : limit)
+        account.takeSettings(of: bucket)
+        return account
+    }
+}
+
+extension RequestedBucket {
+    fileprivate mutating func takeSettings(of other: RequestedBucket) {
+        (maximumWait, onIsolation, isShadow) = (other.maximumWait, other.onIsolation, other.isShadow)
+        (ruleIndex, ruleHash, ruleVersion) = (other.ruleIndex, other.ruleHash, other.ruleVersion)
+    }
+}
