@@ -38,6 +38,11 @@ public struct AccessToken: Hashable, Sendable {
     /// Whether the token grants this scope.
     public func allows(_ scope: Scope) -> Bool { scopes.contains { $0.includes(scope) } }
 
+    /// Whether the token may see the state of a rule's keys. A decision tells as much, and so does a change.
+    public func allowsShowingKeys(ofRule rule: String) -> Bool {
+        allows(.read) || allows(.decide) || allows(.keys(prefix: rule))
+    }
+
     static func hash(_ secret: some Collection<UInt8>) -> [UInt8] { Array(SHA256.hash(data: Array(secret))) }
 }
 

@@ -8,12 +8,14 @@ public enum Scope: Hashable, Sendable, CustomStringConvertible {
     case read
     /// `rules:PREFIX`: change the rules whose names begin with the prefix. An empty prefix means all rules.
     case rules(prefix: String)
+    /// `keys:PREFIX`: show, reset and block the keys of the rules whose names begin with the prefix, store their plans,
+    /// and grant them tokens. An empty prefix means all rules.
+    case keys(prefix: String)
     /// `admin`: everything.
     case admin
 
     /// All scopes, for help and error messages.
-    public static let choices = "decide, read, rules:PREFIX or admin"
-    private static let rulesPrefix = "rules:"
+    public static let choices = "decide, read, rules:PREFIX, keys:PREFIX or admin"
 
     /// Reads the text form. Nil if it is not a scope.
     public init?(_ text: some StringProtocol) {
@@ -22,10 +24,14 @@ public enum Scope: Hashable, Sendable, CustomStringConvertible {
         case "read": self = .read
         case "admin": self = .admin
         default:
-            guard text.hasPrefix(Scope.rulesPrefix) else { return nil }
-            let prefix = String(text.dropFirst(Scope.rulesPrefix.count))
+            guard let colon = text.firstIndex(of: ":") else { return nil }
+            let prefix: String = String(text[colon...].dropFirst())
             guard prefix.isEmpty || Rule.isName(prefix) else { return nil }
-            self = .rules(prefix: prefix)
+            switch text[..<colon] {
+            case "rules": self = .rules(prefix: prefix)
+            case "keys": self = .keys(prefix: prefix)
+            default: return nil
+            }
         }
     }
 
@@ -33,7 +39,8 @@ public enum Scope: Hashable, Sendable, CustomStringConvertible {
         switch self {
         case .decide: "decide"
         case .read: "read"
-        case .rules(let prefix): Scope.rulesPrefix + prefix
+        case .rules(let prefix): "rules:" + prefix
+        case .keys(let prefix): "keys:" + prefix
         case .admin: "admin"
         }
     }
@@ -42,7 +49,8 @@ public enum Scope: Hashable, Sendable, CustomStringConvertible {
     func includes(_ other: Scope) -> Bool {
         switch (self, other) {
         case (.admin, _): true
-        case (.rules(let prefix), .rules(let wanted)): wanted.utf8.starts(with: prefix.utf8)
+        case (.rules(let prefix), .rules(let wanted)), (.keys(let prefix), .keys(let wanted)):
+            wanted.utf8.starts(with: prefix.utf8)
         default: self == other
         }
     }

@@ -6,7 +6,8 @@ import Testing
 
     @Test("A new token is found by its secret, from the line that is written to the file")
     func newToken() throws {
-        let (token, secret) = AccessToken.random(name: "deploy", scopes: [.read, .rules(prefix: "api-")])
+        let (token, secret) = AccessToken.random(
+            name: "deploy", scopes: [.read, .rules(prefix: "api-"), .keys(prefix: "")])
         let line = TokenList.line(of: token)
         #expect(!line.contains(secret))
         let access = PortAccess(tokens: ValidTokens(try TokenList("# ours\n\n\(line)\r\n")))
@@ -41,6 +42,11 @@ import Testing
         #expect(try !allows("rules:api", .rules(prefix: "")))
         #expect(try !allows("rules:", .admin))
         #expect(try allows("rules:", .rules(prefix: "anything")))
+        #expect(try allows("keys:api", .keys(prefix: "api-internal")))
+        #expect(try !allows("keys:api", .keys(prefix: "login")))
+        #expect(try !allows("rules: read decide", .keys(prefix: "api")))
+        #expect(try !allows("keys:", .rules(prefix: "api")))
+        #expect(try allows("admin", .keys(prefix: "")))
         for scope in [Scope.decide, .read, .rules(prefix: ""), .admin] { #expect(try allows("admin", scope)) }
     }
 
@@ -52,7 +58,10 @@ import Testing
             ("a sha256:00 read", "line 1: after the name"), ("a \(hash)0 read", "line 1: after the name"),
             ("a \(hash.dropLast(2))SE read", "line 1: after the name"),
             ("a \(hash)", "line 1: a token has 1 to 64 scopes"),
-            ("a \(hash) read SECRET", "line 1: scope 2 of the token is not decide, read, rules:PREFIX or admin"),
+            (
+                "a \(hash) read SECRET",
+                "line 1: scope 2 of the token is not decide, read, rules:PREFIX, keys:PREFIX or admin"
+            ),
             ("a \(hash) rules:SECRET", "line 1: scope 1"),
         ])
     func mistakes(text: String, message: String) throws {
