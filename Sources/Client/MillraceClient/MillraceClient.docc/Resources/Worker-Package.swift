@@ -5,7 +5,7 @@ let package = Package(
     name: "worker",
     platforms: [.macOS(.v26)],
     dependencies: [
-        .package(name: "millrace", path: "../millrace"),
+        .package(name: "millrace", path: "../millrace", traits: []),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
     ],
