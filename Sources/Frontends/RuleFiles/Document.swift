@@ -65,6 +65,8 @@ package struct Document: Sendable {
     /// The items of a list; none for other values.
     package var items: [Document] { if case .list(let items) = content { items } else { [] } }
 
+    var isEmptyList: Bool { if case .list(let items) = content { items.isEmpty } else { false } }
+
     /// The text of a single value, with or without quotes; nil for a null, a list or a mapping.
     package var scalar: String? {
         switch content {

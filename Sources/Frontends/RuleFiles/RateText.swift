@@ -4,6 +4,13 @@ package import LimiterCore
 package enum RateText {
     /// Parses a rate. Nil if the text is not one. The numbers may be beyond what a rule allows.
     package static func parse(_ text: String) -> (tokens: Int64, period: Int64)? {
+        guard let (tokens, per) = split(text), let period = DurationText.parse(unit: per) ?? DurationText.parse(per)
+        else { return nil }
+        return (tokens, period)
+    }
+
+    /// The tokens of a rate or a quota, and the text of its period.
+    static func split(_ text: String) -> (tokens: Int64, period: Substring)? {
         let text: Substring = text.drop { $0 == " " }
         let digits: Substring = text.prefix { $0.isASCII && $0.isNumber || $0 == "_" }
         guard digits.first != "_", digits.first != "0" || digits == "0", let tokens = Int64(digits.filter { $0 != "_" })
@@ -17,10 +24,7 @@ package enum RateText {
         }
         // nginx writes 10r/s.
         _ = skip("requests", "request", "req", "r", "tokens", "token")
-        guard skip("/", "per ", "every ", "a ", "an "),
-            let period = DurationText.parse(unit: rest) ?? DurationText.parse(rest)
-        else { return nil }
-        return (tokens, period)
+        return skip("/", "per ", "every ", "a ", "an ") ? (tokens, rest) : nil
     }
 
     /// The shortest usual form of a rate. ``parse(_:)`` reads it.

@@ -28,8 +28,9 @@ extension RuleFile {
         fields.append("\"exact\":\(rule.exact)")
         fields.append("\"shadow\":\(rule.shadow)")
         if let tries = rule.tries { fields.append("\"tries\":\(quoted(tries))") }
-        // Programs of earlier releases refuse this field, so it appears only where it is needed.
+        // Programs of earlier releases refuse these fields, so they appear only where they are needed.
         if case .header(let name) = rule.keySource { fields.append("\"key\":{\"header\":\(quoted(name))}") }
+        fields += accountFields(of: rule).map { "\"\($0.name)\":\($0.json)" }
         fields.append("\"reserveForCritical\":\"\(rule.reserveForCritical)%\"")
         let overrides = rule.overrides.map { override in
             "\(quoted(override.key)):{\"rate\":\(json(rate: override.limit)),\"burst\":\(override.limit.burst)}"
@@ -44,7 +45,7 @@ extension RuleFile {
         return "{" + fields.joined(separator: ",") + "}"
     }
 
-    private static func json(rate limit: Limit) -> String {
+    static func json(rate limit: Limit) -> String {
         "{\"tokens\":\(limit.tokens),\"per\":\"\(DurationText.render(limit.period))\"}"
     }
 
@@ -55,6 +56,7 @@ extension RuleFile {
             text += "    rate: \(RateText.render(rule.limit))\n"
             if rule.limit.burst != rule.limit.tokens { text += "    burst: \(rule.limit.burst)\n" }
         }
+        yaml(accountsOf: rule, into: &text)
         if case .delay(let ns) = rule.onLimit { text += "    onLimit: {delay: \(DurationText.render(ns))}\n" }
         if rule.onIsolation != .deny { text += "    onIsolation: \(rule.onIsolation.name)\n" }
         if rule.exact { text += "    exact: true\n" }
@@ -86,7 +88,7 @@ extension RuleFile {
     }
 
     /// Whether a rule's name needs no quotes in any version of YAML.
-    private static func isPlainWord(_ name: String) -> Bool {
+    static func isPlainWord(_ name: String) -> Bool {
         guard let first = name.utf8.first, (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(first) else { return false }
         return !["null", "true", "false", "yes", "no", "on", "off", "y", "n"].contains(name)
     }

@@ -1,3 +1,5 @@
+import LimiterCore
+
 /// Reads single values, and reports those that are wrong.
 extension RuleReader {
     /// The fields by name. Unknown and repeated fields are reported and skipped. Fields in `ignored` are skipped
@@ -37,6 +39,12 @@ extension RuleReader {
     }
 
     mutating func reportUnknown(_ entry: Document.Entry, path: String, known: [String]) {
+        if known.contains("quota"), ["timeZone", "startDay"].contains(entry.key) {
+            return report(
+                entry.position,
+                "\(path): field '\(entry.key)' belongs to a quota: write quota: {tokens: 10000, per: month, "
+                    + "\(entry.key): \(Document.excerpt(entry.value.scalar ?? "…"))}")
+        }
         report(
             entry.position,
             "\(path): unknown field '\(Document.excerpt(entry.key))'\(hint(entry.key, among: known)); allowed: "
@@ -84,17 +92,18 @@ extension RuleReader {
     }
 
     package mutating func duration(
-        _ node: Document, path: String, name: String, range: ClosedRange<Int64>
+        _ node: Document, path: String, name: String, range: ClosedRange<Int64>, hint: ((Document) -> String)? = nil
     ) -> Int64? {
         let value = text(node).flatMap { DurationText.parse($0) }
         if let value, range.contains(value) { return value }
-        let allowed =
-            "from \(DurationText.render(range.lowerBound)) to \(DurationText.render(range.upperBound))"
+        let longest: String =
+            range.upperBound == Period.lengths.upperBound ? "36 years" : DurationText.render(range.upperBound)
+        let allowed: String = "from \(DurationText.render(range.lowerBound)) to \(longest)"
         report(
             node.position,
             value == nil
                 ? "\(path): field '\(name)': found \(node.summary); expected \(DurationText.shape), \(allowed)"
-                    + RuleReader.calendarHint(node)
+                    + (hint ?? RuleReader.calendarHint)(node)
                 : "\(path): field '\(name)': found \(node.summary); expected a duration \(allowed)")
         return nil
     }
@@ -117,6 +126,12 @@ extension RuleReader {
             "\(path): field '\(name)': found \(node.summary); expected a whole percentage from \(range.lowerBound)% to "
                 + "\(range.upperBound)%, such as 20%")
         return nil
+    }
+
+    /// The name in `{header: X-Api-Key}`; nil for anything else. ``Rule`` checks the name, and may quote it.
+    func headerName(in node: Document) -> String? {
+        guard node.fieldNames == ["header"], let name = node["header"].flatMap(text) else { return nil }
+        return Document.printable(name, limit: 2 * KeySource.maximumHeaderLength)
     }
 
     mutating func flag(_ node: Document?, path: String, name: String) -> Bool? {

@@ -13,7 +13,7 @@ package struct RuleReader {
 
     static let ruleFields = [
         "name", "rate", "burst", "onLimit", "onIsolation", "exact", "shadow", "reserveForCritical", "overrides",
-        "concurrency", "lease", "weights", "tries", "key",
+        "concurrency", "lease", "weights", "tries", "key", "quota", "plans", "planFrom", "blockFor",
     ]
 
     package init(file: String) { self.file = file }
@@ -84,7 +84,8 @@ package struct RuleReader {
             return nil
         }
         let name = name(fields["name"], of: node, path: path, givenName: givenName)
-        let limit = limit(fields, of: node, path: path)
+        let limit = ownLimit(fields, of: node, path: path)
+        let accounts: AccountParts? = accountParts(fields, limit: limit, path: path)
         let onLimit = onLimit(fields["onLimit"], path: path)
         let onIsolation = onIsolation(fields["onIsolation"], path: path)
         let exact = flag(fields["exact"], path: path, name: "exact")
@@ -98,7 +99,7 @@ package struct RuleReader {
         let tries = fields["tries"].map { triedName($0, path: path) }
         let keySource = keySource(fields["key"], path: path)
         guard let name, let limit, let onLimit, let onIsolation, let exact, let shadow, let reserve, let overrides,
-            let concurrency, let keySource, tries != .some(nil)
+            let concurrency, let keySource, let accounts, tries != .some(nil)
         else {
             return nil
         }
@@ -107,7 +108,9 @@ package struct RuleReader {
                 name: name, limit: limit, onLimit: onLimit, onIsolation: onIsolation, exact: exact, shadow: shadow
             ).reserving(percentForCritical: reserve).overriding(overrides).limiting(to: concurrency).trying(
                 beside: tries ?? nil
-            ).keyed(by: keySource)
+            ).keyed(by: keySource).with(
+                quotas: accounts.quotas, plans: accounts.plans, blockFor: accounts.blockFor,
+                planHeader: accounts.planHeader)
         } catch {
             report(node.position, error.description)
             return nil
@@ -150,36 +153,17 @@ package struct RuleReader {
 
     private mutating func keySource(_ node: Document?, path: String) -> KeySource? {
         guard let node, text(node) != "address" else { return .address }
-        if node.fieldNames == ["header"], let name = node["header"].flatMap(text) {
+        if let name = headerName(in: node) {
             if ["x-forwarded-for", "forwarded"].contains(name.lowercased()) {
                 warn(
                     node.position,
                     "\(path): field 'key': visitors can write \(name) themselves, and so choose their key: "
                         + "use 'key: address'")
             }
-            return .header(Document.printable(name, limit: 2 * KeySource.maximumHeaderLength))
+            return .header(name)
         }
         report(node.position, "\(path): field 'key': found \(node.summary); expected address or {header: X-Api-Key}")
         return nil
-    }
-
-    /// The limit that `rate` and `burst` describe.
-    private mutating func limit(_ fields: [String: Document], of node: Document, path: String) -> Limit? {
-        let burst = fields["burst"].map { integer($0, path: path, name: "burst", range: 1...RuleFile.maximumTokens) }
-        guard let rateNode = fields["rate"] else {
-            // A rule may limit only how many requests are in progress.
-            if fields["concurrency"] != nil, fields["burst"] == nil { return .unlimited }
-            report(node.position, "\(path): field 'rate' is missing: write rate: 100/s")
-            return nil
-        }
-        guard let rate = rate(rateNode, path: path) else { return nil }
-        if let burst, burst == nil { return nil }
-        do {
-            return try Limit(tokens: rate.tokens, per: rate.period, burst: (burst ?? nil) ?? rate.tokens)
-        } catch {
-            report((fields["burst"] ?? rateNode).position, "\(path): \(error.description)")
-            return nil
-        }
     }
 
     /// What `concurrency`, `lease` and `weights` describe; nil after a problem, and `.some(nil)` if there are none.

@@ -26,6 +26,7 @@ import Testing
             problems(rule(Self.rate, "brust: 5")) == [
                 "f:4:5: rule 'a': unknown field 'brust': did you mean 'burst'?; allowed: name, rate, burst, onLimit, "
                     + "onIsolation, exact, shadow, reserveForCritical, overrides, concurrency, lease, weights, tries, key"
+                    + ", quota, plans, planFrom, blockFor"
             ])
         #expect(
             problems("rule: []").first == "f:1:1: the file: unknown field 'rule': did you mean 'rules'?; allowed: rules"
@@ -70,7 +71,7 @@ import Testing
         #expect(
             problems("rules:\n  - rate: {tokens: 1, per: 1s}\n  - name: b\n") == [
                 "f:2:5: rules[0]: field 'name' is missing",
-                "f:3:5: rule 'b': field 'rate' is missing: write rate: 100/s",
+                "f:3:5: rule 'b': field 'rate' is missing: write rate: 100/s, quota: 10000/month or concurrency: 100",
             ])
         #expect(
             problems(rule("rate: {per: 1s}")) == [
@@ -159,6 +160,7 @@ import Testing
                 "f:1:9: rules[0]: found 'x'; expected a mapping with name, rate, burst, onLimit, onIsolation, exact, shadow, "
                     + "reserveForCritical, "
                     + "overrides, concurrency, lease, weights, tries, key"
+                    + ", quota, plans, planFrom, blockFor"
             ])
         #expect(
             problems(#"{"rules":[{"name":7,"rate":{"tokens":true,"per":1}}]}"#, file: "f.json") == [

@@ -27,7 +27,8 @@ import Testing
         ("0.5/s", "whole tokens"), ("10/", "whole tokens"), ("/s", "whole tokens"), ("-1/s", "whole tokens"),
         ("010/s", "whole tokens"), ("10k/s", "whole tokens"), ("10/s/s", "whole tokens"), ("0/s", "1 to 1000000000000"),
         ("1/0s", "from 1ms to 366d"), ("1/367d", "from 1ms to 366d"), ("99999999999999999999/s", "whole tokens"),
-        ("10/month", "write 30d"), ("10/M", "write 30d"), ("{tokens: 1, per: 1mo}", "write 30d"),
+        ("10/month", "write quota: 10/month"), ("10/M", "write quota: 10/month"), ("5 a year", "write quota: 5/year"),
+        ("{tokens: 1, per: 1mo}", "write quota: 10000/month"),
         ("2000000000/s", "more than 1000000000 a second"),
     ])
     func wrongRates(text: String, message: String) { #expect(problem("rate: \(text)").contains(message)) }

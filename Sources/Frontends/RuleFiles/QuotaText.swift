@@ -1,0 +1,41 @@
+package import LimiterCore
+
+/// Conversion between quotas and the way that people write them: `10000/month`, `1000 per day`, `5/15m`.
+package enum QuotaText {
+    /// The days of the week. Monday is day 1.
+    static let weekdays: [String] = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"]
+
+    /// The other words for units. `m` is missing, because it may mean a minute or a month.
+    private static let words: [String: CalendarUnit] = [
+        "min": .minute, "h": .hour, "hr": .hour, "hourly": .hour, "d": .day, "daily": .day, "w": .week,
+        "weekly": .week, "mo": .month, "monthly": .month, "y": .year, "yr": .year, "yearly": .year,
+    ]
+
+    /// Parses a period. A unit alone follows the calendar, in UTC, and a number with a unit is a duration.
+    static func parse(period text: Substring) -> Period? {
+        let word: String = text.lowercased()
+        if let unit = CalendarUnit(name: word) ?? words[word] { return .calendar(unit) }
+        // Seconds begin at the same time in all zones.
+        if ["s", "sec", "second"].contains(word) { return .aligned(1_000_000_000) }
+        return DurationText.parse(text).map { .duration($0) }
+    }
+
+    /// The value of `per`, such as `month` or `15m`.
+    package static func render(_ period: Period) -> String { period.unit?.name ?? DurationText.render(period.length) }
+
+    /// A quota in words, such as `10000/month (Europe/Berlin, from day 15)`. Without the parentheses, a rules file can
+    /// have it.
+    package static func render(_ quota: Quota) -> String {
+        var details: [String] = []
+        switch quota.period {
+        case .calendar(let unit, let zone, let day):
+            if zone != .utc { details.append(zone.name) }
+            if day != 1 { details.append(unit == .week ? "from \(weekdays[day - 1])" : "from day \(day)") }
+        case .aligned: details.append("aligned")
+        case .duration: break
+        }
+        if quota.countsRefused { details.append("counts refused") }
+        return "\(quota.tokens)/\(render(quota.period))"
+            + (details.isEmpty ? "" : " (\(details.joined(separator: ", ")))")
+    }
+}

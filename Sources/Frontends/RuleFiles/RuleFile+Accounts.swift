@@ -1,0 +1,85 @@
+import LimiterCore
+
+/// Writes quotas, plans and lock-outs.
+extension RuleFile {
+    static func accountFields(of rule: Rule) -> [(name: String, json: String)] {
+        var fields: [(name: String, json: String)] = []
+        if rule.showsQuotas { fields.append(("quota", json(rule.quotas))) }
+        if !rule.plans.isEmpty {
+            fields.append(("plans", "{\(rule.plans.map { "\(quoted($0.name)):\(json($0))" }.joined(separator: ","))}"))
+        }
+        if let header = rule.planHeader { fields.append(("planFrom", "{\"header\":\(quoted(header))}")) }
+        if let time = rule.blockFor { fields.append(("blockFor", quoted(DurationText.render(time)))) }
+        return fields
+    }
+
+    private static func json(_ plan: Plan) -> String {
+        var fields: [String] = plan.isUnlimited ? ["\"unlimited\":true"] : []
+        if let limit = plan.limit { fields += ["\"rate\":\(json(rate: limit))", "\"burst\":\(limit.burst)"] }
+        if let quotas = plan.quotas { fields.append("\"quota\":\(json(quotas))") }
+        if !plan.addresses.isEmpty {
+            fields.append("\"addresses\":[\(plan.addresses.map { quoted($0.description) }.joined(separator: ","))]")
+        }
+        return "{\(fields.joined(separator: ","))}"
+    }
+
+    private static func json(_ quotas: [Quota]) -> String {
+        let objects: [String] = quotas.map { quota in
+            var fields: [String] = ["\"tokens\":\(quota.tokens)", "\"per\":\(quoted(QuotaText.render(quota.period)))"]
+            if case .calendar(let unit, let zone, let day) = quota.period {
+                fields.append("\"timeZone\":\(quoted(zone.name))")
+                if unit == .week { fields.append("\"startDay\":\(quoted(QuotaText.weekdays[day - 1]))") }
+                if unit == .month { fields.append("\"startDay\":\(day)") }
+            }
+            if case .aligned = quota.period { fields.append("\"aligned\":true") }
+            if quota.countsRefused { fields.append("\"countsRefused\":true") }
+            return "{\(fields.joined(separator: ","))}"
+        }
+        return "[\(objects.joined(separator: ","))]"
+    }
+
+    static func yaml(accountsOf rule: Rule, into text: inout String) {
+        if rule.showsQuotas { text += "    quota: \(yaml(rule.quotas))\n" }
+        if !rule.plans.isEmpty { text += "    plans:\n" }
+        for plan in rule.plans {
+            text += "      \(isPlainWord(plan.name) ? plan.name : quoted(plan.name)): \(yaml(plan))\n"
+        }
+        if let header = rule.planHeader { text += "    planFrom: {header: \(quoted(header))}\n" }
+        if let time = rule.blockFor { text += "    blockFor: \(DurationText.render(time))\n" }
+    }
+
+    private static func yaml(_ plan: Plan) -> String {
+        var fields: [String] = plan.isUnlimited ? ["unlimited: true"] : []
+        if let limit = plan.limit {
+            fields.append("rate: \(RateText.render(limit))")
+            if limit.burst != limit.tokens { fields.append("burst: \(limit.burst)") }
+        }
+        if let quotas = plan.quotas { fields.append("quota: \(yaml(quotas))") }
+        if !plan.addresses.isEmpty {
+            fields.append("addresses: [\(plan.addresses.map { quoted($0.description) }.joined(separator: ", "))]")
+        }
+        return "{\(fields.joined(separator: ", "))}"
+    }
+
+    private static func yaml(_ quotas: [Quota]) -> String {
+        quotas.count == 1 ? yaml(quotas[0]) : "[\(quotas.map { yaml($0) }.joined(separator: ", "))]"
+    }
+
+    private static func yaml(_ quota: Quota) -> String {
+        var fields: [String] = []
+        if case .calendar(let unit, let zone, let day) = quota.period {
+            if zone != .utc { fields.append("timeZone: \(zone.name.contains(":") ? quoted(zone.name) : zone.name)") }
+            if day != 1 { fields.append("startDay: \(unit == .week ? QuotaText.weekdays[day - 1] : String(day))") }
+        }
+        if case .aligned = quota.period { fields.append("aligned: true") }
+        if quota.countsRefused { fields.append("countsRefused: true") }
+        let per: String = QuotaText.render(quota.period)
+        guard !fields.isEmpty else { return "\(quota.tokens)/\(per)" }
+        return "{tokens: \(quota.tokens), per: \(per), \(fields.joined(separator: ", "))}"
+    }
+}
+
+extension Rule {
+    /// Whether its text needs the field `quota`. An empty list says that only the plans have limits.
+    var showsQuotas: Bool { !quotas.isEmpty || !limitsRate && concurrency == nil }
+}

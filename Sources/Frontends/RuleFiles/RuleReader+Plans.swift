@@ -1,0 +1,112 @@
+import LimiterCore
+
+/// Reads the parts of a rule that need an account for each key: `quota`, `plans`, `planFrom` and `blockFor`.
+extension RuleReader {
+    struct AccountParts {
+        var quotas: [Quota]
+        var plans: [Plan]
+        var blockFor: Int64?
+        var planHeader: String?
+    }
+
+    /// Nil after a problem. `limit` is the rule's own.
+    mutating func accountParts(_ fields: [String: Document], limit: Limit?, path: String) -> AccountParts? {
+        let quotas: [Quota]? = fields["quota"].map { self.quotas($0, path: path) } ?? []
+        let plans: [Plan]? = fields["plans"].map { self.plans($0, of: limit, quotas ?? [], path: path) } ?? []
+        let blockFor: Int64?? = fields["blockFor"].map {
+            duration($0, path: path, name: "blockFor", range: Rule.blockTimes)
+        }
+        let header: String?? = fields["planFrom"].map { planHeader($0, path: path) }
+        guard let quotas, let plans, blockFor != .some(nil), header != .some(nil) else { return nil }
+        return AccountParts(quotas: quotas, plans: plans, blockFor: blockFor ?? nil, planHeader: header ?? nil)
+    }
+
+    private mutating func planHeader(_ node: Document, path: String) -> String? {
+        if let name = headerName(in: node) { return name }
+        report(node.position, "\(path): field 'planFrom': found \(node.summary); expected {header: X-Plan}")
+        return nil
+    }
+
+    private mutating func plans(_ node: Document, of limit: Limit?, _ quotas: [Quota], path: String) -> [Plan]? {
+        guard case .map(let entries) = node.content else {
+            report(
+                node.position,
+                "\(path): field 'plans': found \(node.summary); expected a mapping from names to limits, such as "
+                    + "{pro: {rate: 100/s, quota: 1000000/month}}")
+            return nil
+        }
+        guard entries.count <= Plan.maximumCount else {
+            report(
+                node.position, "\(path): field 'plans': \(entries.count) plans, and the maximum is \(Plan.maximumCount)"
+            )
+            return nil
+        }
+        let plans: [Plan] = entries.compactMap { entry in
+            let path: String = "\(path): plan '\(Document.excerpt(entry.key))'"
+            let plan: Plan? = self.plan(entry, of: limit, path: path)
+            warnOfOtherWindows(plan?.quotas ?? [], than: quotas, at: entry.position, path: path)
+            return plan
+        }
+        return plans.count == entries.count ? plans : nil
+    }
+
+    private mutating func plan(_ entry: Document.Entry, of ruleLimit: Limit?, path: String) -> Plan? {
+        let known: [String] = ["rate", "burst", "quota", "unlimited", "addresses"]
+        // A plan that names no limit has those of the rule.
+        guard let fields = entry.value.isNull && !isJSON ? [:] : values(of: entry.value, path: path, known: known)
+        else { return nil }
+        let limit: Limit?? = (fields["rate"] ?? fields["burst"]).map { _ in
+            self.limit(fields, of: entry.value, path: path, rateOf: ruleLimit == .unlimited ? nil : ruleLimit)
+        }
+        let quotas: [Quota]?? = fields["quota"].map { self.quotas($0, path: path) }
+        let isUnlimited: Bool? = flag(fields["unlimited"], path: path, name: "unlimited")
+        let addresses: [AddressRange]? = fields["addresses"].map { self.addresses($0, path: path) } ?? []
+        guard Rule.isName(entry.key) else {
+            report(
+                entry.position,
+                "\(path): a name must have 1 to \(Rule.maximumNameLength) characters of a-z, 0-9, '.', '_' and '-'")
+            return nil
+        }
+        guard let isUnlimited, let addresses, limit != .some(nil), quotas != .some(nil) else { return nil }
+        guard
+            let plan = try? Plan(
+                name: entry.key, limit: limit ?? nil, quotas: quotas ?? nil, isUnlimited: isUnlimited,
+                addresses: addresses)
+        else {
+            report(entry.position, "\(path): an unlimited plan can have no rate or quota: omit one or the other")
+            return nil
+        }
+        return plan
+    }
+
+    /// One range or a list of them.
+    private mutating func addresses(_ node: Document, path: String) -> [AddressRange]? {
+        let items: [Document] = if case .list(let items) = node.content { items } else { [node] }
+        let ranges: [AddressRange] = items.compactMap { item in
+            if let range = text(item).flatMap({ AddressRange($0.utf8) }) { return range }
+            let address: Substring = text(item)?.prefix { $0 != "/" } ?? ""
+            report(
+                item.position,
+                "\(path): field 'addresses': found \(item.summary); expected "
+                    + (AddressRange(address.utf8) == nil
+                        ? "an IP address or a range, such as 203.0.113.7, 203.0.113.0/24 or 2001:db8::/32"
+                        : "0 to \(address.contains(":") ? 128 : 32) after the slash"))
+            return nil
+        }
+        return ranges.count == items.count ? ranges : nil
+    }
+
+    /// A plan's quota does not inherit the time zone and the start day, which is easy to overlook.
+    private mutating func warnOfOtherWindows(_ quotas: [Quota], than own: [Quota], at position: Position, path: String)
+    {
+        for quota in quotas {
+            guard let unit = quota.period.unit, quota.period == .calendar(unit),
+                let other = own.first(where: { $0.period.unit == unit && $0.period != quota.period })
+            else { continue }
+            warn(
+                position,
+                "\(path): its \(unit.name) follows UTC and the usual start, unlike the rule's "
+                    + "\(QuotaText.render(other)): repeat 'timeZone' and 'startDay' if they should be the same")
+        }
+    }
+}

@@ -1,0 +1,138 @@
+import LimiterCore
+
+/// Reads quotas, as `10000/month` or as `{tokens: 10000, per: month, timeZone: Europe/Berlin}`.
+extension RuleReader {
+    static let quotaFields: [String] = ["tokens", "per", "timeZone", "startDay", "aligned", "countsRefused"]
+
+    /// One quota or a list of them; nil after a problem.
+    mutating func quotas(_ node: Document, path: String) -> [Quota]? {
+        let items: [Document] = if case .list(let items) = node.content { items } else { [node] }
+        guard items.count <= Quota.maximumPeriods else {
+            report(
+                node.position,
+                "\(path): field 'quota': \(items.count) quotas, and the maximum is \(Quota.maximumPeriods)")
+            return nil
+        }
+        let quotas: [Quota] = items.compactMap { item in
+            if case .map = item.content { longQuota(item, path: path) } else { shortQuota(item, path: path) }
+        }
+        return quotas.count == items.count ? quotas : nil
+    }
+
+    private mutating func shortQuota(_ node: Document, path: String) -> Quota? {
+        guard let (tokens, per) = text(node).flatMap(RateText.split), let period = QuotaText.parse(period: per) else {
+            report(
+                node.position,
+                "\(path): field 'quota': found \(node.summary); expected whole tokens and a period, such as "
+                    + "10000/month, 1000/day or 5/15m" + periodHint(text(node).flatMap(RateText.split)?.period ?? ""))
+            return nil
+        }
+        return quota(tokens, per: period, countsRefused: false, at: node.position, path: path)
+    }
+
+    private mutating func longQuota(_ node: Document, path: String) -> Quota? {
+        guard let fields = values(of: node, path: "\(path): field 'quota'", known: RuleReader.quotaFields) else {
+            return nil
+        }
+        for missing in ["tokens", "per"] where fields[missing] == nil {
+            report(node.position, "\(path): field 'quota': '\(missing)' is missing: write {tokens: 10000, per: month}")
+        }
+        let tokens: Int64? = fields["tokens"].flatMap {
+            integer($0, path: path, name: "quota.tokens", range: 1...Quota.maximumTokens)
+        }
+        let period: Period? = fields["per"].flatMap { self.period($0, fields, path: path) }
+        let countsRefused: Bool? = flag(fields["countsRefused"], path: path, name: "quota.countsRefused")
+        guard let tokens, let period, let countsRefused else { return nil }
+        return quota(tokens, per: period, countsRefused: countsRefused, at: node.position, path: path)
+    }
+
+    private mutating func quota(
+        _ tokens: Int64, per period: Period, countsRefused: Bool, at position: Position, path: String
+    ) -> Quota? {
+        do { return try Quota(tokens: tokens, per: period, countsRefused: countsRefused) } catch {
+            report(position, "\(path): field 'quota': \(error)")
+            return nil
+        }
+    }
+
+    // MARK: The period
+
+    /// What `per`, `timeZone`, `startDay` and `aligned` describe.
+    private mutating func period(_ per: Document, _ fields: [String: Document], path: String) -> Period? {
+        guard let period = text(per).flatMap({ QuotaText.parse(period: $0[...]) }) else {
+            report(
+                per.position,
+                "\(path): field 'quota.per': found \(per.summary); expected "
+                    + "\(CalendarUnit.allCases.map(\.name).joined(separator: ", ")), or a duration such as 15m"
+                    + periodHint(text(per)?[...] ?? ""))
+            return nil
+        }
+        guard let unit = period.unit else {
+            for name in ["timeZone", "startDay"] {
+                guard let field = fields[name] else { continue }
+                report(
+                    field.position,
+                    "\(path): field 'quota.\(name)' belongs to the calendar, but \(per.summary) is a duration: omit "
+                        + "it, or write a unit without a number, such as per: month")
+            }
+            return flag(fields["aligned"], path: path, name: "quota.aligned").map {
+                $0 ? .aligned(period.length) : period
+            }
+        }
+        if let field = fields["aligned"] {
+            report(
+                field.position,
+                "\(path): field 'quota.aligned' belongs to durations, but \(per.summary) follows the calendar: omit it")
+        }
+        let zone: TimeZoneRules? = fields["timeZone"].map { timeZone($0, path: path) } ?? .utc
+        let day: Int? = fields["startDay"].map { startDay($0, of: unit, path: path) } ?? 1
+        guard let zone, let day else { return nil }
+        return .calendar(unit, zone: zone, startDay: day)
+    }
+
+    private func periodHint(_ text: Substring) -> String {
+        let word: String = text.drop { !$0.isLetter }.lowercased()
+        if word == "m" { return ": write minute or month" }
+        guard text.first?.isNumber == true else { return hint(word, among: CalendarUnit.allCases.map(\.name)) }
+        guard RuleReader.calendarUnit(endingText: String(text)) != nil else { return "" }
+        return ". Months and years differ in length: write month or year without a number, or days, such as 90d"
+    }
+
+    private mutating func timeZone(_ node: Document, path: String) -> TimeZoneRules? {
+        if let zone = text(node).flatMap(TimeZoneRules.named) { return zone }
+        // Further problems are only counted.
+        let near: String? =
+            problems.count < RuleFileError.maximumProblems ? text(node).flatMap(TimeZoneRules.name(near:)) : nil
+        report(
+            node.position,
+            "\(path): field 'quota.timeZone': found \(node.summary); expected a time zone such as America/New_York, "
+                + "UTC or UTC+05:30" + (near.map { ": did you mean '\($0)'?" } ?? ""))
+        return nil
+    }
+
+    private mutating func startDay(_ node: Document, of unit: CalendarUnit, path: String) -> Int? {
+        let word: String = text(node)?.lowercased() ?? ""
+        let expected: String
+        switch unit {
+        case .week:
+            // Numbers are refused, because people disagree on which day is the first.
+            if let day = QuotaText.weekdays.firstIndex(where: { word.count >= 3 && $0.hasPrefix(word) }) {
+                return day + 1
+            }
+            expected = "a day from monday to sunday" + hint(word, among: QuotaText.weekdays)
+        case .month:
+            if word == "last" { return 31 }
+            if case .bare = node.content, let day = WholeNumber(word), !day.hasLeadingZero,
+                (1...31).contains(day.value)
+            {
+                return Int(day.value)
+            }
+            expected = "a whole number from 1 to 31, without quotes: write 31 for the last day of each month"
+        case .minute, .hour, .day, .year:
+            report(node.position, "\(path): field 'quota.startDay': only weeks and months have a start day: omit it")
+            return nil
+        }
+        report(node.position, "\(path): field 'quota.startDay': found \(node.summary); expected \(expected)")
+        return nil
+    }
+}
