@@ -39,10 +39,13 @@ def defaults(ports):
     client = redis.Redis(port=ports[0])
     show("asyncio", *asyncio.run(pipeline_with_asyncio(ports[0])))
     try:
-        throttle(client.pipeline(), "aborted").delete("aborted").execute()
+        throttle(client.pipeline(), "aborted").expire("aborted", 1).execute()
     except redis.ResponseError as error:
-        show("aborted" if "negative quantity" in str(error) else error, throttle(client, "aborted"))
-    show("reset", throttle(client, "login", 3), throttle(client, "login", -5))
+        show("aborted" if "expire by themselves" in str(error) else error, throttle(client, "aborted"))
+    show("refund", throttle(client, "login", 3), throttle(client, "login", -1))
+    print("delete", client.delete("login", "none"), throttle(client, "login")[:3])
+    counted = client.pipeline().increx("counter", byint=2, ubound=3, ex=86400, enx=True).get("counter").execute()
+    print("increx", *counted, client.increx("counter", byint=2, ubound=3, ex=86400, enx=True))
     places = zip(ports, (0, 1, 1), strict=True)
     show("databases", *(throttle(redis.from_url(f"redis://127.0.0.1:{port}/{db}"), "db") for port, db in places))
     script = client.register_script(SCRIPT)

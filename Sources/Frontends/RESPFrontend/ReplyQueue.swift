@@ -1,4 +1,3 @@
-package import LimiterCore
 package import Slots
 
 /// The replies of one connection that cannot be sent yet, in the order of its commands.
@@ -8,12 +7,15 @@ package import Slots
 package struct ReplyQueue {
     package enum Reply {
         /// The runtime has not decided yet.
-        case waiting(Question)
+        case waiting(AwaitedDecision)
+        /// The session's ``Deletion`` is not complete yet.
+        case deleting
         /// The log has not decided yet.
         case waitingForSlot(SlotRequest)
         /// The request is admitted, but its turn has not come.
         case notDue(ThrottleReply)
         case throttle(ThrottleReply)
+        case increment(value: Int64, added: Int64)
         case bytes([UInt8])
         /// The client has this slot, and will hear of it when the replies before this one are ready.
         case granted(SlotID, [UInt8])
@@ -106,8 +108,9 @@ package struct ReplyQueue {
         while count > 0 {
             let at = index(of: head)
             switch ring[at] {
-            case .waiting, .waitingForSlot, .notDue: return
+            case .waiting, .deleting, .waitingForSlot, .notDue: return
             case .throttle(let reply): output.throttle(reply)
+            case .increment(let value, let added): output.increment(value: value, added: added)
             case .bytes(let bytes), .granted(_, let bytes):
                 bytes.withUnsafeBytes { output.append($0) }
                 heldBytes -= bytes.count

@@ -5,8 +5,9 @@ extension Session {
     /// Answers all commands except requests for tokens.
     mutating func other(_ command: CommandName, _ bytes: UnsafeRawBufferPointer) {
         switch command {
-        case .throttle, .acquire, .gcra, .enter, .renew, .leave, .eval, .evalSHA:
-            preconditionFailure("requests for tokens and slots are handled elsewhere")
+        case .throttle, .increx, .acquire, .gcra, .enter, .renew, .leave, .get, .ttl, .pttl, .del, .unlink, .eval,
+            .evalSHA:
+            preconditionFailure("requests about tokens, slots and keys are handled elsewhere")
         case .multi:
             transaction = Transaction()
             output.simple("OK")

@@ -94,25 +94,19 @@ extension Session {
 
     /// Adds the name, arity, flags, first key, last key and step of a command, and four empty lists.
     private mutating func describe(_ command: CommandName) {
-        let key: Int64 =
-            switch command {
-            case .throttle, .gcra: 1
-            case .acquire, .enter: 2
-            default: 0
-            }
         output.array(count: 10)
         output.bulk(command.text)
         output.integer(Int64(command.arity))
-        if key > 0 {
+        if command.keys != nil {
             output.array(count: 2)
-            output.simple("write")
+            output.simple(command.isReadOnly ? "readonly" : "write")
         } else {
             output.array(count: 1)
         }
         output.simple("fast")
-        output.integer(key)
-        output.integer(key)
-        output.integer(key > 0 ? 1 : 0)
+        output.integer(command.keys?.first ?? 0)
+        output.integer(command.keys?.last ?? 0)
+        output.integer(command.keys == nil ? 0 : 1)
         for _ in 0..<4 { output.array(count: 0) }
     }
 }

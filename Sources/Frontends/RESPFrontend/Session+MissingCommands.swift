@@ -7,14 +7,13 @@ extension Session {
 
     private static func advice(for command: String) -> String {
         switch command {
-        case "del", "delex", "unlink", "getdel", "flushdb", "flushall":
-            "to reset a key, give its tokens back: CL.THROTTLE with the key's usual numbers and a negative quantity"
+        case "delex", "getdel", "flushdb", "flushall": "to reset a key, use DEL"
         case "expire", "pexpire", "expireat", "pexpireat", "persist", "setex", "psetex", "getex", "hexpire", "hpexpire":
-            "keys expire by themselves once their bucket is full again, so CL.THROTTLE is the only command needed"
-        case "get", "mget", "exists", "ttl", "pttl", "expiretime", "pexpiretime", "type":
-            "to look at a key, use CL.THROTTLE with the key's usual numbers and a quantity of 0"
-        case "incr", "incrby", "increx", "decr", "decrby", "hincrby", "zadd":
-            "to count requests against a limit, use CL.THROTTLE key max_burst count period [quantity]"
+            "keys expire by themselves: those of INCREX as its EX says, and the others once their bucket is full again"
+        case "mget", "exists", "expiretime", "pexpiretime", "type":
+            "to look at a key, use GET and TTL after INCREX, or CL.THROTTLE with its usual numbers and a quantity of 0"
+        case "incr", "incrby", "decr", "decrby", "hincrby", "zadd":
+            "to count requests against a limit, use \(Increment.usage), or CL.THROTTLE key max_burst count period"
         case "keys", "scan", "dbsize", "monitor": "'millrace top' shows the busiest keys"
         case "watch", "unwatch": "CL.THROTTLE checks and takes in one step, so use MULTI and EXEC without WATCH"
         case "eval_ro", "evalsha_ro", "fcall", "fcall_ro", "function":

@@ -2,7 +2,7 @@ import LimiterCore
 
 /// The requests for tokens.
 extension Session {
-    /// `CL.THROTTLE key max_burst count period [quantity]`
+    /// `CL.THROTTLE key max_burst count period [quantity]`, where a negative quantity gives tokens back.
     mutating func throttle(_ bytes: UnsafeRawBufferPointer) {
         guard parser.argumentCount <= 6 else { return refuse(.badArguments, wrongNumberText(.throttle)) }
         let key = parser.argument(1, in: bytes)
@@ -14,15 +14,13 @@ extension Session {
             guard let given = integer(5, bytes) else { return }
             quantity = given
         }
-        // A negative quantity gives tokens back.
-        guard isAcceptable(key: key, prefixBytes: database.prefix.count, cost: max(0, quantity), called: "quantity")
-        else { return }
         let (period, overflow) = seconds.multipliedReportingOverflow(by: 1_000_000_000)
         guard !overflow else {
             return refuse(.badArguments, "ERR a period of \(seconds) seconds is too long: shorten it")
         }
         guard let limit = limit(maxBurst: maxBurst == -1 ? 0 : maxBurst, tokens: tokens, period: period) else { return }
-        if maxBurst == -1 { answerForEmptyBucket(cost: quantity) } else { throttle(limit, key: key, cost: quantity) }
+        guard maxBurst == -1 else { return throttle(limit, key: key, cost: quantity) }
+        if isShortEnough(key, prefixBytes: database.prefix.count) { answerForEmptyBucket(cost: quantity) }
     }
 
     /// Callers send their limit less one as `max_burst`, so -1 is a limit of 0. It does not depend on the key's usage.
@@ -51,7 +49,7 @@ extension Session {
             guard let given = integer(6, bytes) else { return }
             count = given
         }
-        guard isAcceptable(key: key, prefixBytes: database.prefix.count, cost: count, called: "count"),
+        guard isNotNegative(count, called: "count"),
             let limit = limit(maxBurst: maxBurst, tokens: tokens, period: period)
         else { return }
         throttle(limit, key: key, cost: count)
@@ -68,55 +66,25 @@ extension Session {
     }
 
     private mutating func throttle(_ limit: Limit, key: UnsafeRawBufferPointer, cost: Int64) {
-        guard let directory else { return refuse(.starting, Decision.Cause.starting.errorText) }
-        guard database.number != 0 else {
-            return ask(directory.bucket(limit: limit, key: key.bytes), key: key, cost: cost, drift: directory.drift)
+        withStoredKey(key) { session, key, directory in
+            session.ask(directory.bucket(limit: limit, key: key.bytes), key: key, cost: cost, drift: directory.drift)
         }
+    }
+
+    /// Calls `body` with a key of the connection's database as the cluster knows it, or adds an error.
+    @inline(__always)
+    mutating func withStoredKey(
+        _ key: UnsafeRawBufferPointer, _ body: (inout Session, UnsafeRawBufferPointer, RuleDirectory) -> Void
+    ) {
+        guard isShortEnough(key, prefixBytes: database.prefix.count) else { return }
+        guard let directory else { return refuse(.starting, Decision.Cause.starting.errorText) }
+        guard database.number != 0 else { return body(&self, key, directory) }
         let prefix = database.prefix
         withUnsafeTemporaryAllocation(byteCount: prefix.count + key.count, alignment: 1) { memory in
             memory.copyBytes(from: prefix)
             UnsafeMutableRawBufferPointer(rebasing: memory[prefix.count...]).copyMemory(from: key)
-            let key = UnsafeRawBufferPointer(rebasing: memory[..<(prefix.count + key.count)])
-            ask(directory.bucket(limit: limit, key: key.bytes), key: key, cost: cost, drift: directory.drift)
+            body(&self, UnsafeRawBufferPointer(rebasing: memory[..<(prefix.count + key.count)]), directory)
         }
-    }
-
-    /// `MR.ACQUIRE rule key [cost [CRITICAL]]`
-    mutating func acquire(_ bytes: UnsafeRawBufferPointer) {
-        guard parser.argumentCount <= 5 else { return refuse(.badArguments, wrongNumberText(.acquire)) }
-        let name = parser.argument(1, in: bytes)
-        let key = parser.argument(2, in: bytes)
-        var cost: Int64 = 1
-        if parser.argumentCount >= 4 {
-            guard let given = integer(3, bytes) else { return }
-            cost = given
-        }
-        var priority = Priority.normal
-        if parser.argumentCount == 5 {
-            guard let given = self.priority(4, bytes) else { return }
-            priority = given
-        }
-        guard isAcceptable(key: key, prefixBytes: 0, cost: cost, called: "cost") else { return }
-        guard let directory else { return refuse(.starting, Decision.Cause.starting.errorText) }
-        guard let bucket = directory.bucket(rule: name.bytes, key: key.bytes)?.with(priority) else {
-            return refuse(
-                .unknownRules, "ERR no such rule '\(Session.text(name))'; 'millrace rules list' shows all rules")
-        }
-        guard bucket.time(of: cost) != nil else {
-            return refuse(
-                .aboveBurst,
-                "ERR a cost of \(cost) is above the burst of rule '\(Session.text(name))', which is \(bucket.burst)"
-                    + (bucket.isPartlyClosed ? " for requests of normal priority" : "")
-                    + "; ask for less at a time, or raise the burst")
-        }
-        ask(bucket, key: key, cost: cost, drift: directory.drift)
-    }
-
-    private mutating func priority(_ index: Int, _ bytes: UnsafeRawBufferPointer) -> Priority? {
-        let argument = parser.argument(index, in: bytes)
-        if let priority = Priority(name: Session.text(argument).lowercased()) { return priority }
-        refuse(.badArguments, "ERR no such priority '\(Session.text(argument))'; use CRITICAL or NORMAL")
-        return nil
     }
 
     mutating func integer(_ index: Int, _ bytes: UnsafeRawBufferPointer) -> Int64? {
@@ -126,41 +94,56 @@ extension Session {
         return nil
     }
 
-    private mutating func isAcceptable(key: UnsafeRawBufferPointer, prefixBytes: Int, cost: Int64, called name: String)
-        -> Bool
-    {
+    mutating func isShortEnough(_ key: UnsafeRawBufferPointer, prefixBytes: Int) -> Bool {
         let maximum = Rule.maximumKeyBytes &- prefixBytes
-        guard key.count <= maximum else {
-            refuse(
-                .longKeys,
-                "ERR the key is \(key.count) bytes long, but the maximum is \(maximum); send a hash of it instead"
-            )
-            return false
-        }
-        guard cost >= 0 else {
-            refuse(
-                .badArguments,
-                "ERR \(name) must be 0 or more; CL.THROTTLE with a negative quantity gives tokens back"
-            )
-            return false
-        }
-        return true
+        if key.count <= maximum { return true }
+        refuse(
+            .longKeys,
+            "ERR the key is \(key.count) bytes long, but the maximum is \(maximum); send a hash of it instead")
+        return false
     }
 
-    private mutating func ask(_ bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64, drift: DriftBound) {
+    mutating func isNotNegative(_ cost: Int64, called name: String) -> Bool {
+        if cost >= 0 { return true }
+        refuse(.badArguments, "ERR \(name) must be 0 or more; CL.THROTTLE with a negative quantity gives tokens back")
+        return false
+    }
+
+    /// Asks for tokens, and answers with the five integers of `CL.THROTTLE`.
+    mutating func ask(_ bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64, drift: DriftBound) {
+        guard let decision = decideHere(bucket, key: key, cost: cost, drift: drift) else {
+            return submit(Question(of: cost, from: bucket), to: bucket, key: key, cost: cost, form: .throttle)
+        }
+        let reply = ThrottleReply(decision)
+        if replies.isEmpty { output.throttle(reply) } else { replies.append(.throttle(reply)) }
+    }
+
+    /// Decides a request from the node's table; nil if only the runtime can decide it.
+    @inline(__always)
+    mutating func decideHere(_ bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64, drift: DriftBound)
+        -> Decision?
+    {
+        if bucket.isAccount, undecided.mayInclude(bucket.id) { return nil }
         let now = burstClock ?? path.clock()
         burstClock = now
-        if let decision = path.decide(bucket, cost: cost, drift: drift, now: now) {
-            counts.add(.decidedHere)
-            count(decision)
-            path.tell(decision, about: bucket, key: Array(key), cost: cost, at: now)
-            let reply = ThrottleReply(decision)
-            if replies.isEmpty { output.throttle(reply) } else { replies.append(.throttle(reply)) }
-            return
-        }
+        guard let decision = path.decide(bucket, cost: cost, drift: drift, now: now) else { return nil }
+        counts.add(.decidedHere)
+        count(decision)
+        path.tell(decision, about: bucket, key: Array(key), cost: cost, at: now)
+        return decision
+    }
+
+    /// Passes a request to the runtime, and keeps a place for its reply.
+    mutating func submit(
+        _ question: Question, to bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64,
+        form: AwaitedDecision.Form
+    ) {
         counts.add(.submitted)
-        let question = Question(of: cost, from: bucket)
-        let place = replies.append(.waiting(question))
+        var bucket: RequestedBucket = bucket
+        bucket.listsLimits = form != .throttle
+        var awaited: AwaitedDecision = undecided.add(question, to: bucket)
+        (awaited.form, awaited.version) = (form, output.version)
+        let place = replies.append(.waiting(awaited))
         requests.append(
             question.request(
                 for: cost, from: bucket, key: Array(key), maximumWait: bucket.maximumWait,

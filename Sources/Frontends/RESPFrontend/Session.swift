@@ -33,6 +33,9 @@ package struct Session: ~Copyable {
     package var requests: [PendingRequest] = []
     /// The same for slots, with the numbers of their replies.
     package var slotRequests: [(reply: UInt32, request: SlotRequest)] = []
+    var undecided: UndecidedRequests = UndecidedRequests()
+    /// The `DEL` for which all further commands wait.
+    var deletion: Deletion?
     package var counts = LocalCounts()
     var identity = Identity()
     var database = Database.first
@@ -74,13 +77,16 @@ package struct Session: ~Copyable {
 
     // MARK: Events
 
-    /// Whether so many replies are waiting that no more commands may be consumed.
-    package var isBlocked: Bool { replies.isFull || output.count + replies.heldBytes >= options.maximumOutput }
+    /// Whether no more commands may be consumed for now.
+    package var isBlocked: Bool { isOutputFull || deletion != nil }
+
+    /// Whether there is no room for another reply.
+    var isOutputFull: Bool { replies.isFull || output.count + replies.heldBytes >= options.maximumOutput }
 
     /// The memory of the replies that are not sent yet and of the commands of a transaction, in bytes.
     package var heldBytes: Int {
         output.count + replies.heldBytes + replies.waitingBytes + (transaction?.commands.count ?? 0)
-            + unexecuted.endIndex
+            + unexecuted.endIndex + (deletion?.heldBytes ?? 0)
     }
 
     /// Whether all commands are answered.
@@ -126,18 +132,23 @@ package struct Session: ~Copyable {
     /// Handles a decision of the runtime. If the result is above 0, the request is admitted but must still wait: call
     /// ``due(_:)`` after that many nanoseconds.
     ///
-    /// Decisions for requests that are already decided, or were never made, are ignored.
+    /// Decisions for requests that are already decided, or were never made, are ignored. A decision can add to
+    /// ``requests``.
     package mutating func decided(_ number: UInt32, _ decision: Decision) -> Int64 {
-        guard case .waiting(let question) = replies[number] else {
-            counts.add(.strayDecisions)
+        guard case .waiting(let awaited) = replies[number] else {
+            if !decided(reset: number, decision) { counts.add(.strayDecisions) }
             return 0
         }
-        let decision = question.answer(decision)
+        undecided.remove(awaited)
+        startDeletion()
+        let decision = awaited.question.answer(decision)
         count(decision)
         if decision.outcome == .unavailable {
-            let mark = output.count
-            output.error(decision.cause.errorText)
-            replies[number] = .bytes(output.cut(from: mark))
+            replies[number] = encoded { $0.error(decision.cause.errorText) }
+            return 0
+        }
+        guard awaited.form == .throttle else {
+            replies[number] = windowReply(to: awaited, decision)
             return 0
         }
         let reply = ThrottleReply(decision)
@@ -219,10 +230,15 @@ package struct Session: ~Copyable {
         }
         switch command {
         case .throttle: throttle(bytes)
+        case .increx: increment(bytes)
         case .acquire: acquire(bytes)
         case .gcra: gcra(bytes)
         case .enter: enter(bytes)
         case .renew, .leave: slot(command, bytes)
+        case .get: look(for: .value, bytes)
+        case .ttl: look(for: .secondsLeft, bytes)
+        case .pttl: look(for: .millisecondsLeft, bytes)
+        case .del, .unlink: delete(bytes)
         case .eval, .evalSHA: evaluate(command, bytes)
         default:
             let mark = output.count
@@ -237,6 +253,16 @@ package struct Session: ~Copyable {
         let mark = output.count
         write(&output)
         if !replies.isEmpty { replies.append(.bytes(output.cut(from: mark))) }
+    }
+
+    /// A reply for a place in the queue, in the connection's version of the protocol unless another is given.
+    mutating func encoded(in version: ProtocolVersion? = nil, _ write: (inout ReplyBuffer) -> Void) -> ReplyQueue.Reply
+    {
+        let (mark, current): (Int, ProtocolVersion) = (output.count, output.version)
+        output.version = version ?? current
+        write(&output)
+        output.version = current
+        return .bytes(output.cut(from: mark))
     }
 
     mutating func refuse(_ counter: RESPCounter, _ text: String) {

@@ -14,7 +14,7 @@ extension Decision.Cause {
             "CLUSTERDOWN too many requests are waiting at this node; retry with backoff, or spread the clients "
                 + "over the nodes"
         case .notUpgraded:
-            "CLUSTERDOWN some nodes run an older version, which cannot give tokens back; upgrade all nodes"
+            "CLUSTERDOWN some nodes run an older version, which cannot do this; upgrade all nodes"
         case .starting:
             "CLUSTERDOWN this node does not know the rules yet: it has just started, or no majority of the nodes is "
                 + "running; retry, or ask another node"

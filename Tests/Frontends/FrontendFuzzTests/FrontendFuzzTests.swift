@@ -14,6 +14,10 @@ import Testing
         "GCRA k4 9 10 1.5 TOKENS 2\r\n", "MR.ACQUIRE r k1\r\nMR.ACQUIRE r k1 20\r\nMR.ACQUIRE r k1 0\r\n",
         "MR.ACQUIRE r k2 5 CRITICAL\r\n", "MR.ACQUIRE yearly k1\r\nMR.ACQUIRE yearly k1 0\r\n",
         "*3\r\n$10\r\nMR.ACQUIRE\r\n$1\r\nr\r\n$2\r\nk3\r\n",
+        "INCREX k1 BYINT 2 UBOUND 9 PX 300 ENX\r\nGET k1\r\n",
+        "INCREX k2 BYINT 7 UBOUND 9 SATURATE EX 1\r\nPTTL k2\r\n",
+        "INCREX k1 BYINT -1 LBOUND 0\r\nINCREX k3 UBOUND 1 EXAT 4000000000\r\n", "DEL k1 k2\r\nTTL k1\r\n",
+        "MR.ACQUIRE sold k1 2\r\nMR.ACQUIRE sold k1 9 PLAN pro\r\n",
     ]
     private static let bodies = [
         #"{"rule":"r","key":"k1","cost":1}"#, #"{"rule":"r","key":"k1","cost":20,"waitMs":500}"#,
@@ -68,6 +72,8 @@ private final class AttackedNodes {
         options.rules = [
             try Rule(name: "r", limit: Limit(tokens: 100, per: second, burst: 20), onLimit: .delay(second)),
             try Rule(name: "yearly", limit: Limit(tokens: 5, per: 365 * 86_400 * second, burst: 5)),
+            try Rule(name: "sold", limit: Limit(tokens: 100, per: second, burst: 20)).with(
+                quotas: [Quota(tokens: 5, per: .duration(second / 2))], plans: [Plan(name: "pro", quotas: [])]),
         ]
         cluster = SimulatedCluster(seed: seed, options: options)
         cluster.keepsDecisions = true

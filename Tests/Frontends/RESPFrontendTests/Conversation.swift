@@ -20,9 +20,7 @@ struct Conversation: ~Copyable {
         let isHolding = node.limiter.isHolding
         feed(Array(text.split(separator: "\n").joined(separator: "\r\n").utf8) + [0x0d, 0x0a])
         while !isHolding, !session.requests.isEmpty {
-            let requests = session.requests
-            session.requests = []
-            for request in requests { _ = session.decided(place(request), node.limiter.decide(request)) }
+            for request in takeRequests() { _ = session.decided(place(request), node.limiter.decide(request)) }
             session.writeReplies()
             feed([])
         }
@@ -41,6 +39,12 @@ struct Conversation: ~Copyable {
         let offered = unread
         let taken = offered.withUnsafeBytes { session.consume($0) }
         unread.removeFirst(taken)
+    }
+
+    /// Removes the requests for the runtime from the session. Their decisions may add further ones.
+    mutating func takeRequests() -> [PendingRequest] {
+        defer { session.requests = [] }
+        return session.requests
     }
 
     var unreadCount: Int { unread.count }

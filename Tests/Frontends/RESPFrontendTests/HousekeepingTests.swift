@@ -56,9 +56,8 @@ import Testing
     }
 
     @Test(arguments: [
-        ("DEL", "a negative quantity"), ("unlink", "a negative quantity"), ("GETDEL", "a negative quantity"),
+        ("GETDEL", "use DEL"), ("flushdb", "use DEL"), ("EXISTS", "a quantity of 0"), ("INCRBY", "INCREX key UBOUND"),
         ("EXPIRE", "expire by themselves"), ("pexpireat", "expire by themselves"), ("SETEX", "expire by themselves"),
-        ("FLUSHDB", "a negative quantity"), ("TTL", "a quantity of 0"),
         ("INCR", "CL.THROTTLE key"), ("WATCH", "without WATCH"), ("FCALL", "EVAL"), ("SCAN", "millrace top"),
         ("CLUSTER", "This instance has cluster support disabled"), ("LPUSH", "COMMAND LIST"),
     ])

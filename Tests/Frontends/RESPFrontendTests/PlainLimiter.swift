@@ -12,11 +12,12 @@ final class TestClock: Sendable {
     func advance(seconds: Double) { now.add(Int64((seconds * 1e9).rounded()), ordering: .relaxed) }
 }
 
-/// Replaces the runtime: plain GCRA with one `tat` per bucket. It decides requests at once, or holds them until the
-/// test releases them. The rule `render` has two slots.
+/// Replaces the runtime: plain GCRA with one `tat` per bucket, and ``PlainWindows``. It decides requests at once, or
+/// holds them until the test releases them. The rule `render` has two slots.
 final class PlainLimiter: PendingRequestHandler, SlotHandler {
     private struct State {
         var tats: [BucketID: Int64] = [:]
+        var windows: PlainWindows = PlainWindows()
         var isHolding = false
         var held: [(request: PendingRequest, sink: any DecisionSink)] = []
         var batches: [Int] = []
@@ -64,7 +65,12 @@ final class PlainLimiter: PendingRequestHandler, SlotHandler {
     private func decide(_ request: PendingRequest, _ state: inout State) -> Decision {
         let now = clock.read().ns
         let bucket = request.bucket
+        if case .window(let window) = bucket.accountLimits { return state.windows.decide(request, window, now: now) }
         let tat = max(now, state.tats[request.bucket.id] ?? now)
+        guard request.purpose != .reset else {
+            state.tats[bucket.id] = nil
+            return Decision(outcome: .allowed, limit: bucket.burst, resetAfter: tat - now)
+        }
         let time = request.time ?? 0
         let after = request.purpose == .giveBack ? max(now, tat - time) : tat + time
         // A request for 0 tokens is never refused.

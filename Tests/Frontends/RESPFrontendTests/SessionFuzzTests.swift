@@ -31,6 +31,9 @@ import TestSupport
         "script load \"return redis.call('mr.acquire', 'a\\\\'', KEYS[1])\"\r\nscript exists a\r\nevalsha a 0\r\n",
         "sentinel masters\r\nsentinel sentinels millrace\r\nrole\r\n",
         "subscribe a +switch-master\r\npsubscribe *\r\nping\r\nunsubscribe\r\npunsubscribe\r\nreset\r\n",
+        array("INCREX", "k", "BYINT", "2", "LBOUND", "0", "UBOUND", "5", "SATURATE", "PX", "900", "ENX"),
+        "increx k ubound 9 exat 1020\r\nincrex k byint -1\r\nget k\r\nttl k\r\npttl k\r\nincrex k byfloat 1 persist\r\n",
+        "cl.throttle k 1 2 3\r\ndel k j k\r\nmulti\r\nunlink k\r\nget k\r\nexec\r\nmr.acquire api k 1 plan pro\r\n",
         "*0\r\n*-1\r\n\r\n*1\r\n$4\r\nping\r\n",
     ]
 
@@ -57,13 +60,16 @@ import TestSupport
                 let piece = bytes.prefix(1 + mutator.below(bytes.count))
                 bytes = bytes.dropFirst(piece.count)
                 conversation.feed(Array(piece))
-                for request in conversation.session.requests {
-                    let decision =
-                        mutator.below(2) == 0 ? node.limiter.decide(request) : StrayDecisionTests.anyDecision(&random)
-                    let place = conversation.place(request)
-                    if conversation.session.decided(place, decision) > 0 { conversation.session.due(place) }
+                while !conversation.session.requests.isEmpty {
+                    for request in conversation.takeRequests() {
+                        let decision =
+                            mutator.below(2) == 0
+                            ? node.limiter.decide(request) : StrayDecisionTests.anyDecision(&random)
+                        let place = conversation.place(request)
+                        if conversation.session.decided(place, decision) > 0 { conversation.session.due(place) }
+                    }
+                    conversation.feed([])
                 }
-                conversation.session.requests = []
                 for (reply, _) in conversation.session.slotRequests {
                     _ = conversation.session.answered(reply, answers[mutator.below(answers.count)])
                 }

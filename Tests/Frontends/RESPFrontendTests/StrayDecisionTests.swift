@@ -64,12 +64,18 @@ import TestSupport
         let commands = [
             "PING", "CL.THROTTLE a 4 1 40", "CL.THROTTLE a 4 1 40 0", "CL.THROTTLE a 4 1 40 6", "MR.ACQUIRE slow k",
             "CL.THROTTLE a 0 1 1152921504 9223372036854775807", "MR.ACQUIRE api k 0", "NOPE", "ECHO x",
+            "INCREX a UBOUND 4 EX 9", "GET a", "DEL a b",
         ]
         var asked = 0
         var replies = 0
         var places: [UInt32] = [0]
         var later: [UInt32] = []
-        func read(_ text: String) { replies += text.split(separator: "|").count { "*-+$".contains($0.first!) } }
+        // Each line begins a reply, unless it is an element of an array or the text of a bulk string.
+        func read(_ text: String) {
+            for line in text.split(separator: "|") {
+                replies += 1 - (line.first == "*" ? Int(line.dropFirst())! : line.first == "$" && line != "$-1" ? 1 : 0)
+            }
+        }
         for _ in 0..<3000 {
             switch random.below(6) {
             case 0...1 where asked < 1000:
@@ -90,6 +96,7 @@ import TestSupport
             places += conversation.session.requests.map { UInt32(truncatingIfNeeded: $0.number) }
             conversation.session.requests = []
             for place in places { _ = conversation.session.decided(place, Self.allowedLater(0)) }
+            places = []
             for place in later { conversation.session.due(place) }
             read(conversation.take())
             conversation.feed([])

@@ -1,6 +1,7 @@
 /// The commands that the server knows.
 public enum CommandName: UInt8, CaseIterable, Sendable {
-    case throttle, acquire, gcra, enter, renew, leave
+    case throttle, increx, acquire, gcra, enter, renew, leave
+    case get, ttl, pttl, del, unlink
     case evalSHA, eval, multi, exec, discard, script
     case ping, echo, hello, auth, quit, reset, command, client, info, select, role, readOnly, readWrite
     case sentinel, subscribe, unsubscribe, patternSubscribe, patternUnsubscribe
@@ -11,11 +12,17 @@ public enum CommandName: UInt8, CaseIterable, Sendable {
     public var text: String {
         switch self {
         case .throttle: "cl.throttle"
+        case .increx: "increx"
         case .acquire: "mr.acquire"
         case .gcra: "gcra"
         case .enter: "mr.enter"
         case .renew: "mr.renew"
         case .leave: "mr.leave"
+        case .get: "get"
+        case .ttl: "ttl"
+        case .pttl: "pttl"
+        case .del: "del"
+        case .unlink: "unlink"
         case .evalSHA: "evalsha"
         case .eval: "eval"
         case .multi: "multi"
@@ -50,7 +57,8 @@ public enum CommandName: UInt8, CaseIterable, Sendable {
         switch self {
         case .throttle, .gcra: -5
         case .acquire, .enter, .evalSHA, .eval: -3
-        case .renew, .leave: 2
+        case .increx, .del, .unlink: -2
+        case .renew, .leave, .get, .ttl, .pttl: 2
         case .ping, .hello, .quit, .reset, .command, .info, .unsubscribe, .patternUnsubscribe, .post, .host: -1
         case .multi, .exec, .discard, .role, .readOnly, .readWrite: 1
         case .echo, .select: 2
@@ -58,8 +66,21 @@ public enum CommandName: UInt8, CaseIterable, Sendable {
         }
     }
 
-    /// Whether it is about tokens or slots. Only these commands can be called by a script.
-    var isRequest: Bool { [.throttle, .acquire, .gcra, .enter, .renew, .leave].contains(self) }
+    /// Whether it is about tokens, slots or keys. Only these commands can be called by a script.
+    var isRequest: Bool { keys != nil || self == .renew || self == .leave }
+
+    /// The first and the last argument that is a key, where -1 is the last of all; nil if it names no key.
+    var keys: (first: Int64, last: Int64)? {
+        switch self {
+        case .throttle, .increx, .gcra, .get, .ttl, .pttl: (1, 1)
+        case .del, .unlink: (1, -1)
+        case .acquire, .enter: (2, 2)
+        default: nil
+        }
+    }
+
+    /// Whether it only looks at its key.
+    var isReadOnly: Bool { [.get, .ttl, .pttl].contains(self) }
 
     var changesSubscriptions: Bool {
         [.subscribe, .unsubscribe, .patternSubscribe, .patternUnsubscribe].contains(self)

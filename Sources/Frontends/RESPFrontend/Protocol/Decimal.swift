@@ -28,6 +28,13 @@ public enum Decimal {
         return Int64(exactly: magnitude)
     }
 
+    /// The same as Redis does it: a plus sign, a leading zero and `-0` are not allowed.
+    static func parseStrictly(_ bytes: UnsafeRawBufferPointer) -> Int64? {
+        guard bytes.count > 1 else { return parse(bytes) }
+        let first: UInt8 = bytes[bytes[0] == UInt8(ascii: "-") ? 1 : 0]
+        return first > UInt8(ascii: "0") ? parse(bytes) : nil
+    }
+
     /// Parses a number of seconds with or without a fraction, such as `1.5`, as nanoseconds. Nil for anything else, and
     /// for numbers that do not fit. Digits for less than a nanosecond are ignored.
     ///

@@ -141,6 +141,13 @@ public struct ReplyBuffer: ~Copyable {
         count = at - base
     }
 
+    /// Adds the reply to `INCREX`: the counter, and the amount that was added to it.
+    mutating func increment(value: Int64, added: Int64) {
+        array(count: 2)
+        integer(value)
+        integer(added)
+    }
+
     /// Adds replies that ``cut(from:)`` returned.
     public mutating func append(_ bytes: UnsafeRawBufferPointer) {
         reserve(bytes.count)

@@ -13,7 +13,7 @@ struct ScriptReader {
     private var locals: [String: Script.Argument] = [:]
 
     /// The maximum number of arguments of the call. No request has more.
-    private static let maximumArguments = 8
+    private static let maximumArguments = 11
     /// A variable with one of these names would change what the rest of the script means.
     private static let reservedNames: Set<String> = [
         "redis", "server", "KEYS", "ARGV", "unpack", "tonumber", "tostring",

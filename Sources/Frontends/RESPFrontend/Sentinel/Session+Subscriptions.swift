@@ -37,7 +37,7 @@ extension Session {
         checkToken()
         let entries = subscriptions.matching(Session.switchChannel)
         guard !entries.isEmpty, !isEnding else { return true }
-        guard !isBlocked, unexecuted.isEmpty else { return false }
+        guard !isOutputFull, unexecuted.isEmpty else { return false }
         let (from, to) = (address(of: move.from), address(of: move.to))
         reply { output in
             for entry in entries {

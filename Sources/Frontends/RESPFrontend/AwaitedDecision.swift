@@ -1,0 +1,22 @@
+package import LimiterCore
+
+/// A request that the runtime has not decided yet: what it asks, and how its decision becomes a reply.
+package struct AwaitedDecision {
+    /// The kinds of replies.
+    enum Form: UInt8 {
+        /// The five integers of `CL.THROTTLE`.
+        case throttle
+        /// The replies to `INCREX`, `GET`, `TTL` and `PTTL`.
+        case increment, value, secondsLeft, millisecondsLeft
+    }
+
+    let question: Question
+    var form: Form = .throttle
+    /// The version of the protocol when the command came. A later `HELLO` does not change its reply.
+    var version: ProtocolVersion = .resp2
+    /// Where ``UndecidedRequests`` counts it; nil unless it asks an account.
+    var lane: UInt8?
+
+    /// A request to a token bucket.
+    package init(_ question: Question) { self.question = question }
+}

@@ -1,0 +1,59 @@
+import LimiterCore
+
+/// A `DEL` in progress. It resets the token bucket and the window of each of its keys.
+///
+/// A reset takes another way through the cluster than a request for tokens. So it starts when the connection's earlier
+/// requests are decided, and later commands wait until it is complete. Meanwhile no other request of the connection is
+/// at the runtime, which leaves the numbers after that of its reply free for its resets.
+struct Deletion {
+    /// The number of its reply.
+    let place: UInt32
+    /// The resets, until they start.
+    private var unsent: [PendingRequest] = []
+    /// For each reset, whether it has found something to forget; nil until it is decided.
+    private var findings: [Bool?]
+    /// Why a reset was not confirmed; nil if all were.
+    private(set) var failure: Decision.Cause?
+
+    /// A reset does not look at the limit.
+    private static let anyLimit: Limit = try! Limit(tokens: 1, per: 1_000_000_000, burst: 1)
+
+    /// The keys must differ from each other. `connection` is the upper half of the requests' numbers.
+    init(keys: [[UInt8]], in directory: RuleDirectory, connection: UInt32, place: UInt32) {
+        self.place = place
+        findings = Array(repeating: nil, count: 2 * keys.count)
+        for key in keys {
+            let bucket: RequestedBucket = directory.bucket(limit: Deletion.anyLimit, key: key.span.bytes)
+            let window: RequestedBucket = directory.bucket(window: .look, key: key.span.bytes)
+            for target in [bucket, window] {
+                let number: UInt64 = UInt64(connection) << 32 | UInt64(place &+ UInt32(unsent.count))
+                unsent.append(PendingRequest(bucket: target, key: key, cost: 0, purpose: .reset, number: number))
+            }
+        }
+    }
+
+    /// The memory of the resets that have not started, in bytes.
+    var heldBytes: Int { unsent.reduce(0) { $0 + ReplyQueue.replyBytes + $1.key.count } }
+
+    var isComplete: Bool { !findings.contains(nil) }
+
+    /// The number of keys that had usage or an open window.
+    var found: Int {
+        stride(from: 0, to: findings.count, by: 2).count { findings[$0] == true || findings[$0 + 1] == true }
+    }
+
+    /// The resets to submit. Only the first call returns any.
+    mutating func start() -> [PendingRequest] {
+        defer { unsent = [] }
+        return unsent
+    }
+
+    /// Handles a decision. False if none of its resets waits for it.
+    mutating func take(_ decision: Decision, number: UInt32) -> Bool {
+        let index: Int = Int(number &- place)
+        guard unsent.isEmpty, index < findings.count, findings[index] == nil else { return false }
+        findings[index] = decision.resetAfter > 0
+        if !decision.isAllowed { failure = decision.cause }
+        return true
+    }
+}

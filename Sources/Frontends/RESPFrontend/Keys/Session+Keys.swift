@@ -1,0 +1,87 @@
+import LimiterCore
+
+/// Redis's own commands for counters that expire. Such a counter is a window that the caller brings.
+extension Session {
+    /// `INCREX key [option ...]`
+    mutating func increment(_ bytes: UnsafeRawBufferPointer) {
+        let increment: Increment
+        do throws(IncrementOptions.Fault) {
+            increment = try Increment(IncrementOptions(parser, bytes))
+        } catch {
+            return refuse(.badArguments, "ERR \(error.text)")
+        }
+        withStoredKey(parser.argument(1, in: bytes)) { session, key, directory in
+            guard !increment.isTooLarge else {
+                let window: RequestedBucket = directory.bucket(window: .look, key: key.bytes)
+                return session.submit(.neverPasses, to: window, key: key, cost: 0, form: .increment)
+            }
+            let window: RequestedBucket = directory.bucket(window: increment.window, key: key.bytes)
+            guard let decision = session.decideHere(window, key: key, cost: increment.cost, drift: directory.drift)
+            else {
+                let question: Question = Question(of: increment.cost, from: window)
+                return session.submit(question, to: window, key: key, cost: increment.cost, form: .increment)
+            }
+            let counter: WindowCounter = WindowCounter(decision, cost: increment.cost)
+            if session.replies.isEmpty {
+                session.output.increment(value: counter.value, added: counter.added)
+            } else {
+                session.replies.append(.increment(value: counter.value, added: counter.added))
+            }
+        }
+    }
+
+    /// `GET key`, `TTL key` and `PTTL key`
+    mutating func look(for form: AwaitedDecision.Form, _ bytes: UnsafeRawBufferPointer) {
+        withStoredKey(parser.argument(1, in: bytes)) { session, key, directory in
+            session.submit(.look, to: directory.bucket(window: .look, key: key.bytes), key: key, cost: 0, form: form)
+        }
+    }
+
+    /// The reply to a command about a window, from the runtime's decision.
+    mutating func windowReply(to awaited: AwaitedDecision, _ decision: Decision) -> ReplyQueue.Reply {
+        let form: AwaitedDecision.Form = awaited.form
+        let counter: WindowCounter = WindowCounter(decision, cost: 0)
+        if form == .increment { return .increment(value: counter.value, added: counter.added) }
+        return encoded(in: awaited.version) { output in
+            guard let left = counter.millisecondsLeft else {
+                return form == .value ? output.null() : output.integer(-2)
+            }
+            if form == .value { return output.bulk(String(counter.value)) }
+            output.integer(form == .secondsLeft ? (left + 500) / 1_000 : left)
+        }
+    }
+
+    /// `DEL key [key ...]` and `UNLINK`
+    mutating func delete(_ bytes: UnsafeRawBufferPointer) {
+        var keys: [[UInt8]] = []
+        for i in 1..<parser.argumentCount {
+            let key: UnsafeRawBufferPointer = parser.argument(i, in: bytes)
+            guard isShortEnough(key, prefixBytes: database.prefix.count) else { return }
+            let stored: [UInt8] = database.prefix + key
+            if !keys.contains(stored) { keys.append(stored) }
+        }
+        guard let directory else { return refuse(.starting, Decision.Cause.starting.errorText) }
+        counts.add(.submitted)
+        deletion = Deletion(keys: keys, in: directory, connection: number, place: replies.append(.deleting))
+        startDeletion()
+    }
+
+    /// Submits the resets of a `DEL`, once all earlier requests are decided.
+    mutating func startDeletion() {
+        if undecided.isEmpty, let resets = deletion?.start() { requests += resets }
+    }
+
+    /// Handles the decision about one reset of a `DEL`. False if none waits for it.
+    mutating func decided(reset number: UInt32, _ decision: Decision) -> Bool {
+        guard deletion?.take(decision, number: number) == true else { return false }
+        guard let complete = deletion, complete.isComplete else { return true }
+        deletion = nil
+        if let cause = complete.failure {
+            counts.add(cause.counter)
+            replies[complete.place] = encoded { $0.error(cause.errorText) }
+        } else {
+            replies[complete.place] = encoded { $0.integer(Int64(complete.found)) }
+        }
+        return true
+    }
+}

@@ -1,0 +1,72 @@
+import LimiterCore
+
+/// The request for the tokens of a rule.
+extension Session {
+    /// The arguments of `MR.ACQUIRE` after the key.
+    private struct Wishes {
+        var cost: Int64 = 1
+        var priority: Priority?
+        var plan: UnsafeRawBufferPointer?
+    }
+
+    /// `MR.ACQUIRE rule key [cost [CRITICAL]] [PLAN name]`
+    mutating func acquire(_ bytes: UnsafeRawBufferPointer) {
+        let name: UnsafeRawBufferPointer = parser.argument(1, in: bytes)
+        let key: UnsafeRawBufferPointer = parser.argument(2, in: bytes)
+        guard let wishes = wishes(bytes), isShortEnough(key, prefixBytes: 0), isNotNegative(wishes.cost, called: "cost")
+        else { return }
+        guard let directory else { return refuse(.starting, Decision.Cause.starting.errorText) }
+        guard var bucket = directory.bucket(rule: name.bytes, key: key.bytes)?.with(wishes.priority ?? .normal) else {
+            return refuse(
+                .unknownRules, "ERR no such rule '\(Session.text(name))'; 'millrace rules list' shows all rules")
+        }
+        if let plan = wishes.plan.map({ Session.text($0) }) {
+            guard let planned = directory.bucket(bucket, plan: plan) else {
+                let plans: [String] = directory.rule(of: bucket)?.plans.map(\.name) ?? []
+                let advice: String = plans.isEmpty ? "omit PLAN" : "use one of \(plans.joined(separator: ", "))"
+                return refuse(.badArguments, "ERR rule '\(Session.text(name))' has no plan '\(plan)'; \(advice)")
+            }
+            bucket = planned
+        }
+        guard bucket.time(of: wishes.cost) != nil else {
+            return refuse(.aboveBurst, Session.text(ofCost: wishes.cost, above: bucket, rule: Session.text(name)))
+        }
+        ask(bucket, key: key, cost: wishes.cost, drift: directory.drift)
+    }
+
+    /// Adds an error if they are wrong.
+    private mutating func wishes(_ bytes: UnsafeRawBufferPointer) -> Wishes? {
+        var wishes: Wishes = Wishes()
+        var at: Int = 3
+        while at < parser.argumentCount {
+            let word: UnsafeRawBufferPointer = parser.argument(at, in: bytes)
+            if word.spells("plan"), wishes.plan == nil, at + 1 < parser.argumentCount {
+                at += 1
+                wishes.plan = parser.argument(at, in: bytes)
+            } else if word.spells("plan") || wishes.priority != nil {
+                refuse(.badArguments, wrongNumberText(.acquire))
+                return nil
+            } else if at == 3 {
+                guard let cost = integer(at, bytes) else { return nil }
+                wishes.cost = cost
+            } else if word.spells("critical") || word.spells("normal") {
+                wishes.priority = word.spells("critical") ? .critical : .normal
+            } else {
+                refuse(.badArguments, "ERR no such priority '\(Session.text(word))'; use CRITICAL or NORMAL")
+                return nil
+            }
+            at += 1
+        }
+        return wishes
+    }
+
+    private static func text(ofCost cost: Int64, above bucket: RequestedBucket, rule: String) -> String {
+        guard !bucket.isAccount else {
+            return "ERR a cost of \(cost) is above the most that rule '\(rule)' admits at a time, which is "
+                + "\(bucket.burst); ask for less, or raise its limits"
+        }
+        return "ERR a cost of \(cost) is above the burst of rule '\(rule)', which is \(bucket.burst)"
+            + (bucket.isPartlyClosed ? " for requests of normal priority" : "")
+            + "; ask for less at a time, or raise the burst"
+    }
+}
