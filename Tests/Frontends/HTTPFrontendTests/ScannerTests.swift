@@ -57,7 +57,7 @@ import TestSupport
         (#"{"rule":"a","key":"k","cost":1,"cost":1}"#, "31: the field 'cost' is given twice"),
         (
             #"{"role":"a"}"#,
-            "1: unknown field 'role': use rule, key, cost, waitMs, ttlMs, priority or permits"
+            "1: unknown field 'role': use rule, key, cost, plan, waitMs, ttlMs, priority or permits"
         ),
         (#"{"rule":null}"#, "8: field 'rule': expected a string in double quotes"),
         (#"{"cost":"1"}"#, "8: field 'cost': expected a whole number without quotes"),
@@ -84,11 +84,11 @@ import TestSupport
         (#"{"permits":[{"rule":"a","key":"k"}"#, "34: expected ',' or ']', but the body ends"),
         (
             #"{"permits":[{"rule":"a","key":"k","waitMs":1}]}"#,
-            "34: field 'waitMs': a permit takes only 'rule', 'key' and 'cost'"
+            "34: field 'waitMs': a permit takes only 'rule', 'key', 'cost' and 'plan'"
         ),
         (
             #"{"permits":[{"permits":[{"rule":"a","key":"k"}]}]}"#,
-            "13: field 'permits': a permit takes only 'rule', 'key' and 'cost'"
+            "13: field 'permits': a permit takes only 'rule', 'key', 'cost' and 'plan'"
         ), (#"{"permits":[{"rule":"a","key":"k"}],"key":"k"}"#, "46: the field 'key' belongs in each of the permits"),
         (#"{"permits":[{"rule":"a","key":"k"}],"waitMs":1}"#, "47: several permits cannot wait: omit 'waitMs'"),
         (#"{"permits":[{"key":"k"}]}"#, "23: the field 'rule' is missing"),

@@ -18,6 +18,7 @@ final class Checker: Sendable {
     private let proxies: TrustedProxies
     private let logger: Logger
     private let hasWarned = Atomic(false)
+    private let hasWarnedOfPlan = Atomic(false)
 
     init(acquirer: Acquirer, access: PortAccess, proxies: TrustedProxies, logger: Logger) {
         self.acquirer = acquirer
@@ -43,18 +44,31 @@ final class Checker: Sendable {
         let visitor = Visitor(fields: request.fields, peer: peer, proxies: proxies)
         if visitor.hasUntrustedProxy { warn(about: peer) }
         let key = directory.shortened(visitor.key(from: source))
-        guard let bucket = directory.bucket(rule: request.rule.utf8.span.bytes, key: key.span.bytes) else {
+        guard var bucket = directory.bucket(rule: request.rule.utf8.span.bytes, key: key.span.bytes) else {
             throw unknown
         }
+        if visitor.isAmbiguous(for: source), !bucket.isShadow {
+            throw Checker.ambiguous("key", field: "by which requests are counted", status: request.refusal)
+        }
+        if let field = directory.rules[place].rule.planHeader {
+            switch visitor.plan(in: field) {
+            case .ambiguous where !bucket.isShadow:
+                throw Checker.ambiguous("plan", field: "that names the plan", status: request.refusal)
+            case .ambiguous, .absent: break
+            case .named(let plan):
+                // An error could let the visitor pass without any limit, and a refusal would lock out the customers of
+                // a plan that was renamed. So an unknown plan counts as none.
+                if let named = directory.bucket(bucket, plan: plan) {
+                    bucket = named
+                } else {
+                    warn(aboutPlan: plan, of: request.rule)
+                }
+            }
+        }
+        bucket.listsLimits = true
         let answer = DecisionAnswer(
             rule: request.rule, bucket: bucket, hasLegacyHeaders: acquirer.hasLegacyHeaders,
             visitorRefusal: request.refusal)
-        if visitor.isAmbiguous(for: source), !bucket.isShadow {
-            throw Problem(
-                status: request.refusal, name: "ambiguous-key", title: "The request has several keys",
-                detail: "the header field by which requests are counted has different values",
-                remedy: "send the field once", headers: [HTTPField(name: .retryAfter, value: "1")])
-        }
         return acquirer.step(taking: 1, key: key, drift: directory.drift, answer: answer)
     }
 
@@ -74,6 +88,20 @@ final class Checker: Sendable {
                 headers: [HTTPField(name: .wwwAuthenticate, value: "\(CheckRequest.tokenField) realm=\"millrace\"")])
         }
         try Caller(token: token).need(.decide)
+    }
+
+    private static func ambiguous(_ what: String, field: String, status: HTTPResponse.Status) -> Problem {
+        Problem(
+            status: status, name: "ambiguous-\(what)", title: "The request has several \(what)s",
+            detail: "the header field \(field) has different values", remedy: "send the field once",
+            headers: [HTTPField(name: .retryAfter, value: "1")])
+    }
+
+    private func warn(aboutPlan plan: String, of rule: String) {
+        guard !hasWarnedOfPlan.exchange(true, ordering: .relaxed) else { return }
+        logger.warning(
+            "a proxy names an unknown plan, so its visitor counts as having none: add the plan, or correct the proxy",
+            metadata: ["rule": "\(rule)", "plan": "\(Rule.isName(plan) ? plan : "(not a valid name)")"])
     }
 
     private func warn(about peer: SocketAddress?) {

@@ -33,6 +33,22 @@ struct Visitor {
         return values.dropFirst().contains { !$0.utf8.elementsEqual(values[0].utf8) }
     }
 
+    /// What a header field says about the visitor's plan.
+    enum NamedPlan: Equatable {
+        case absent
+        case named(String)
+        /// It has different values. One may be the proxy's, and nobody knows which.
+        case ambiguous
+    }
+
+    func plan(in field: String) -> NamedPlan {
+        let values: [Substring.UTF8View] = fields[field].flatMap { $0.utf8.split(separator: UInt8(ascii: ",")) }
+            .map(\.trimmed).filter { !$0.isEmpty }
+        guard let first = values.first else { return .absent }
+        guard values.dropFirst().allSatisfy({ $0.elementsEqual(first) }) else { return .ambiguous }
+        return .named(String(decoding: first.prefix(Rule.maximumNameLength + 1), as: UTF8.self))
+    }
+
     /// Whether the sender of the request is a proxy that the node does not trust, or pretends to be one.
     var hasUntrustedProxy: Bool {
         peer.map { !proxies.contains($0) } == true && fields.contains(name: Visitor.forwardedField)

@@ -33,6 +33,8 @@ struct AcquireBody {
     var key: Text
     /// The number of tokens; 0 only looks.
     var cost: Int64
+    /// The plan by which to decide, unless the key has a stored one; nil if the caller names none.
+    var plan: Text?
     /// The priority of the request with all its permits.
     var priority = Priority.normal
     /// How long the caller is willing to wait, in milliseconds; nil if it does not say.

@@ -71,10 +71,10 @@ struct AcquireScanner {
         let start = json.offset
         let field = try field(body)
         // Check before reading the value, because nested permits could overflow the stack.
-        if isPermit, ![.rule, .key, .cost].contains(field) {
+        if isPermit, ![.rule, .key, .cost, .plan].contains(field) {
             throw ScanError(
                 offset: start,
-                message: "field '\(field.rawValue)': a permit takes only 'rule', 'key' and 'cost'"
+                message: "field '\(field.rawValue)': a permit takes only 'rule', 'key', 'cost' and 'plan'"
                     + (field == .priority ? "; put 'priority' next to 'permits'" : ""))
         }
         json.skipSpace(body)
@@ -91,6 +91,9 @@ struct AcquireScanner {
         case .cost:
             isRepeated = values.cost != nil
             values.cost = try json.integer(body, field: "cost")
+        case .plan:
+            isRepeated = values.plan != nil
+            values.plan = .some(try json.stringOrNull(body, field: "plan"))
         case .waitMs:
             isRepeated = values.waitMs != nil
             values.waitMs = try json.integer(body, field: "waitMs")
@@ -131,6 +134,8 @@ struct AcquireScanner {
         var rule: AcquireBody.Text?
         var key: AcquireBody.Text?
         var cost: Int64?
+        /// The inner value is nil for `null`.
+        var plan: AcquireBody.Text??
         var waitMs: Int64?
         var ttlMs: Int64?
         var priority: Priority?
@@ -141,12 +146,16 @@ struct AcquireScanner {
             guard let rule else { throw ScanError(offset: end, message: "the field 'rule' is missing") }
             guard let key else { throw ScanError(offset: end, message: "the field 'key' is missing") }
             return AcquireBody(
-                rule: rule, key: key, cost: cost ?? 1, priority: priority ?? .normal, waitMs: waitMs, ttlMs: ttlMs)
+                rule: rule, key: key, cost: cost ?? 1, plan: plan ?? nil, priority: priority ?? .normal, waitMs: waitMs,
+                ttlMs: ttlMs)
         }
 
         /// The request, if it is for several permits.
         func several(endingAt end: Int) throws(ScanError) -> AcquireBody {
-            for (name, isGiven) in [("rule", rule != nil), ("key", key != nil), ("cost", cost != nil)] where isGiven {
+            let given: [(String, Bool)] = [
+                ("rule", rule != nil), ("key", key != nil), ("cost", cost != nil), ("plan", plan != nil),
+            ]
+            for (name, isGiven) in given where isGiven {
                 throw ScanError(offset: end, message: "the field '\(name)' belongs in each of the permits")
             }
             if waitMs != nil { throw ScanError(offset: end, message: "several permits cannot wait: omit 'waitMs'") }
@@ -159,7 +168,7 @@ struct AcquireScanner {
         }
     }
 
-    private enum Field: String { case rule, key, cost, waitMs, ttlMs, priority, permits }
+    private enum Field: String { case rule, key, cost, plan, waitMs, ttlMs, priority, permits }
 
     private mutating func field(_ body: Span<UInt8>) throws(ScanError) -> Field {
         let start = json.offset
@@ -171,13 +180,14 @@ struct AcquireScanner {
             if matches(body, name.range, "key") { return .key }
             if matches(body, name.range, "rule") { return .rule }
             if matches(body, name.range, "cost") { return .cost }
+            if matches(body, name.range, "plan") { return .plan }
         }
         let text = name.string(in: body)
         if let field = Field(rawValue: text) { return field }
         throw ScanError(
             offset: start,
             message:
-                "unknown field '\(String(text.prefix(40)))': use rule, key, cost, waitMs, ttlMs, priority or permits"
+                "unknown field '\(text.prefix(40))': use rule, key, cost, plan, waitMs, ttlMs, priority or permits"
         )
     }
 

@@ -141,16 +141,25 @@ struct Acquirer: Sendable {
         guard let directory = path.directory else {
             throw Acquirer.problem(.starting)
         }
-        guard let bucket = Acquirer.bucket(request, in: bytes, directory)?.with(priority) else {
+        guard var bucket = Acquirer.bucket(request, in: bytes, directory)?.with(priority) else {
             let name = request.rule.string(in: bytes)
             throw .unknownRule(name, near: Acquirer.near(name, in: directory))
         }
+        if let plan = request.plan {
+            let name: String = plan.string(in: bytes)
+            guard let named = directory.bucket(bucket, plan: name) else {
+                throw .unknownPlan(name, of: directory.rule(of: bucket))
+            }
+            bucket = named
+        }
+        bucket.listsLimits = true
         guard bucket.time(of: request.cost) != nil else {
-            throw Problem(
-                status: .unprocessableContent, name: "cost-above-burst", title: "The request can never pass",
-                detail: "a cost of \(request.cost) is above the burst of \(bucket.burst) tokens"
-                    + (bucket.isPartlyClosed ? " for requests of normal priority" : ""),
-                remedy: "ask for less at a time, or raise the rule's burst")
+            throw .neverPasses(
+                bucket.isAccount
+                    ? "a cost of \(request.cost) is above the \(bucket.burst) tokens that the rule admits at a time"
+                    : "a cost of \(request.cost) is above the burst of \(bucket.burst) tokens"
+                        + (bucket.isPartlyClosed ? " for requests of normal priority" : ""),
+                raise: bucket.isAccount ? "the rule's limits" : "the rule's burst")
         }
         let answer = DecisionAnswer(
             rule: directory.ruleName(of: bucket) ?? RuleDirectory.adHocName, bucket: bucket,

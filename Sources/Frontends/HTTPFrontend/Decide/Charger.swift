@@ -37,7 +37,7 @@ struct Charger: Sendable {
         let request: AcquireBody
         do { request = try AcquireScanner.scan(bytes) } catch { throw Acquirer.problem(error) }
         guard request.permits.isEmpty, request.waitMs == nil, request.ttlMs == nil, request.priority == .normal else {
-            throw .malformed("a charge has a rule, a key and a cost", remedy: "omit the other fields")
+            throw .malformed("a charge has a rule, a key, a cost and a plan", remedy: "omit the other fields")
         }
         guard request.cost > 0 else {
             throw .malformed("a charge of 0 tokens changes nothing", remedy: "charge at least 1")
@@ -49,8 +49,9 @@ struct Charger: Sendable {
         guard resolved.permit.bucket.terms.time(ofCharge: request.cost) != nil else {
             throw Problem(
                 status: .unprocessableContent, name: "charge-too-large", title: "The charge is too large",
-                detail:
-                    "a bucket can owe at most one hour of refill, or its burst of \(resolved.permit.bucket.burst) tokens",
+                detail: resolved.permit.bucket.isAccount
+                    ? "no plan of the rule can owe \(request.cost) tokens"
+                    : "a bucket can owe at most one hour of refill, or its burst of \(resolved.permit.bucket.burst) tokens",
                 remedy: "charge less, or raise the rule's rate")
         }
         return (resolved, request)

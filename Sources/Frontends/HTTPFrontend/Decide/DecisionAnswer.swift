@@ -31,6 +31,16 @@ struct DecisionAnswer {
         return problem
     }
 
+    /// Says why, if the key's own plan can never admit a request. Another plan of the rule could.
+    private func impossibility(_ decision: Decision) -> Problem? {
+        guard decision.outcome == .limited, decision.retryAfter < 0, visitorRefusal == nil,
+            let account = decision.account
+        else { return nil }
+        let limits: String = account.plan.map { "the plan '\($0)' admits" } ?? "the rule admits without a plan"
+        return .neverPasses(
+            "the cost is above the \(decision.limit) tokens that \(limits) at a time", raise: "the key's limits")
+    }
+
     /// The response to a request. A refusal is a problem (RFC 9457) if the request accepts that.
     ///
     /// `waited` is the time that the request waited for its turn, in nanoseconds. `rule` is the rule that decided, if
@@ -39,6 +49,7 @@ struct DecisionAnswer {
         _ decision: Decision, to head: HTTPRequest, waited: Int64 = 0, rule decidedBy: String? = nil,
         reservation: String? = nil
     ) -> Response {
+        if let problem = impossibility(decision) { return problem.response }
         let isProblem = !decision.isAllowed && Problem.isAccepted(by: head)
         var fields = HTTPFields()
         fields.reserveCapacity(9)
@@ -51,6 +62,7 @@ struct DecisionAnswer {
 
     /// The same response as text, for a request that neither waited nor had several permits.
     func text(_ decision: Decision, form: ResponseText.Form, date: String) -> ByteBuffer {
+        if let problem = impossibility(decision) { return problem.text(form: form, date: date) }
         let isProblem = !decision.isAllowed && form.acceptsProblem
         var text = ResponseText(decision.isAllowed ? .ok : refusal)
         addFields(of: decision, isProblem: isProblem, to: &text)
@@ -63,7 +75,7 @@ struct DecisionAnswer {
     ) -> TextBytes {
         var body = TextBytes(capacity: isProblem ? 512 : 128)
         body.add("{")
-        if isProblem { writeProblem(into: &body) }
+        if isProblem { writeProblem(decision, into: &body) }
         let retryAfter = decision.isAllowed ? 0 : decision.retryAfter
         body.add(decision.isAllowed ? #""allowed":true"# : #""allowed":false"#)
         body.add(#","limit":"#, decision.limit)
@@ -76,15 +88,20 @@ struct DecisionAnswer {
         if decision.isShadowed { body.add(#","shadow":true"#) }
         if decision.isIsolated { body.add(#","isolated":true"#) }
         if decision.hasNoRoom { body.add(#","noRoom":true"#) }
+        if let account = decision.account {
+            if let plan = account.plan { body.add(#","plan":"#, quoted: plan) }
+            if account.blockedUntil != nil { body.add(#","blocked":true"#) }
+            if isUnlimited(decision) { body.add(#","unlimited":true"#) }
+        }
         body.add("}")
         return body
     }
 
     /// The members of the problem type `quota-exceeded` in draft-ietf-httpapi-ratelimit-headers.
-    private func writeProblem(into body: inout TextBytes) {
+    private func writeProblem(_ decision: Decision, into body: inout TextBytes) {
         body.add(#""type":"#, quoted: Problem.registered + "quota-exceeded")
         body.add(#","title":"The request is over the limit","status":"#, Int64(refusal.code))
-        body.add(#","violated-policies":["#, quoted: rule)
+        body.add(#","violated-policies":["#, quoted: bucket.isAccount ? LimitList(rule: rule, decision).violated : rule)
         body.add("],")
     }
 
@@ -94,23 +111,33 @@ struct DecisionAnswer {
         // At least a second. With 0, clients would try again at once.
         let retrySeconds = max(1, DecisionAnswer.ceiling(decision.retryAfter, 1_000_000_000))
         fields.add(.contentType) { $0 += isProblem ? Problem.contentType : "application/json" }
-        // The burst, and the seconds in which an empty bucket fills.
-        fields.add(Self.policyName) { value in
-            value.add("", quoted: rule)
-            value.add(";q=", bucket.burst)
-            value.add(";w=", max(1, DecisionAnswer.ceiling(bucket.room, 1_000_000_000)))
+        if !bucket.isAccount {
+            // The burst, and the seconds in which an empty bucket fills.
+            fields.add(Self.policyName) { value in
+                value.add("", quoted: rule)
+                value.add(";q=", bucket.burst)
+                value.add(";w=", max(1, DecisionAnswer.ceiling(bucket.room, 1_000_000_000)))
+            }
+            fields.add(Self.rateLimitName) { value in
+                value.add("", quoted: rule)
+                value.add(";r=", decision.remaining)
+                value.add(";t=", decision.isAllowed ? secondsUntilMore(after: decision) : retrySeconds)
+            }
+        } else if !isUnlimited(decision) {
+            let list: LimitList = LimitList(rule: rule, decision)
+            if decision.account != nil { fields.add(Self.policyName) { list.writePolicies(into: &$0) } }
+            fields.add(Self.rateLimitName) { list.writeStates(retrySeconds: retrySeconds, into: &$0) }
         }
-        fields.add(Self.rateLimitName) { value in
-            value.add("", quoted: rule)
-            value.add(";r=", decision.remaining)
-            value.add(";t=", decision.isAllowed ? secondsUntilMore(after: decision) : retrySeconds)
-        }
-        if hasLegacyHeaders {
+        if hasLegacyHeaders, !isUnlimited(decision) {
             fields.add(Self.legacyLimitName) { $0 += decision.limit }
             fields.add(Self.legacyRemainingName) { $0 += decision.remaining }
             fields.add(Self.legacyResetName) { $0 += resetSeconds }
         }
         if !decision.isAllowed { fields.add(.retryAfter) { $0 += retrySeconds } }
+    }
+
+    private func isUnlimited(_ decision: Decision) -> Bool {
+        bucket.isAccount && decision.account?.limits.isEmpty == true
     }
 
     /// The seconds until the bucket has one token more than an admitted request is told; 0 if it is full.

@@ -43,7 +43,7 @@ final class Reserver: Sendable {
         do { request = try AcquireScanner.scan(bytes) } catch { throw Acquirer.problem(error) }
         guard request.permits.isEmpty, request.waitMs == nil else {
             throw .malformed(
-                "a reservation has a rule, a key, a cost and a ttlMs", remedy: "omit 'permits' and 'waitMs'")
+                "a reservation has a rule, a key, a cost, a plan and a ttlMs", remedy: "omit 'permits' and 'waitMs'")
         }
         guard request.cost > 0 else {
             throw .malformed("a reservation of 0 tokens holds nothing", remedy: "reserve at least 1")

@@ -110,6 +110,10 @@ struct JSONScanner {
         throw ScanError(offset: offset, message: "an unterminated string")
     }
 
+    mutating func stringOrNull(_ body: Span<UInt8>, field: StaticString) throws(ScanError) -> AcquireBody.Text? {
+        take(word: "null", body) ? nil : try string(body, field: field)
+    }
+
     /// Parses the rest of a string from its first escape on.
     private mutating func escapedString(_ body: Span<UInt8>, from start: Int) throws(ScanError) -> AcquireBody.Text {
         var text: [UInt8] = []

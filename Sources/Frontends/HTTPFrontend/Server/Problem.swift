@@ -1,5 +1,6 @@
 import HTTPTypes
 import HummingbirdCore
+import LimiterCore
 import NIOCore
 import RuleFiles
 
@@ -99,6 +100,21 @@ struct Problem: Error, Equatable {
             status: .serviceUnavailable, name: "temporary-reduced-capacity", title: "The node cannot do this now",
             detail: detail, remedy: remedy, members: [("violated-policies", "[]")],
             headers: [HTTPField(name: .retryAfter, value: String(seconds))])
+    }
+
+    /// `raise` names the limit that is too low.
+    static func neverPasses(_ detail: String, raise: String) -> Problem {
+        Problem(
+            status: .unprocessableContent, name: "cost-above-burst", title: "The request can never pass",
+            detail: detail, remedy: "ask for less at a time, or raise \(raise)")
+    }
+
+    static func unknownPlan(_ name: String, of rule: Rule?) -> Problem {
+        let plans: String = (rule?.plans ?? []).map(\.name).joined(separator: ", ")
+        return Problem(
+            status: .unprocessableContent, name: "unknown-plan", title: "There is no such plan",
+            detail: "the rule '\(rule?.name ?? "")' has no plan '\(name.prefix(80))'",
+            remedy: plans.isEmpty ? "omit 'plan', or add plans to the rule" : "omit 'plan', or use one of: \(plans)")
     }
 
     static func unknownRule(_ name: String, near: [String], status: HTTPResponse.Status = .notFound) -> Problem {

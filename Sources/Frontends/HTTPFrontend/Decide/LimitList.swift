@@ -1,0 +1,79 @@
+import LimiterCore
+
+/// The limits of a key with an account, as the items of `RateLimit-Policy` and `RateLimit`.
+///
+/// A rate, and a key's only limit, have the rule's name. Other quotas add their period: `api/month` or `api/900s`.
+struct LimitList {
+    private let rule: String
+    private let decision: Decision
+    /// Empty if the node was cut off and `onIsolation` has decided.
+    private let limits: [LimitStanding]
+
+    /// The largest integer of a structured field (RFC 9651).
+    private static let largestNumber: Int64 = 999_999_999_999_999
+    private static let second: Int64 = 1_000_000_000
+
+    init(rule: String, _ decision: Decision) {
+        (self.rule, self.decision, limits) = (rule, decision, decision.account?.limits ?? [])
+    }
+
+    /// The name of the limit that has refused the request.
+    var violated: String { refusing.map { name(of: limits[$0]) } ?? limits.first.map(name) ?? rule }
+
+    func writePolicies(into value: inout TextBytes) {
+        for (i, limit) in limits.enumerated() {
+            if i > 0 { value.add(", ") }
+            value.add("", quoted: name(of: limit))
+            value.add(";q=", min(limit.limit, LimitList.largestNumber))
+            value.add(";w=", max(1, LimitList.seconds(limit.window)))
+        }
+    }
+
+    /// `retrySeconds` is the value of `Retry-After`, if the request was refused.
+    func writeStates(retrySeconds: Int64, into value: inout TextBytes) {
+        func write(_ name: String, remaining: Int64, seconds: Int64) {
+            value.add("", quoted: name)
+            value.add(";r=", min(remaining, LimitList.largestNumber))
+            value.add(";t=", seconds)
+        }
+        if limits.isEmpty {
+            let seconds: Int64 = decision.isAllowed ? LimitList.seconds(decision.resetAfter) : retrySeconds
+            write(rule, remaining: decision.remaining, seconds: seconds)
+        }
+        let isClosed: Bool = !decision.isAllowed && (decision.hasNoRoom || decision.account?.blockedUntil != nil)
+        let refusing: Int? = refusing
+        for (i, limit) in limits.enumerated() {
+            if i > 0 { value.add(", ") }
+            write(
+                name(of: limit), remaining: isClosed ? 0 : limit.remaining,
+                seconds: isClosed || i == refusing ? retrySeconds : LimitList.seconds(timeUntilMore(of: limit)))
+        }
+    }
+
+    /// The place of the limit that a refusal describes.
+    private var refusing: Int? {
+        guard !decision.isAllowed else { return nil }
+        let alike: [Int] = limits.indices.filter {
+            limits[$0].limit == decision.limit && limits[$0].remaining == decision.remaining
+        }
+        return alike.first { limits[$0].resetAfter == decision.resetAfter } ?? alike.first
+    }
+
+    private func name(of limit: LimitStanding) -> String {
+        guard limits.count > 1, limit.kind == .quota else { return rule }
+        if let unit = limit.unit { return "\(rule)/\(unit.name)" }
+        let isWhole: Bool = limit.window % LimitList.second == 0
+        return isWhole ? "\(rule)/\(limit.window / LimitList.second)s" : "\(rule)/\(limit.window / 1_000_000)ms"
+    }
+
+    /// The nanoseconds until a window ends, or until a bucket has one more token.
+    private func timeUntilMore(of limit: LimitStanding) -> Int64 {
+        guard limit.kind == .rate else { return limit.resetAfter }
+        guard limit.remaining < limit.limit else { return 0 }
+        let others: Int128 = Int128(limit.window) * Int128(limit.limit - limit.remaining - 1) / Int128(limit.limit)
+        // The answer to a request that waits for its turn is sent after that.
+        return Int64(clamping: Int128(limit.resetAfter) - others - Int128(decision.dueIn))
+    }
+
+    private static func seconds(_ ns: Int64) -> Int64 { DecisionAnswer.ceiling(ns, second) }
+}
