@@ -24,6 +24,12 @@ extension Node: NodeControl {
 
     public func withdraw(_ slot: SlotID) { driver.withdraw(slot) }
 
+    public func submit(_ request: KeyRequest, by author: String, reply: @escaping @Sendable (KeyAnswer) -> Void) {
+        reply(.unavailable("this node keeps no accounts yet"))
+    }
+
+    public func keyChanges() async -> [PastKeyChange] { [] }
+
     public func clusterStatus() async -> ClusterStatus {
         guard let view = try? await driver.withRuntime({ runtime, _ in runtime.view }),
             let (connected, history, now) = try? await driver.withObserver({ ($1.connectedPeers, $0.history, $2) })

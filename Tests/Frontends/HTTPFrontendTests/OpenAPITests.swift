@@ -71,6 +71,9 @@ import Testing
             ("Rule/properties/weights/maxProperties", Concurrency.maximumWeights),
             ("Rule/properties/weights/additionalProperties/maximum", Int(Concurrency.maximumWeight)),
             ("Rule/properties/overrides/maxProperties", Rule.maximumOverrides),
+            ("Rule/properties/plans/maxProperties", Plan.maximumCount), ("Quotas/maxItems", Quota.maximumPeriods),
+            ("KeyChanges/properties/keys/maxProperties", KeyRequest.maximumItems),
+            ("Grant/properties/tokens/maximum", Int(Quota.maximumTokens)),
             ("RuleFile/properties/rules/maxItems", RuleDirectory.maximumRules),
         ]
         for (path, value) in expected {

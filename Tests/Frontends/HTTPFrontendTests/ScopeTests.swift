@@ -21,11 +21,15 @@ import Testing
         ("GET", "/v1/members", "", "read"), ("PUT", "/v1/members/2?address=h:1", "", "admin"),
         ("DELETE", "/v1/members/2", "", "admin"), ("PUT", "/v1/leader", "", "admin"),
         ("DELETE", "/v1/rules/api-a", "", "rules:api-a"), ("PUT", "/v1/rules", #"{"rules":[]}"#, "rules:"),
+        ("PUT", "/v1/rules/api-a/keys/k", "", "keys:api-a"), ("PUT", "/v1/rules/api-a/keys", "", "keys:api-a"),
+        ("POST", "/v1/rules/api-a/keys/k/reset", "", "keys:api-a"),
+        ("POST", "/v1/rules/api-a/keys/k/grant", "", "keys:api-a"),
+        ("POST", "/v1/rules/%22%0D%0A/keys/k/reset", "", "keys:"),
     ]
 
     @Test("A token may do what its scope allows, and nothing else")
     func scopes() async throws {
-        let scopes = ["decide", "read", "rules:api-", "rules:", "admin"]
+        let scopes = ["decide", "read", "rules:api-", "rules:", "keys:", "admin"]
         let tokens = scopes.map { AccessToken(name: "t", secret: $0, scopes: [Scope($0)!]) }
         let list = try TokenList(tokens.map(TokenList.line(of:)).joined(separator: "\n"))
         let access = PortAccess(tokens: ValidTokens(list))
@@ -34,7 +38,8 @@ import Testing
                 for scope in scopes {
                     let answer = try await bench.call(method, path, body, headers: ["Authorization: Bearer \(scope)"])
                     let isAllowed =
-                        scope == "admin" || scope == needed || needed.hasPrefix("rules:") && scope.hasPrefix("rules:")
+                        scope == "admin" || scope == needed
+                        || ["rules:", "keys:"].contains { needed.hasPrefix($0) && scope.hasPrefix($0) }
                     #expect((answer.status != 403) == isAllowed, "\(method) \(path) with \(scope): \(answer)")
                     guard !isAllowed else { continue }
                     #expect(answer.body.contains(#""scope":"\#(needed)""#))

@@ -26,6 +26,9 @@ final class PlainControl: NodeControl {
         /// The domains by their names.
         var domains: [String: Domain] = [:]
         var domainChanges: [PastDomainChange] = []
+        var keyRequests: [(request: KeyRequest, author: String)] = []
+        var keyAnswer: KeyAnswer = .done(KeyState(limits: []))
+        var keyChanges: [PastKeyChange] = []
     }
 
     let state = Mutex(State())
@@ -161,6 +164,16 @@ final class PlainControl: NodeControl {
     func submit(_ request: SlotRequest, reply: @escaping @Sendable (SlotAnswer) -> Void) {
         slots.submit(request, rules: state.withLock { $0.rules }, reply: reply)
     }
+
+    func submit(_ request: KeyRequest, by author: String, reply: @escaping @Sendable (KeyAnswer) -> Void) {
+        let answer: KeyAnswer = state.withLock { state in
+            state.keyRequests.append((request, author))
+            return state.rules.contains { $0.rule.name == request.rule } ? state.keyAnswer : .noSuchRule
+        }
+        reply(answer)
+    }
+
+    func keyChanges() async -> [PastKeyChange] { state.withLock { $0.keyChanges } }
 
     func withdraw(_ slot: SlotID) { slots.withdraw(slot) }
 

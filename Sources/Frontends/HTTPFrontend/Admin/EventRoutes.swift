@@ -85,7 +85,9 @@ final class EventRoutes: Sendable {
             guard let rule = await control.rules().first(where: { $0.rule.name == key.rule })?.rule else {
                 return EventRoutes.unknown("there is no rule '\(key.rule)'")
             }
-            guard rule.limitsRate else { return EventRoutes.unknown("the rule '\(key.rule)' has slots, but no tokens") }
+            guard rule.limitsTokens else {
+                return EventRoutes.unknown("the rule '\(key.rule)' has slots, but no tokens")
+            }
         }
         let followed = ClusterTraffic(await control.observe(following: key)).followed
         guard let state = followed.first(where: { $0.rule == key.rule && $0.key == key.key }) else {

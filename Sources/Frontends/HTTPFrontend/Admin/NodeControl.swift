@@ -10,7 +10,7 @@ public import Slots
 ///
 /// All functions are safe to call from any thread. `apply` and `delete` work on any node, and return after the change
 /// is committed.
-public protocol NodeControl: SlotHandler {
+public protocol NodeControl: SlotHandler, KeyHandler {
     /// Whether the node can decide requests.
     var isReady: Readiness { get }
 
@@ -49,6 +49,9 @@ public protocol NodeControl: SlotHandler {
 
     /// The last changes of the rules that this node knows, newest first. They may be outdated, like ``rules()``.
     func ruleChanges() async -> [PastRuleChange]
+
+    /// The last changes of keys that this node knows, newest first. They may be outdated, like ``rules()``.
+    func keyChanges() async -> [PastKeyChange]
 
     /// The members of the cluster as this node sees them.
     func members() async -> MemberList

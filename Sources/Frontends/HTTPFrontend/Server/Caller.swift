@@ -34,7 +34,24 @@ struct Caller: Sendable {
         if let token, !canChangeRules { throw Caller.refusal(of: token, needed: "rules:") }
     }
 
-    private static func refusal(of token: AccessToken, needed scope: String) -> Problem {
+    /// Throws unless the caller may see the state of a rule's keys.
+    func needToSeeKeys(ofRule rule: String) throws(Problem) {
+        if token?.allowsShowingKeys(ofRule: rule) == false { try need(.read) }
+    }
+
+    /// Whether the caller may see who has changed the keys of a rule.
+    func seesKeyChanges(ofRule rule: String) -> Bool {
+        token.map { $0.allows(.read) || $0.allows(.keys(prefix: rule)) } ?? true
+    }
+
+    /// Throws unless that is so for some rules.
+    func needSomeKeyChanges() throws(Problem) {
+        if token?.scopes.contains(where: { if case .keys = $0 { true } else { false } }) == false { try need(.read) }
+    }
+
+    private static func refusal(of token: AccessToken, needed: String) -> Problem {
+        // A prefix may come from the request's path. If it is not a name, only a scope without one would do.
+        let scope: String = Scope(needed) != nil ? needed : String(needed.prefix { $0 != ":" }) + ":"
         let scopes = token.scopes.map(\.description).joined(separator: " ")
         return Problem(
             status: .forbidden, name: "missing-scope", title: "The token does not allow this",

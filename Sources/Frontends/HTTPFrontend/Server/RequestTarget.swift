@@ -5,6 +5,8 @@ import RuleFiles
 struct RequestTarget: Equatable {
     /// The parts of the path between slashes.
     var segments: [String]
+    /// The key in `/v1/rules/{rule}/keys/{key}`. It may be any bytes, so its part in ``segments`` is empty.
+    var key: [UInt8] = []
     /// The query parameters in their order. A parameter without `=` has an empty value.
     var query: [(name: String, value: String)]
 
@@ -13,27 +15,33 @@ struct RequestTarget: Equatable {
         let end = target.utf8.firstIndex(of: UInt8(ascii: "#")) ?? target.endIndex
         let text = target[..<end]
         let mark = text.utf8.firstIndex(of: UInt8(ascii: "?")) ?? text.endIndex
-        segments = []
+        (segments, query) = ([], [])
         for part in text[..<mark].split(separator: "/", omittingEmptySubsequences: false).dropFirst() {
-            guard let segment = RequestTarget.decode(part.utf8, plusIsSpace: false) else { return nil }
+            guard let bytes = RequestTarget.bytes(part.utf8, plusIsSpace: false) else { return nil }
+            let isKey: Bool = segments.count == 4 && segments[1] == "rules" && segments[3] == "keys"
+            if isKey { key = bytes }
+            guard let segment = isKey ? "" : String(plainText: bytes) else { return nil }
             segments.append(segment)
         }
-        query = []
         guard mark < text.endIndex else { return }
         for pair in text[text.utf8.index(after: mark)...].split(separator: "&") {
             let equals = pair.utf8.firstIndex(of: UInt8(ascii: "=")) ?? pair.endIndex
-            guard let name = RequestTarget.decode(pair[..<equals].utf8, plusIsSpace: true),
-                let value = RequestTarget.decode(pair[equals...].utf8.dropFirst(), plusIsSpace: true)
+            guard let name = RequestTarget.decode(pair[..<equals].utf8),
+                let value = RequestTarget.decode(pair[equals...].utf8.dropFirst())
             else { return nil }
             query.append((name, value))
         }
     }
 
     static func == (a: RequestTarget, b: RequestTarget) -> Bool {
-        a.segments == b.segments && a.query.elementsEqual(b.query) { $0 == $1 }
+        a.segments == b.segments && a.key == b.key && a.query.elementsEqual(b.query) { $0 == $1 }
     }
 
-    private static func decode(_ text: Substring.UTF8View, plusIsSpace: Bool) -> String? {
+    private static func decode(_ parameter: Substring.UTF8View) -> String? {
+        bytes(parameter, plusIsSpace: true).flatMap { String(plainText: $0) }
+    }
+
+    private static func bytes(_ text: Substring.UTF8View, plusIsSpace: Bool) -> [UInt8]? {
         var bytes: [UInt8] = []
         var rest = text
         while let byte = rest.popFirst() {
@@ -47,6 +55,6 @@ struct RequestTarget: Equatable {
             default: bytes.append(byte)
             }
         }
-        return String(validating: bytes, as: UTF8.self).flatMap { $0.hasTooManyMarks ? nil : $0 }
+        return bytes
     }
 }

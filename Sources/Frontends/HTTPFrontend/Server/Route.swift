@@ -13,6 +13,11 @@ enum Route: String, CaseIterable {
     case slot = "/v1/slots/{id}"
     case rules = "/v1/rules"
     case rule = "/v1/rules/{name}"
+    case ruleKeys = "/v1/rules/{rule}/keys"
+    case key = "/v1/rules/{rule}/keys/{key}"
+    case keyReset = "/v1/rules/{rule}/keys/{key}/reset"
+    case keyGrant = "/v1/rules/{rule}/keys/{key}/grant"
+    case keyHistory = "/v1/keys/history"
     case domains = "/v1/domains"
     case domain = "/v1/domains/{name}"
     case history = "/v1/history"
@@ -39,19 +44,18 @@ enum Route: String, CaseIterable {
     /// The methods that the path takes. HEAD is possible wherever GET is.
     var methods: [HTTPRequest.Method] {
         switch self {
-        case .acquire, .reserve, .commit, .cancel, .charge, .descriptors, .rateLimits, .slots: [.post]
+        case .acquire, .reserve, .commit, .cancel, .charge, .descriptors, .rateLimits, .slots, .keyReset, .keyGrant:
+            [.post]
         // Proxies may use any other method, too: see ``CheckRequest``.
         case .check, .authRequest: [.get]
         case .rules: [.get, .put, .post]
         case .rule: [.get, .put, .delete]
         case .member, .slot: [.put, .delete]
         case .domain: [.delete]
-        case .rollback, .leader: [.put]
-        case .domains, .history, .members, .backup, .cluster, .keys, .events, .record, .envoyHealth, .healthCheck,
-            .liveCheck,
-            .healthz,
-            .readyz,
-            .metrics, .description, .page:
+        case .key: [.get, .put]
+        case .rollback, .leader, .ruleKeys: [.put]
+        case .domains, .history, .members, .backup, .cluster, .keys, .keyHistory, .events, .record, .envoyHealth,
+            .healthCheck, .liveCheck, .healthz, .readyz, .metrics, .description, .page:
             [.get]
         }
     }
@@ -72,16 +76,16 @@ enum Route: String, CaseIterable {
         )
     }
 
-    /// The route of a path, with the part that stands for `{id}` or `{name}`; nil if there is nothing at this path.
+    /// The route of a path, with its first variable part; nil if there is nothing at this path.
     static func find(_ segments: [String]) -> (route: Route, parameter: String)? {
         for (route, parts) in patterns where parts.count == segments.count {
-            var parameter = ""
+            var parameter: String?
             let isEqual = zip(parts, segments).allSatisfy { part, segment in
                 guard part.hasPrefix("{") else { return part == segment }
-                parameter = segment
+                parameter = parameter ?? segment
                 return true
             }
-            if isEqual { return (route, parameter) }
+            if isEqual { return (route, parameter ?? "") }
         }
         return nil
     }

@@ -16,6 +16,7 @@ struct Router: Sendable {
     let checker: Checker
     let gubernator: GubernatorRoutes
     let slots: SlotRoutes
+    let keys: KeyRoutes
     let events: EventRoutes
     let recording: RecordRoute
     let access: PortAccess
@@ -74,6 +75,10 @@ struct Router: Sendable {
         switch route {
         case .rules: return try await routeRules(method, head, caller, body: body)
         case .rule: return try await routeRule(parameter, method, caller, body: body)
+        case .key, .keyReset, .keyGrant:
+            return try await keys.respond(route, method, rule: parameter, target, by: caller, body: body)
+        case .ruleKeys: return try await keys.changeMany(rule: parameter, target.query, by: caller, body: body)
+        case .keyHistory: return try await keys.history(target.query, for: caller)
         case .domain:
             try caller.need(.rules(prefix: Domain.ruleNamePrefix(of: parameter)))
             return try await admin.deleteDomain(parameter, by: caller)

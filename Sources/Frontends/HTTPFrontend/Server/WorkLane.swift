@@ -23,7 +23,7 @@ final class WorkLane: Sendable {
         let (name, bytes) = (caller.token?.name, max(bytes, Self.minimumJobBytes))
         guard add(bytes, for: name) else {
             throw .unavailable(
-                "too many of your requests about rules are waiting at this node",
+                "too many of your requests about rules or keys are waiting at this node",
                 remedy: "wait for their answers before you send more")
         }
         let (results, continuation) = AsyncStream.makeStream(of: Value.self)

@@ -1,0 +1,31 @@
+/// The answer to `GET /v1/keys/history`.
+package struct KeyHistory: Codable, Equatable, Sendable {
+    /// Newest first.
+    package var changes: [Change]
+    /// True if the node cannot be sure that it knows all changes.
+    package var stale: Bool?
+
+    package init(changes: [Change], stale: Bool? = nil) { (self.changes, self.stale) = (changes, stale) }
+
+    /// One change of a key.
+    package struct Change: Codable, Equatable, Sendable {
+        package var version: UInt64
+        package var atMs: Int64
+        package var by: String
+        package var rule: String
+        /// `\xff` stands for one byte.
+        package var key: String
+        /// `reset`, `block`, `unblock`, `plan`, `removePlan` or `grant`. Later versions may add more.
+        package var action: String = ""
+        package var blockFor: String?
+        package var plan: String?
+        package var tokens: Int64?
+        /// How many more changes the same request made.
+        package var others: Int
+
+        package init(version: UInt64, atMs: Int64, by: String, rule: String, key: String, others: Int) {
+            (self.version, self.atMs, self.by) = (version, atMs, by)
+            (self.rule, self.key, self.others) = (rule, key, others)
+        }
+    }
+}

@@ -1,0 +1,40 @@
+/// The answer to `GET /v1/rules/{rule}/keys/{key}`: where a key stands. Times have the form of RFC 3339, in UTC.
+package struct KeyStatus: Codable, Equatable, Sendable {
+    /// Nil for the rule's own limits.
+    @Nullable package var plan: String?
+    /// Whether that plan is stored for the key.
+    package var planStored: Bool = false
+    @Nullable package var blockedUntil: String?
+    /// The tokens that a request could take now; nil if there is no limit.
+    @Nullable package var remaining: Int64?
+    /// The rate, then the quotas.
+    package var limits: [Limit]
+
+    package init(limits: [Limit]) {
+        (_plan, _blockedUntil) = (Nullable(wrappedValue: nil), Nullable(wrappedValue: nil))
+        (_remaining, self.limits) = (Nullable(wrappedValue: nil), limits)
+    }
+
+    /// One of a key's limits.
+    package struct Limit: Codable, Equatable, Sendable {
+        package enum Kind: String, Codable, Sendable { case rate, quota }
+
+        package var kind: Kind
+        /// A quota's period as a rule writes it, such as `month` or `15m`.
+        package var per: String?
+        /// The burst, or the quota's tokens with what was granted.
+        package var limit: Int64
+        package var used: Int64
+        package var remaining: Int64
+        /// When the window ends or the bucket is full; nil if no window is open, or if it is full now.
+        @Nullable package var resetsAt: String?
+        package var resetAfterMs: Int64
+        /// What was used in a quota's window before this one.
+        package var previousUsed: Int64?
+
+        package init(kind: Kind, limit: Int64, used: Int64, remaining: Int64, resetAfterMs: Int64) {
+            (self.kind, self.limit, self.used, self.remaining) = (kind, limit, used, remaining)
+            (_resetsAt, self.resetAfterMs) = (Nullable(wrappedValue: nil), resetAfterMs)
+        }
+    }
+}

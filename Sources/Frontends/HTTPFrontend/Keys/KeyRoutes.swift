@@ -1,0 +1,114 @@
+import AccessTokens
+import AdminAPI
+import HTTPTypes
+import HummingbirdCore
+import LimiterCore
+import NIOCore
+import RuleFiles
+
+/// Shows and changes the state of single keys: their usage, plan and block.
+struct KeyRoutes: Sendable {
+    let control: any NodeControl
+    /// For bodies with many keys.
+    private let parsing: WorkLane = WorkLane()
+
+    /// Answers a request about the key in the path.
+    func respond(
+        _ route: Route, _ method: HTTPRequest.Method, rule: String, _ target: RequestTarget, by caller: Caller,
+        body: (Int) async throws -> ByteBuffer
+    ) async throws -> Response {
+        if method == .get { try caller.needToSeeKeys(ofRule: rule) } else { try caller.need(.keys(prefix: rule)) }
+        guard (1...Rule.maximumKeyBytes).contains(target.key.count) else {
+            throw Problem.malformed(
+                "the key is \(target.key.count) bytes long", remedy: "use a key of 1 to \(Rule.maximumKeyBytes) bytes")
+        }
+        var request: KeyRequest = KeyRequest(rule: rule, items: [])
+        for (name, value) in target.query {
+            guard name == "plan" else { throw AdminRoutes.unknownParameter(name, possible: "'plan'") }
+            request.plan = value
+        }
+        let actions: [KeyRequest.Action] =
+            switch route {
+            case .keyReset: [.reset]
+            case .keyGrant:
+                [.grant(try Self.scan(await body(AcquireBody.maximumBytes), like: #"{"tokens":500}"#, KeyBody.grant))]
+            case _ where method == .get: [.show]
+            default:
+                try Self.scan(
+                    await body(AcquireBody.maximumBytes), like: #"{"plan":"pro"} or {"blockFor":"1h"}"#, KeyBody.actions
+                )
+            }
+        request.items = actions.map { KeyRequest.Item(key: target.key, action: $0) }
+        if let state = try await submit(request, by: caller) { return AdminRoutes.ok(encoding: KeyStatus(state)) }
+        // An error would make the caller repeat a change that is done.
+        guard request.isReadOnly else { return AdminRoutes.ok(encoding: ["changed": 1]) }
+        throw Problem.unavailable("the state of the key could not be read in time", remedy: "try again")
+    }
+
+    /// Answers `PUT /v1/rules/{rule}/keys`.
+    func changeMany(
+        rule: String, _ query: [(name: String, value: String)], by caller: Caller,
+        body: (Int) async throws -> ByteBuffer
+    ) async throws -> Response {
+        try caller.need(.keys(prefix: rule))
+        guard query.isEmpty else { throw Problem.malformed("this path takes no query", remedy: "omit it") }
+        let bytes: ByteBuffer = try await body(KeyBody.maximumBytes)
+        let (items, keys) = try await parsing.run(for: caller, bytes: bytes.readableBytes) {
+            Result {
+                try Self.scan(bytes, like: #"{"keys":{"ann":{"plan":"pro"},"bob":{"plan":null}}}"#, KeyBody.items)
+            }
+        }.get()
+        _ = try await submit(KeyRequest(rule: rule, items: items), by: caller)
+        return AdminRoutes.ok(encoding: ["changed": keys])
+    }
+
+    /// Answers `GET /v1/keys/history`.
+    func history(_ query: [(name: String, value: String)], for caller: Caller) async throws(Problem) -> Response {
+        try caller.needSomeKeyChanges()
+        if let other = query.first(where: { !["rule", "key", "top"].contains($0.name) }) {
+            throw AdminRoutes.unknownParameter(other.name, possible: "'rule', 'key' and 'top'")
+        }
+        let (rule, top) = try AdminRoutes.ruleAndTop(query.filter { $0.name != "key" })
+        if let rule, !caller.seesKeyChanges(ofRule: rule) { try caller.need(.read) }
+        let key: [UInt8]? = query.last { $0.name == "key" }.map {
+            Array(KeyText.key(of: $0.value).prefix(PastKeyChange.maximumKeyBytes))
+        }
+        let isCurrent: Bool = await control.catchUp()
+        let changes: [PastKeyChange] = await control.keyChanges().filter {
+            (rule == nil || $0.rule == rule) && (key == nil || $0.key == key) && caller.seesKeyChanges(ofRule: $0.rule)
+        }
+        return AdminRoutes.ok(
+            encoding: KeyHistory(changes: changes.prefix(top).map { .init($0) }, stale: isCurrent ? nil : true))
+    }
+
+    private func submit(_ request: KeyRequest, by caller: Caller) async throws(Problem) -> KeyState? {
+        guard Rule.isName(request.rule) else { throw .unknownRule(request.rule, near: []) }
+        if let fault = request.fault { throw AdminRoutes.problem(ControlError(.refused, fault)) }
+        let answer: KeyAnswer = await withCheckedContinuation { continuation in
+            control.submit(request, by: caller.name) { continuation.resume(returning: $0) }
+        }
+        switch answer {
+        case .done(let state): return state
+        case .noSuchRule:
+            let names: [String] = await control.rules().map(\.rule.name)
+            throw .unknownRule(request.rule, near: NearestName.near(request.rule, among: names, limit: 5))
+        case .refused(let reason): throw AdminRoutes.problem(ControlError(.refused, reason))
+        case .unavailable(let reason): throw AdminRoutes.problem(ControlError(.unavailable, reason))
+        case .unknown where request.isReadOnly:
+            throw .unavailable("the state of the key could not be read in time", remedy: "try again")
+        case .unknown:
+            throw .unavailable(
+                "the change was not committed in time, and may still take effect",
+                remedy:
+                    "look at GET \(Route.keyHistory.rawValue) before you repeat a grant; other changes can be repeated")
+        }
+    }
+
+    private static func scan<Value>(
+        _ body: ByteBuffer, like example: String, _ parse: (Span<UInt8>) throws(ScanError) -> Value
+    ) throws(Problem) -> Value {
+        do { return try parse(body.readableBytesUInt8Span) } catch {
+            throw .malformed("body, byte \(error.offset): \(error.message)", remedy: "send JSON such as \(example)")
+        }
+    }
+}

@@ -1,0 +1,161 @@
+import AccessTokens
+import AdminAPI
+import Foundation
+import LimiterCore
+import Synchronization
+import TestSupport
+import Testing
+
+@testable import HTTPFrontend
+
+/// The routes that show and change single keys.
+@Suite(.inRealTime) struct KeyRouteTests {
+    private static let hour: Int64 = 3_600_000_000_000
+    private static let newYear: Int64 = 1_798_761_600_000_000_000
+
+    private func requests(_ bench: Bench) -> [KeyRequest] {
+        bench.control.state.withLock { $0.keyRequests.map(\.request) }
+    }
+
+    @Test func aKeyShowsAllItsLimits() async throws {
+        var month: LimitStanding = LimitStanding(kind: .quota, limit: 100, used: 3, resetAfter: Self.hour, window: 1)
+        (month.unit, month.endsAt, month.previousUsed) = (.month, Self.newYear, 7)
+        let limits: [LimitStanding] = [
+            LimitStanding(kind: .rate, limit: 200, used: 0, resetAfter: 0, window: 1), month,
+            LimitStanding(kind: .quota, limit: 500, used: 0, resetAfter: 0, window: Self.hour / 4),
+        ]
+        try await Bench.run { (bench) async throws in
+            bench.control.state.withLock {
+                $0.keyAnswer = .done(KeyState(plan: "pro", isPlanStored: true, limits: limits))
+            }
+            #expect(
+                try await bench.call("GET", "/v1/rules/api/keys/ann").body == #"{"blockedUntil":null,"limits":["#
+                    + #"{"kind":"rate","limit":200,"remaining":200,"resetAfterMs":0,"resetsAt":null,"used":0},"#
+                    + #"{"kind":"quota","limit":100,"per":"month","previousUsed":7,"remaining":97,"#
+                    + #""resetAfterMs":3600000,"resetsAt":"2027-01-01T00:00:00Z","used":3},"#
+                    + #"{"kind":"quota","limit":500,"per":"15m","previousUsed":0,"remaining":500,"resetAfterMs":0,"#
+                    + #""resetsAt":null,"used":0}],"plan":"pro","planStored":true,"remaining":97}"#)
+        }
+        let blocked: KeyStatus = KeyStatus(KeyState(blockedUntil: Self.newYear + 1, limits: []))
+        #expect(blocked.blockedUntil == "2027-01-01T00:00:01Z" && blocked.remaining == 0)
+        let rate: LimitStanding = LimitStanding(kind: .rate, limit: 2, used: 1, resetAfter: Self.hour, window: 1)
+        let refilling: KeyStatus = KeyStatus(KeyState(limits: [rate]), now: Date(timeIntervalSince1970: 0))
+        #expect(refilling.limits.map(\.resetsAt) == ["1970-01-01T01:00:00Z"])
+    }
+
+    @Test func eachCallBecomesItsRequest() async throws {
+        let (key, path): ([UInt8], String) = (Array("a/b+".utf8) + [0xFF, 0], "/v1/rules/api/keys/a%2Fb+%ff%00")
+        try await Bench.run { (bench) async throws in
+            for (method, suffix, body, actions): (String, String, String, [KeyRequest.Action]) in [
+                ("GET", "", "", [.show]), ("POST", "/reset", "", [.reset]),
+                ("POST", "/grant", #"{"tokens":500}"#, [.grant(500)]),
+                ("PUT", "", #"{"plan":"pro", "blockFor":"1h"}"#, [.plan("pro"), .block(Self.hour)]),
+                ("PUT", "", #"{"blockFor":null,"plan":null}"#, [.block(nil), .plan(nil)]),
+            ] {
+                let answer: Answer = try await bench.call(
+                    method, path + suffix + "?plan=free", body, headers: ["Millrace-User: eve"])
+                #expect(answer.status == 200, "\(answer)")
+                let items: [KeyRequest.Item] = actions.map { KeyRequest.Item(key: key, action: $0) }
+                #expect(requests(bench).last == KeyRequest(rule: "api", items: items, plan: "free"))
+            }
+            #expect(bench.control.state.withLock { $0.keyRequests.allSatisfy { $0.author == "user:eve" } })
+            // Swift takes these two for the same string.
+            let many: String = #"{"keys":{"\u00e9":{"plan":"pro","blockFor":"1h"},"e\u0301":{"plan":null}}}"#
+            #expect(try await bench.call("PUT", "/v1/rules/api/keys", many).body == #"{"changed":2}"#)
+            #expect(requests(bench).last?.items.map(\.key) == [[0xC3, 0xA9], [0xC3, 0xA9], [0x65, 0xCC, 0x81]])
+        }
+    }
+
+    @Test func badInputChangesNothing() async throws {
+        try await Bench.run { (bench) async throws in
+            for (method, path, body, status, text): (String, String, String, Int, String) in [
+                ("PUT", "/k", "{}", 400, "'plan' or 'blockFor' is missing"),
+                ("PUT", "/k", #"{"tier":"a"}"#, 400, "unknown field 'tier'"),
+                ("PUT", "/k", #"{"plan":"a","plan":null}"#, 400, "given twice"),
+                ("PUT", "/k", #"{"plan":"a"} x"#, 400, "after the object"),
+                ("PUT", "/k", #"{"blockFor":"soon"}"#, 400, "such as 500ms"),
+                ("PUT", "/k", #"{"blockFor":"0s"}"#, 422, "from 1 ms"),
+                ("PUT", "/k", #"{"plan":"Pro Plus"}"#, 422, "no plan 'Pro Plus'"),
+                ("POST", "/k/grant", #"{"tokens":0}"#, 422, "a grant must have"),
+                ("POST", "/k/grant", #"{"tokens":-1}"#, 400, "negative"), ("GET", "/", "", 400, "0 bytes"),
+                ("GET", "/" + String(repeating: "k", count: 4_097), "", 400, "4097 bytes"),
+                ("GET", "/%f", "", 400, "percent-encoded"), ("GET", "/k?top=1", "", 400, "unknown parameter"),
+                ("GET", "/k/reset", "", 405, "POST"), ("PUT", "", #"{"keys":{}}"#, 422, "1 to 20000"),
+                ("PUT", "", #"{"keys":{"a":{"plan":"x"},"":{"plan":"x"}}}"#, 400, "byte 26: a key must have"),
+                ("PUT", "", #"{"keys":{"a":{"plan":"x"},"a":{"plan":"y"}}}"#, 400, "'a' is given twice"),
+            ] {
+                let answer: Answer = try await bench.call(method, "/v1/rules/api/keys" + path, body)
+                #expect(answer.status == status && answer.body.contains(text), "\(body): \(answer)")
+            }
+            for headers in [["Origin: https://other.example"], ["Host: other.example"]] {
+                #expect(try await bench.call("POST", "/v1/rules/api/keys/k/reset", headers: headers).status == 403)
+                #expect(try await bench.call("GET", "/v1/rules/api/keys/k", headers: headers).status == 403)
+            }
+            #expect(requests(bench).isEmpty)
+        }
+    }
+
+    @Test func theAnswerSaysWhetherAChangeHasHappened() async throws {
+        try await Bench.run { (bench) async throws in
+            #expect(try await bench.call("GET", "/v1/rules/apj/keys/k").body.contains("did you mean 'api'"))
+            for (given, status, text, shown): (KeyAnswer, Int, String, Int) in [
+                (.done(nil), 200, #"{"changed":1}"#, 503), (.refused("no quota"), 422, "no quota", 422),
+                (.unavailable("no leader"), 503, "no leader", 503), (.unknown, 503, "may still take effect", 503),
+            ] {
+                bench.control.state.withLock { $0.keyAnswer = given }
+                let answer: Answer = try await bench.call("POST", "/v1/rules/api/keys/k/grant", #"{"tokens":1}"#)
+                #expect(answer.status == status && answer.body.contains(text), "\(answer)")
+                #expect(try await bench.call("GET", "/v1/rules/api/keys/k").status == shown)
+            }
+        }
+    }
+
+    @Test func theLargestRequestFitsIntoABody() throws {
+        let around: Int = #""":{"plan":""},"#.utf8.count + Rule.maximumNameLength
+        #expect(6 * KeyRequest.maximumKeyBytes + KeyRequest.maximumItems * around + 16 <= KeyBody.maximumBytes)
+        let most: String = (0..<KeyRequest.maximumItems / 2).map { #""\#($0)":{"plan":null,"blockFor":null}"# }
+            .joined(separator: ",")
+        let body: [UInt8] = Array(#"{"keys":{\#(most),"x":{"plan":null}}}"#.utf8)
+        let error: ScanError? = #expect(throws: ScanError.self) { try KeyBody.items(body.span) }
+        #expect(error == ScanError(offset: most.utf8.count + 10, message: "more than 20000 changes: split them"))
+    }
+
+    @Test func aTokenSeesTheKeysAndChangesOfItsRules() async throws {
+        let tokens: [AccessToken] = ["read", "decide", "keys:ap", "keys:slow", "rules:"].map {
+            AccessToken(name: "t", secret: $0, scopes: [Scope($0)!])
+        }
+        let list: TokenList = try TokenList(tokens.map(TokenList.line(of:)).joined(separator: "\n"))
+        try await Bench.run(.init(port: 0, access: PortAccess(tokens: ValidTokens(list)))) { (bench) async throws in
+            func get(_ path: String, _ token: String) async throws -> Answer {
+                try await bench.call("GET", path, headers: ["Authorization: Bearer \(token)"])
+            }
+            func versions(_ query: String, _ token: String = "read") async throws -> [UInt64]? {
+                let body: String = try await get("/v1/keys/history" + query, token).body
+                return try? JSONDecoder().decode(KeyHistory.self, from: Data(body.utf8)).changes.map(\.version)
+            }
+            for (token, status) in [
+                ("read", 200), ("decide", 200), ("keys:ap", 200), ("keys:slow", 403), ("rules:", 403),
+            ] {
+                #expect(try await get("/v1/rules/api/keys/k", token).status == status, "\(token)")
+            }
+            let origin: ChangeOrigin = ChangeOrigin(author: "eve", wallTimeMs: 9)
+            bench.control.state.withLock {
+                $0.keyChanges = [
+                    .init(version: 3, rule: "api", item: .init(key: [0xFF], action: .block(Self.hour)), origin: origin),
+                    .init(version: 2, rule: "slow", item: .init(key: [0xFF], action: .reset), origin: origin),
+                    .init(version: 1, rule: "api", item: .init(key: [0x61], action: .plan(nil)), origin: origin),
+                ]
+            }
+            #expect(
+                try await get("/v1/keys/history?top=1", "read").body
+                    == #"{"changes":[{"action":"block","atMs":9,"blockFor":"1h","by":"eve","key":"\\xff","others":0,"#
+                    + #""rule":"api","version":3}]}"#)
+            #expect(try await versions("") == [3, 2, 1])
+            #expect(try await versions("?key=%5Cxff") == [3, 2])
+            #expect(try await versions("?rule=api&key=a") == [1])
+            #expect(try await versions("", "keys:ap") == [3, 1])
+            #expect(try await get("/v1/keys/history?rule=slow", "keys:ap").status == 403)
+            #expect(try await get("/v1/keys/history", "decide").status == 403)
+        }
+    }
+}
