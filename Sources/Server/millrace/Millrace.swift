@@ -15,6 +15,7 @@ struct Millrace: AsyncParsableCommand {
             Watch its traffic:  millrace top
             Record its traffic: millrace record FILE
             Change its rules:   millrace rules apply -f rules.yaml
+            Look at one key:    millrace key show RULE KEY
             Replace a machine:  millrace member replace 2 4 HOST:7104
 
             Exit codes: 0 done; 1 the command failed; 64 wrong usage; 70 a bug in Millrace; 74 the disk failed; \
@@ -23,7 +24,7 @@ struct Millrace: AsyncParsableCommand {
         version: Node.version,
         subcommands: [
             Dev.self, Serve.self, StatusCommand.self, TopCommand.self, RecordCommand.self, RulesCommand.self,
-            MemberCommand.self,
+            KeyCommand.self, MemberCommand.self,
             BackupCommand.self,
             RestoreCommand.self, LogCommand.self,
             Check.self,

@@ -1,0 +1,91 @@
+/// Reads the rows of a table as spreadsheets and databases save it: RFC 4180, with commas, semicolons or tabs.
+struct CSVReader {
+    /// What is wrong with a table, and where.
+    struct Fault: Error, Equatable {
+        var line: Int
+        var message: String
+    }
+
+    /// The line on which the last row began.
+    private(set) var line: Int = 1
+    private let bytes: [UInt8]
+    private var separator: UInt8 = UInt8(ascii: ",")
+    private var offset: Int = 0
+    private var currentLine: Int = 1
+
+    /// The maximum number of cells in a row.
+    static let maximumCells: Int = 16_384
+    private static let (quote, space): (UInt8, UInt8) = (UInt8(ascii: "\""), UInt8(ascii: " "))
+    private static let (lineFeed, carriageReturn): (UInt8, UInt8) = (0x0A, 0x0D)
+
+    /// The separator is the last one of the first row, because plans contain none, and keys may.
+    init(_ text: String) {
+        bytes = Array(text.utf8)
+        // Excel's own way to name the separator.
+        if bytes.starts(with: "sep=".utf8), bytes.count > 5, CSVReader.endsLine(bytes[5]) {
+            (separator, offset) = (bytes[4], 5)
+            return
+        }
+        var isQuoted: Bool = false
+        for byte in bytes.drop(while: { CSVReader.endsLine($0) || $0 == CSVReader.space }) {
+            if byte == CSVReader.quote { isQuoted.toggle() }
+            if !isQuoted, CSVReader.endsLine(byte) { break }
+            if !isQuoted, ",;\t".utf8.contains(byte) { separator = byte }
+        }
+    }
+
+    /// The cells of the next row that is not empty; nil at the end. Spaces around a cell count only inside quotes.
+    mutating func next() throws(Fault) -> [[UInt8]]? {
+        while offset < bytes.count {
+            line = currentLine
+            var cells: [[UInt8]] = []
+            repeat {
+                guard cells.count < CSVReader.maximumCells else {
+                    throw Fault(line: line, message: "a row can have at most \(CSVReader.maximumCells) cells")
+                }
+                cells.append(try cell())
+            } while take(separator)
+            _ = take(CSVReader.carriageReturn)
+            _ = take(CSVReader.lineFeed)
+            currentLine += 1
+            if cells.contains(where: { !$0.isEmpty }) { return cells }
+        }
+        return nil
+    }
+
+    private mutating func cell() throws(Fault) -> [UInt8] {
+        while take(CSVReader.space) {}
+        guard take(CSVReader.quote) else {
+            let start: Int = offset
+            while !isAtEndOfCell { offset += 1 }
+            var end: Int = offset
+            while end > start, bytes[end - 1] == CSVReader.space { end -= 1 }
+            return Array(bytes[start..<end])
+        }
+        var text: [UInt8] = []
+        // Two quotes stand for one.
+        while !take(CSVReader.quote) || offset < bytes.count && bytes[offset] == CSVReader.quote {
+            guard offset < bytes.count else { throw Fault(line: line, message: "a quote is never closed") }
+            if bytes[offset] == CSVReader.lineFeed { currentLine += 1 }
+            text.append(bytes[offset])
+            offset += 1
+        }
+        while take(CSVReader.space) {}
+        guard isAtEndOfCell else {
+            throw Fault(line: currentLine, message: "text follows a closing quote: write a quote inside a cell twice")
+        }
+        return text
+    }
+
+    private var isAtEndOfCell: Bool {
+        offset == bytes.count || bytes[offset] == separator || CSVReader.endsLine(bytes[offset])
+    }
+
+    private static func endsLine(_ byte: UInt8) -> Bool { byte == lineFeed || byte == carriageReturn }
+
+    private mutating func take(_ byte: UInt8) -> Bool {
+        guard offset < bytes.count, bytes[offset] == byte else { return false }
+        offset += 1
+        return true
+    }
+}

@@ -1,0 +1,202 @@
+import AdminAPI
+import ArgumentParser
+import CommandLineSupport
+import Foundation
+import LimiterCore
+import MillraceServer
+import RuleFiles
+
+/// `millrace key`: the state of single keys.
+struct KeyCommand: AsyncParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "key", abstract: "Show, reset or block a key, store its plan, or grant it tokens.",
+        discussion: """
+              millrace key show api user:42
+              millrace key block api user:42 1h
+              millrace key plan api user:42 pro
+              millrace key grant api user:42 500
+
+            A change is answered once a majority has it, and acts everywhere within a second. It needs a token with \
+            the scope keys:RULE. Write -- before a key that begins with a hyphen.
+            """,
+        subcommands: [
+            Show.self, Reset.self, Block.self, Unblock.self, StorePlan.self, Grant.self, Load.self, History.self,
+        ])
+
+    /// The key that a command is about, and where to ask.
+    struct Subject: ParsableArguments {
+        @Argument(help: "The rule's name.")
+        var rule: String
+
+        @Argument(help: #"The key. \xff stands for one byte, as in 'millrace top'."#)
+        var key: String
+
+        @Option(
+            name: .customLong("plan"),
+            help: ArgumentHelp("The plan that the key's requests name. A stored plan wins.", valueName: "plan"))
+        var requestedPlan: String?
+
+        @Flag(help: "Print the node's answer as JSON.")
+        var json: Bool = false
+
+        @OptionGroup var target: Target
+
+        /// Sends a request about the key, and prints `done` and the key's state.
+        func send(_ method: String, _ suffix: String = "", body: String? = nil, done: String? = nil) async throws {
+            try await withExitCodes {
+                try RulesCommand.checkName(rule)
+                let bytes: [UInt8] = KeyText.key(of: key)
+                let path: String = KeyCommand.path(rule: rule, key: bytes, suffix, plan: requestedPlan)
+                let data: Data = try await HTTPClient(target.http).get(method, path, body: body.map { Data($0.utf8) })
+                if json { return print(String(decoding: data, as: UTF8.self)) }
+                // After a change, the node may not have been able to read the state.
+                let status: KeyStatus? = try? JSONDecoder().decode(KeyStatus.self, from: data)
+                guard status != nil || done != nil else { throw KeyCommand.notANode(target) }
+                let heading: String = KeyStatusText.name(of: key, in: rule) + (done.map { ": " + $0 } ?? "")
+                print(([heading] + (status.map { KeyStatusText.lines($0, now: Date()) } ?? [])).joined(separator: "\n"))
+            }
+        }
+    }
+
+    struct Show: AsyncParsableCommand {
+        static let configuration: CommandConfiguration = CommandConfiguration(
+            abstract: "Show a key's plan, block and usage, now and in the window before.")
+
+        @OptionGroup var subject: Subject
+
+        func run() async throws { try await subject.send("GET") }
+    }
+
+    struct Reset: AsyncParsableCommand {
+        static let configuration: CommandConfiguration = CommandConfiguration(
+            abstract: "Forget a key's usage and grants, and end its block. Its plan stays.")
+
+        @OptionGroup var subject: Subject
+
+        func run() async throws { try await subject.send("POST", "/reset", body: "", done: "reset") }
+    }
+
+    struct Block: AsyncParsableCommand {
+        static let configuration: CommandConfiguration = CommandConfiguration(
+            abstract: "Refuse all requests of a key for a time.")
+
+        @OptionGroup var subject: Subject
+
+        @Argument(help: "How long, such as 15m, 1h or 30d.")
+        var duration: String
+
+        func run() async throws {
+            guard let time = DurationText.parse(duration) else {
+                throw ValidationError("the duration must be \(DurationText.shape)")
+            }
+            let text: String = DurationText.render(time)
+            try await subject.send("PUT", body: #"{"blockFor":"\#(text)"}"#, done: "blocked for \(text)")
+        }
+    }
+
+    struct Unblock: AsyncParsableCommand {
+        static let configuration: CommandConfiguration = CommandConfiguration(
+            abstract:
+                "End a key's block. Its usage stays, so its next refusal may block it again: 'reset' forgets both.")
+
+        @OptionGroup var subject: Subject
+
+        func run() async throws { try await subject.send("PUT", body: #"{"blockFor":null}"#, done: "unblocked") }
+    }
+
+    struct StorePlan: AsyncParsableCommand {
+        static let configuration: CommandConfiguration = CommandConfiguration(
+            commandName: "plan", abstract: "Store a key's plan, or remove it. Its usage stays.")
+
+        @OptionGroup var subject: Subject
+
+        @Argument(help: "One of the rule's plans.")
+        var name: String?
+
+        @Flag(help: "Remove the stored plan.")
+        var remove: Bool = false
+
+        func validate() throws {
+            guard remove == (name == nil) else {
+                throw ValidationError("write either the plan's name after the key, or --remove")
+            }
+        }
+
+        func run() async throws {
+            try await subject.send(
+                "PUT", body: #"{"plan":\#(name.map(RuleFile.quoted) ?? "null")}"#,
+                done: remove ? "plan removed" : "plan stored")
+        }
+    }
+
+    struct Grant: AsyncParsableCommand {
+        static let configuration: CommandConfiguration = CommandConfiguration(
+            abstract: "Add tokens to the current window of each of a key's quotas.")
+
+        @OptionGroup var subject: Subject
+
+        @Argument(help: "How many tokens.")
+        var tokens: UInt64
+
+        func run() async throws {
+            try await subject.send(
+                "POST", "/grant", body: #"{"tokens":\#(tokens)}"#,
+                done: "granted \(KeyStatusText.count(tokens, "token"))")
+        }
+    }
+
+    struct History: AsyncParsableCommand {
+        static let configuration: CommandConfiguration = CommandConfiguration(
+            abstract: "Show who changed which key and when, newest first.",
+            discussion: """
+                The cluster remembers the last \(PastKeyChange.maximumCount) changes. Of a request with many keys, it \
+                remembers the first.
+                """)
+
+        @Argument(help: "Only the keys of this rule.")
+        var rule: String?
+
+        @Argument(help: "Only this key.")
+        var key: String?
+
+        @Option(help: "How many changes at most: 1 to 1000.")
+        var top: Int = 20
+
+        @Flag(help: "Print the node's answer as JSON.")
+        var json: Bool = false
+
+        @OptionGroup var target: Target
+
+        func run() async throws {
+            try await withExitCodes {
+                var path: String = "/v1/keys/history?top=\(top)"
+                if let rule { path += "&rule=" + KeyCommand.encoded(rule.utf8) }
+                if let key { path += "&key=" + KeyCommand.encoded(key.utf8) }
+                let data: Data = try await HTTPClient(target.http).get("GET", path)
+                if json { return print(String(decoding: data, as: UTF8.self)) }
+                try RulesCommand.checkCurrent(data, from: target)
+                guard let history = try? JSONDecoder().decode(KeyHistory.self, from: data) else {
+                    throw KeyCommand.notANode(target)
+                }
+                print(KeyStatusText.lines(history, top: top).joined(separator: "\n"))
+            }
+        }
+    }
+
+    static func path(rule: String, key: [UInt8], _ suffix: String = "", plan: String?) -> String {
+        "/v1/rules/\(rule)/keys/\(encoded(key))\(suffix)" + (plan.map { "?plan=" + encoded($0.utf8) } ?? "")
+    }
+
+    /// Percent-encodes all but letters and digits.
+    private static func encoded(_ bytes: some Sequence<UInt8>) -> String {
+        bytes.map { byte in
+            let character: Character = Character(Unicode.Scalar(byte))
+            if character.isASCII, character.isLetter || character.isNumber { return String(character) }
+            return "%" + String(0x100 + Int(byte), radix: 16, uppercase: true).dropFirst()
+        }.joined()
+    }
+
+    private static func notANode(_ target: Target) -> StartFailure {
+        StartFailure(.failed, "what answers at \(target.http) is not a Millrace node")
+    }
+}

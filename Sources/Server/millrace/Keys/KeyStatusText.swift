@@ -1,0 +1,75 @@
+import AdminAPI
+import Foundation
+import TerminalOutput
+
+/// A key's state and the history of keys, as text for people.
+enum KeyStatusText {
+    static func name(of key: String, in rule: String) -> String { "'\(key.visible)' in \(rule.visible)" }
+
+    static func lines(_ status: KeyStatus, now: Date) -> [String] {
+        var rows: [[String]] = [["plan", status.plan.map { $0 + (status.planStored ? ", stored" : "") } ?? "none"]]
+        if let until = status.blockedUntil {
+            let left: String? = (try? Date(until, strategy: .iso8601)).map { span(seconds: $0.timeIntervalSince(now)) }
+            rows.append(["blocked", "until \(time(until))" + (left.map { " (in \($0))" } ?? "")])
+        }
+        if status.limits.isEmpty { rows.append(["limits", "none"]) }
+        for limit in status.limits {
+            let left: String = "\(number(limit.remaining)) of \(number(limit.limit)) left"
+            let wait: String = span(seconds: Double(limit.resetAfterMs) / 1000)
+            guard limit.kind == .quota else {
+                rows.append(["rate", left + (limit.resetAfterMs > 0 ? ", full in \(wait)" : "")])
+                continue
+            }
+            let end: String =
+                limit.resetsAt.map { " until \(time($0)) (in \(wait))" } ?? ", no window is open"
+            rows.append(["per \(limit.per ?? "window")", left + end])
+            rows.append(["", "\(number(limit.used)) used, \(number(limit.previousUsed ?? 0)) in the window before"])
+        }
+        return TextTable(rows: rows).lines
+    }
+
+    static func lines(_ history: KeyHistory, top: Int) -> [String] {
+        guard !history.changes.isEmpty else { return ["no such change is remembered"] }
+        let rows: [[String]] = history.changes.map { change in
+            let at: String = time(Date(timeIntervalSince1970: Double(change.atMs) / 1000).ISO8601Format())
+            let others: String = change.others > 0 ? ", and \(count(change.others, "more change"))" : ""
+            return [
+                at, change.by.isEmpty ? "unknown" : change.by,
+                "\(name(of: change.key, in: change.rule)): \(action(of: change))\(others)",
+            ]
+        }
+        return TextTable(rows: rows).lines + (rows.count >= top ? ["… --top shows more than these \(top) changes"] : [])
+    }
+
+    private static func action(of change: KeyHistory.Change) -> String {
+        switch change.action {
+        case "block": "blocked for \(change.blockFor ?? "")"
+        case "unblock": "unblocked"
+        case "plan": "plan \(change.plan ?? "") stored"
+        case "removePlan": "plan removed"
+        case "grant": "granted \(count(change.tokens ?? 0, "token"))"
+        default: change.action
+        }
+    }
+
+    /// Such as `1 token` or `10,000 tokens`.
+    static func count(_ value: some BinaryInteger, _ noun: String) -> String {
+        "\(number(value)) \(noun)\(value == 1 ? "" : "s")"
+    }
+
+    private static func number(_ value: some BinaryInteger) -> String {
+        value < 1000 ? String(value) : number(value / 1000) + "," + String(1000 + Int(value % 1000)).dropFirst()
+    }
+
+    private static func time(_ text: String) -> String { text.replacing("T", with: " ").replacing("Z", with: " UTC") }
+
+    /// A time in its two largest units, such as `4d 14h`.
+    private static func span(seconds: Double) -> String {
+        let whole: Int = Int(min(max(1, seconds.rounded(.up)), 1e12))
+        let parts: [(value: Int, unit: String)] = [
+            (whole / 86_400, "d"), (whole / 3_600 % 24, "h"), (whole / 60 % 60, "m"), (whole % 60, "s"),
+        ]
+        return parts.drop { $0.value == 0 }.prefix(2).filter { $0.value > 0 }.map { "\($0.value)\($0.unit)" }
+            .joined(separator: " ")
+    }
+}

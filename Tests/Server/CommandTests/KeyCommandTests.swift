@@ -1,0 +1,90 @@
+import AdminAPI
+import ArgumentParser
+import Foundation
+import LimiterCore
+import RuleFiles
+import Testing
+
+@testable import millrace
+
+/// What `millrace key` reads and prints.
+@Suite struct KeyCommandTests {
+    private func rows(_ text: String, keyColumn: String = "key", planColumn: String = "plan") throws -> [String] {
+        try PlanTable(TextFile(name: "f", text: text).text, keyColumn: keyColumn, planColumn: planColumn).rows.map {
+            "\(String(decoding: $0.key, as: UTF8.self))=\($0.plan ?? "none")"
+        }
+    }
+
+    @Test(arguments: [
+        "ann,pro\nbob,", "key,plan\nann,pro\nbob,\n", "\u{FEFF}Key;Plan\r\nann;pro\r\nbob;\r\n;\r\n",
+        "sep=|\r\nann|pro\r\nbob|\r\n", "plan\tcustomer\rpro\tann\r\tbob\r", "\n ann , pro \n\nbob, \nann,pro\n",
+        "\"name\",\"plan\",\"key\"\n\"Ann, \"\"A\"\"\nSmith\",\"pro\",\"ann\"\n,\"\",bob\n",
+    ])
+    func aTableIsReadAsProgramsSaveIt(text: String) throws { #expect(try rows(text) == ["ann=pro", "bob=none"]) }
+
+    @Test func keysKeepTheirBytes() throws {
+        #expect(try rows("a;b,pro\n\" x,\"\"\n\",pro\n5\",pro") == ["a;b=pro", " x,\"\n=pro", "5\"=pro"])
+        #expect(try rows("\u{E9},a\ne\u{301},b").count == 2)
+        #expect(try rows("n,id,tier\n1,ann,pro", keyColumn: "ID", planColumn: "tier") == ["ann=pro"])
+        let table: PlanTable = try PlanTable("\"a\"\"\\\n\",pro\nb,")
+        #expect(PlanTable.json(table.rows[...]) == #"{"keys":{"a\"\\\u000a":{"plan":"pro"},"b":{"plan":null}}}"#)
+        #expect(
+            KeyCommand.path(rule: "r", key: [0x61, 0x2F, 0xE9, 9], plan: "a&")
+                == "/v1/rules/r/keys/a%2F%E9%09?plan=a%26")
+    }
+
+    @Test(arguments: [
+        ("ann\nbob", 1, "expected two columns"), ("a,b,c\n", 1, "expected two columns"),
+        ("\"a\nb\",pro\r\nbob", 3, "expected 2 cells"), ("a,pro\n\"b,pro\n", 2, "never closed"),
+        ("\"a\"b,pro", 1, "follows a closing quote"), ("a,pro\n,pro", 2, "a key must have"),
+        ("a,pro\nb,pro\na,free", 3, "another plan in line 1"), ("Id,Tier\na,pro", 1, "--plan-column"),
+        ("a,pro\nb,\u{1B}[2J", 2, #"'\u{1b}[2J' cannot be a plan"#),
+        ((0...64).map { "\($0),p\($0)\n" }.joined(), 65, "at most 64"),
+    ])
+    func aMistakeNamesItsLine(text: String, line: Int, message: String) throws {
+        let fault: CSVReader.Fault = try #require(throws: CSVReader.Fault.self) { try PlanTable(text) }
+        #expect(fault.line == line && fault.message.contains(message), "\(fault)")
+    }
+
+    @Test func eachBatchFitsIntoARequest() throws {
+        let short: PlanTable = try PlanTable((0...PlanTable.batchSize).map { "\($0),\n" }.joined())
+        #expect(short.batches.map(\.count) == [PlanTable.batchSize, 1])
+        let padding: String = String(repeating: "k", count: Rule.maximumKeyBytes - 3)
+        let long: PlanTable = try PlanTable((100...356).map { "\(padding)\($0),\n" }.joined())
+        #expect(long.batches.map(\.count) == [KeyRequest.maximumKeyBytes / Rule.maximumKeyBytes, 1])
+    }
+
+    @Test func aKeysStateIsWrittenForPeople() {
+        var month: KeyStatus.Limit = .init(
+            kind: .quota, limit: 1_000_000, used: 3, remaining: 999_997, resetAfterMs: 396_000_000)
+        (month.per, month.resetsAt, month.previousUsed) = ("month", "2027-01-01T00:00:00Z", 12_005)
+        var status: KeyStatus = KeyStatus(limits: [
+            .init(kind: .rate, limit: 10, used: 1, remaining: 9, resetAfterMs: 100), month,
+        ])
+        (status.plan, status.planStored, status.blockedUntil) = ("pro", true, "1970-01-01T01:00:00Z")
+        #expect(
+            KeyStatusText.lines(status, now: Date(timeIntervalSince1970: 30)) == [
+                "  plan       pro, stored", "  blocked    until 1970-01-01 01:00:00 UTC (in 59m 30s)",
+                "  rate       9 of 10 left, full in 1s",
+                "  per month  999,997 of 1,000,000 left until 2027-01-01 00:00:00 UTC (in 4d 14h)",
+                "             3 used, 12,005 in the window before",
+            ])
+    }
+
+    @Test func keysAndAuthorsStayText() {
+        var change: KeyHistory.Change = .init(
+            version: 1, atMs: 0, by: "\u{7}", rule: "api", key: "\u{1B}[2J", others: 1)
+        (change.action, change.plan) = ("plan", "pro")
+        #expect(
+            KeyStatusText.lines(KeyHistory(changes: [change]), top: 20) == [
+                #"  1970-01-01 00:00:00 UTC  \u{7}  '\u{1b}[2J' in api: plan pro stored, and 1 more change"#
+            ])
+    }
+
+    @Test func aPlanIsRemovedOnlyOnRequest() throws {
+        #expect(throws: (any Error).self) { try KeyCommand.StorePlan.parse(["api", "ann"]) }
+        #expect(try KeyCommand.StorePlan.parse(["api", "ann", "--remove"]).remove)
+        let stored: KeyCommand.StorePlan = try KeyCommand.StorePlan.parse(["api", "--", "-ann", "pro"])
+        #expect(stored.subject.key == "-ann" && stored.name == "pro")
+    }
+}
