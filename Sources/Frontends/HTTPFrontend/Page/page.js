@@ -5,11 +5,12 @@
 const silentSeconds = 5;
 const keptMs = 15 * 60000;
 // How many rows a table has before and after "Show more".
-const fewRows = 8, mostRules = 200, mostKeys = 32;
+const fewRows = 8, mostRules = 200, mostKeys = 32, fewPlans = 6;
 
 // What the node has sent. While `outage` says why nothing arrives, none of it is shown as the present.
 let cluster, traffic, rules, samples = [], outage;
 // The key that was looked up: {rule, key, points}, with the node's `state` or the `reason` why there is none.
+// Its `status` has its limits, plan and block, or `statusReason` says why it could not be read.
 let followed;
 // What the reader has chosen. The order of rows changes only when the reader asks for it.
 const view = {minutes: 5, ruleRows: fewRows, ruleRanks: undefined, keyRows: fewRows, keys: [], hasChosenRule: false};
@@ -29,6 +30,8 @@ const percent = (a, b) => a > 0 && a < b / 1000 ? '< 0.1 %'
 const delay = ms => ms === 0 ? '< 1 µs' : ms < 1 ? Math.round(ms * 1000) + ' µs'
   : ms < 1000 ? ms.toFixed(ms < 10 ? 1 : 0) + ' ms' : (ms / 1000).toFixed(1) + ' s';
 const clock = ms => new Date(ms).toTimeString().slice(0, 8);
+const dayAndClock = text => new Date(text).toLocaleString('en',
+  {year: 'numeric', month: 'short', day: 'numeric', hour: '2-digit', minute: '2-digit', hourCycle: 'h23'});
 const plural = (n, word) => `${exact(n)} ${word}${n === 1 ? '' : 's'}`;
 const sum = (items, value) => items.reduce((total, item) => total + value(item), 0);
 const requestsOf = figures => figures.allowedPerSecond + figures.limitedPerSecond + figures.unavailablePerSecond
@@ -39,6 +42,14 @@ function period(text) {
   const [, number, unit] = /^(\d+)([a-z]+)$/.exec(text) ?? [];
   const name = {d: 'day', h: 'hour', m: 'minute', s: 'second', ms: 'millisecond'}[unit];
   return !name ? text : number === '1' ? name : plural(Number(number), name);
+}
+
+// A time in its two largest units, such as "4 d 14 h".
+function span(ms) {
+  const s = Math.max(1, Math.ceil(ms / 1000));
+  const parts = [[s / 86400, 'd'], [s / 3600 % 24, 'h'], [s / 60 % 60, 'min'], [s % 60, 's']];
+  const first = parts.findIndex(([n]) => n >= 1);
+  return parts.slice(first, first + 2).filter(([n]) => n >= 1).map(([n, unit]) => `${Math.floor(n)} ${unit}`).join(' ');
 }
 
 // ---- Elements
@@ -287,17 +298,41 @@ function showTimeline() {
 
 // ---- Rules
 
+const hasAccounts = rule => Boolean(rule.quota?.length || rule.plans || rule.blockFor);
+const hasTokens = rule => Boolean(rule.rate) || hasAccounts(rule);
+
+function quotaOf({tokens, per, timeZone = 'UTC', startDay = 1}) {
+  const notes = [timeZone === 'UTC' ? '' : timeZone, [1, 'monday'].includes(startDay) ? ''
+    : 'from ' + (per === 'week' ? sentence(startDay) : 'day ' + startDay)].filter(Boolean);
+  return `quota ${exact(tokens)} per ${period(per)}` + (notes.length ? ` (${notes.join(', ')})` : '');
+}
+
+// The rate and the quotas of a rule or a plan.
+function limitsOf({rate, burst, quota = []}) {
+  const parts = rate ? [`${exact(rate.tokens)} per ${period(rate.per)}`] : [];
+  if (rate && burst !== rate.tokens) parts.push(`burst ${exact(burst)}`);
+  return [...parts, ...quota.map(quotaOf)];
+}
+
+function plansOf(rule) {
+  const plans = Object.entries(rule.plans ?? {});
+  const lines = plans.slice(0, fewPlans).map(([name, plan]) => {
+    const parts = plan.unlimited ? ['unlimited'] : limitsOf(plan);
+    if (plan.quota?.length === 0) parts.push('no quota');
+    if (plan.addresses?.length) parts.push('for ' + plural(plan.addresses.length, 'address range'));
+    return `Plan ${name}: ${parts.join(', ') || 'the same limits'}`;
+  });
+  return [...lines, ...plans.length > fewPlans ? [plural(plans.length - fewPlans, 'more plan')] : []].join('\n');
+}
+
 function limitOf(rule) {
-  const parts = [];
-  if (rule.rate) {
-    parts.push(`${exact(rule.rate.tokens)} per ${period(rule.rate.per)}`);
-    if (rule.burst !== rule.rate.tokens) parts.push(`burst ${exact(rule.burst)}`);
-  }
+  const parts = limitsOf(rule);
+  if (rule.blockFor) parts.push(`a refusal blocks for ${period(rule.blockFor).replace(/^(?=[a-z])/, '1 ')}`);
   if (rule.concurrency) parts.push(`${exact(rule.concurrency)} at a time`);
   const overrides = Object.keys(rule.overrides ?? {}).length;
   if (overrides > 0) parts.push(plural(overrides, 'override'));
   if (rule.shadow && !rule.tries) parts.push('only counts what it would refuse');
-  return parts.join(', ') || 'limit given by the caller';
+  return parts.join(', ') || (rule.plans ? 'no limit without a plan' : 'limit given by the caller');
 }
 
 function refusedByTrial(rule) {
@@ -328,7 +363,8 @@ function showRules() {
   const matching = all.filter(rule => !rule.tries && rule.name.includes(filter)).sort((a, b) => rank(a) - rank(b))
     .flatMap(rule => [rule, ...trials.filter(trial => trial.tries === rule.name)]);
   list($('rules'), matching.slice(0, view.ruleRows), rule => rule.name, () => make('tr', '',
-    make('td', '', make('span', 'name'), make('span', 'note limit'), make('span', 'note whom')),
+    make('td', '', make('span', 'name'), make('span', 'note limit'), make('span', 'note whom'),
+      make('span', 'note plans')),
     make('td'), make('td'), make('td'),
   ), (row, rule) => {
     const [name, allowed, refused, errors] = row.children;
@@ -337,6 +373,7 @@ function showRules() {
     set(name.children[0], (rule.tries ? '↳ ' : '') + rule.name);
     set(name.children[1], (rule.tries ? 'Trial: ' : '') + limitOf(rule));
     set(name.children[2], name.children[2].title = rule.tries ? refusedByTrial(rule) : '');
+    set(name.children[3], plansOf(rule));
     setRate(allowed, rate('allowedPerSecond'));
     setRate(refused, rate(rule.shadow || rule.tries ? 'shadowedPerSecond' : 'limitedPerSecond'),
       rule.shadow || rule.tries ? 'zero' : 'refused');
@@ -354,7 +391,8 @@ function showRules() {
 
 function showRuleChoices() {
   const names = rules.filter(rule => rule.rate && !rule.tries).map(rule => rule.name);
-  const choices = followed && !names.includes(followed.rule) ? [...names, followed.rule] : names;
+  const choices = rules.filter(rule => hasTokens(rule) && !rule.tries).map(rule => rule.name);
+  if (followed && !choices.includes(followed.rule)) choices.push(followed.rule);
   list($('follow-rule'), choices, name => name, name => new Option('in ' + name, name));
   list($('trial-rule'), names, name => name, name => new Option(name));
   for (const control of [$('follow-rule'), $('look-up')]) control.disabled = choices.length === 0;
@@ -429,28 +467,70 @@ function showKeys() {
   put('more-keys', view.keyRows === fewRows ? 'Show more' : 'Show fewer');
 }
 
-// The tokens of the key that was looked up; undefined if they are not known.
-const followedTokens = () =>
-  followed.state && !doubtAbout(followed.state) ? Math.max(0, followed.state.tokens) : undefined;
+const followedRule = () => rules?.find(rule => rule.name === followed.rule);
+const followedStatus = () => outage || isDown() ? undefined : followed.status;
+
+// The tokens that the key that was looked up has left, and its nearest limit; undefined if they are not known.
+function followedTokens() {
+  const {state} = followed, status = followedStatus();
+  if (status?.blockedUntil || hasAccounts(followedRule() ?? {})) {
+    const [nearest] = [...status?.limits ?? []].sort((a, b) => a.remaining - b.remaining);
+    return nearest && {tokens: status.remaining, limit: nearest.limit};
+  }
+  return state && !doubtAbout(state) ? {tokens: Math.max(0, state.tokens), limit: state.limit} : undefined;
+}
+
+function showKeyStatus() {
+  const rule = followedRule(), status = followedStatus(), isChangeable = !whyNoStatus();
+  const plans = Object.keys(rule?.plans ?? {});
+  put('followed-plan', !status || plans.length === 0 ? '' : !status.plan ? 'No plan is stored: the rule’s own limits'
+    : `Plan ${status.plan}, ${status.planStored ? 'stored for this key' : 'by its address'}`);
+  $('limits-table').hidden = !status?.limits.length || !hasAccounts(rule ?? {});
+  list($('limits'), status?.limits ?? [], limit => limit.per ?? 'rate', () => make('tr', '',
+    make('td', '', make('span'), make('span', 'note')), make('td', 'n'), make('td', 'n'), make('td', 'n'),
+  ), (row, limit) => {
+    const [name, used, left, before] = row.children, isRate = limit.kind === 'rate';
+    const tokens = exact(limit.limit);
+    set(name.firstChild, isRate ? `Rate, burst ${tokens}` : `${tokens} per ${period(limit.per)}`);
+    set(name.lastChild, !limit.resetsAt ? isRate ? 'full' : 'begins with the next request'
+      : isRate ? 'full in ' + span(limit.resetAfterMs)
+      : `ends in ${span(limit.resetAfterMs)}, ${dayAndClock(limit.resetsAt)}`);
+    set(used, exact(limit.used));
+    set(left, exact(limit.remaining), limit.remaining > 0 ? 'n' : 'n refused');
+    set(before, isRate ? '–' : exact(limit.previousUsed));
+  });
+  $('key-actions').hidden = !isChangeable;
+  $('unblock').disabled = status?.blockedUntil === null;
+  $('plan-form').hidden = plans.length === 0;
+  $('grant-form').hidden = !status?.limits.some(limit => limit.kind === 'quota');
+  list($('plan-name'), [...plans, ''], name => name, name => new Option(name || '(none)', name));
+  // The choice begins at the stored plan, and is the reader's from then on.
+  if (status && !followed.hasPlanShown) $('plan-name').value = status.planStored ? status.plan : '';
+  followed.hasPlanShown ||= Boolean(status);
+}
 
 function showFollowed() {
   $('followed').hidden = !followed;
   if (!followed) return;
-  const {state, reason, points} = followed, tokens = followedTokens();
+  const {state, points} = followed, left = followedTokens(), status = followedStatus();
+  const isAccount = hasAccounts(followedRule() ?? {}), isUnlimited = status?.limits.length === 0;
+  const reason = followed.reason ?? (isAccount ? followed.statusReason : undefined);
   put('followed-name', shown(followed.key) || '(empty)');
   put('followed-rule', 'in ' + followed.rule);
-  if (tokens === undefined) {
-    put('followed-tokens', state || reason ? 'Tokens unknown' : 'Looking …', 'unknown');
-    put('follow-note', state ? doubtAbout(state) : reason ? sentence(reason) + '.' : '\u00a0');
-  } else {
-    put('followed-tokens', `${exact(tokens)} of ${exact(state.limit)} tokens left`, '');
-    put('follow-note', `${count(state.admittedPerSecond)} tokens spent/s, `
-      + `${count(state.refusedPerSecond)} requests refused/s\nOwned by node ${state.owner} (range ${state.range})`
-      + (state.holders > 0 ? `, ${plural(state.holders, 'allowance')} lent` : ''));
-  }
-  $('followed-chart').hidden = Boolean(reason);
-  if (reason) return;
-  drawChart($('followed-chart'), {points, ms: 60000, least: Math.max(1, state?.limit ?? 0),
+  const doubt = reason ? sentence(reason) + '.' : (isAccount ? outage || isDown() : state) ? doubtAbout(state) : '';
+  if (status?.blockedUntil) put('followed-tokens', 'Blocked until ' + dayAndClock(status.blockedUntil), 'wrong');
+  else if (isUnlimited) put('followed-tokens', 'Unlimited', '');
+  else if (left) put('followed-tokens', `${exact(left.tokens)} of ${exact(left.limit)} tokens left`, '');
+  else put('followed-tokens', doubt ? 'Tokens unknown' : 'Looking …', 'unknown');
+  // A key's quotas have no owner.
+  put('follow-note', doubt || (!state ? '\u00a0' : `${count(state.admittedPerSecond)} tokens spent/s, `
+    + `${count(state.refusedPerSecond)} requests refused/s` + (isAccount ? ''
+    : `\nOwned by node ${state.owner} (range ${state.range})`
+      + (state.holders > 0 ? `, ${plural(state.holders, 'allowance')} lent` : ''))), isAccount ? 'note short' : 'note');
+  showKeyStatus();
+  $('followed-chart').hidden = Boolean(reason) || isUnlimited;
+  if ($('followed-chart').hidden) return;
+  drawChart($('followed-chart'), {points, ms: 60000, least: Math.max(1, left?.limit ?? state?.limit ?? 0),
     series: [{label: 'Tokens left', tone: 'allowed', value: point => point.tokens}]});
 }
 
@@ -460,6 +540,8 @@ function follow(rule, key) {
   if (rules) showRuleChoices();
   if (followed) $('follow-rule').value = rule;
   $('follow-key').value = key ?? '';
+  put('key-result', '');
+  if (followed) loadKeyStatus();
   show();
   $('search-card').scrollIntoView({block: 'nearest'});
   reading?.abort();
@@ -529,10 +611,68 @@ async function changeTrial(change) {
   }
 }
 
+// Why the key that was looked up has no path of its own; empty if it has one.
+function whyNoStatus() {
+  if (!hasTokens(followedRule() ?? {})) return 'its rule has no tokens';
+  // Lists cut long keys off, and the beginning of a key is another key.
+  if (followed.key.endsWith('…') && new Blob([followed.key]).size > 252) return 'only its beginning is known';
+  return ['', '.', '..'].includes(followed.key) ? 'a browser cannot ask about this key' : '';
+}
+
+// `\xff` stands for one byte of a key.
+const pathOf = ({rule, key}) => `/v1/rules/${rule}/keys/` + key.toWellFormed().split(/\\x([0-9a-fA-F]{2})/)
+  .map((part, i) => i % 2 ? '%' + part : encodeURIComponent(part)).join('');
+
+async function loadKeyStatus() {
+  const subject = followed, changes = subject.changes, reason = whyNoStatus();
+  if (reason) Object.assign(subject, {status: undefined, statusReason: reason});
+  if (reason || subject.isLoading) return;
+  subject.isLoading = true;
+  let status, statusReason;
+  try {
+    const signal = AbortSignal.timeout(1000 * silentSeconds);
+    const response = await fetch(pathOf(subject), {headers: headers(), cache: 'no-store', signal});
+    const answer = await response.json();
+    if (response.ok) status = answer; else statusReason = answer.detail;
+  } catch {
+    statusReason = 'this node does not answer';
+  }
+  subject.isLoading = false;
+  // The answer to a change is newer.
+  if (changes === subject.changes) Object.assign(subject, {status, statusReason});
+  show();
+}
+
+// Changes the key that was looked up, and shows the result.
+async function changeKey(method, suffix, body, done) {
+  const subject = followed, other = $('key-token').value.trim();
+  let result = [done, 'note'];
+  // A second click would grant twice.
+  if (subject.isChanging) return;
+  subject.isChanging = true;
+  put('key-result', 'Changing …', 'note');
+  try {
+    const response = await fetch(pathOf(subject) + suffix, {method, body: JSON.stringify(body),
+      headers: {...other ? {Authorization: 'Bearer ' + other} : headers(), 'Content-Type': 'application/json'}});
+    const answer = await response.json();
+    if ([401, 403].includes(response.status) && token) $('key-token-label').hidden = false;
+    if (!response.ok) result = ['That did not work: ' + shown(answer.detail), 'wrong'];
+    else if (answer.limits) Object.assign(subject, {status: answer, changes: (subject.changes ?? 0) + 1});
+  } catch {
+    result = ['This node did not answer. The change may have happened.', 'wrong'];
+  }
+  subject.isChanging = false;
+  if (subject === followed) put('key-result', ...result);
+  show();
+}
+
 function takeTraffic(value) {
   traffic = value;
   placeKeys();
-  if (followed) followed.points = [...followed.points.slice(-60), {at: Date.now(), tokens: followedTokens()}];
+  if (followed) {
+    followed.points = [...followed.points.slice(-60), {at: Date.now(), tokens: followedTokens()?.tokens}];
+    loadKeyStatus();
+  }
   // The newest change is not the last one if a node's clock is wrong.
   const changes = traffic.timeline.filter(entry => entry.kind === 'rules').map(entry => entry.text).join();
   if (changes === ruleChanges) return;
@@ -632,6 +772,17 @@ on('follow-key', 'input', () => {
   if (option && !view.hasChosenRule) option.selected = true;
 });
 on('stop', 'click', () => follow());
+on('reset', 'click', () => changeKey('POST', '/reset', undefined, 'Its usage is forgotten, and it is not blocked.'));
+on('block-form', 'submit', () => changeKey('PUT', '', {blockFor: $('block-for').value.trim()}, 'It is blocked.'));
+on('unblock', 'click', () => changeKey('PUT', '', {blockFor: null}, 'It is no longer blocked. Its usage stays.'));
+on('plan-form', 'submit', () => {
+  const plan = $('plan-name').value || null;
+  changeKey('PUT', '', {plan}, plan ? `The plan ${plan} is stored.` : 'It has no stored plan now.');
+});
+on('grant-form', 'submit', () => {
+  const tokens = Number($('grant-tokens').value);
+  changeKey('POST', '/grant', {tokens}, `Granted ${plural(tokens, 'token')}.`);
+});
 on('trial', 'submit', () => changeTrial(beginTrial));
 on('end-trial', 'click', () => changeTrial(endTrial));
 on('rule-filter', 'input', showRules);
