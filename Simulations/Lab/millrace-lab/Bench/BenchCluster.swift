@@ -120,9 +120,7 @@ final class BenchRedis {
     }
 
     func stop() {
-        // It has nothing to save, and may have inherited a signal mask that blocks other signals.
-        kill(process.processIdentifier, SIGKILL)
-        process.waitUntilExit()
+        process.kill()
     }
 }
 

@@ -16,7 +16,10 @@ struct Bench: AsyncParsableCommand {
             after each change: swift build -c release && .build/release/millrace bench local. ('swift run millrace' \
             does not update the measurements.) All load goes to 127.0.0.1 and ends by itself.
             """,
-        subcommands: [Local.self, RESP.self, HTTP.self, GRPC.self, Bounds.self, Failover.self, Idle.self, Client.self])
+        subcommands: [
+            Local.self, RESP.self, Increx.self, HTTP.self, GRPC.self, Bounds.self, Failover.self, Idle.self,
+            Client.self,
+        ])
 
     /// One line of a table.
     static func row(_ what: String, _ figure: String, _ reference: String, ratio: Double, target: String) {

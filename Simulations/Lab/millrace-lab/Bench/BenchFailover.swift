@@ -6,10 +6,6 @@ import MillraceServer
 import NIOCore
 import NIOPosix
 
-#if canImport(FoundationNetworking)
-    import FoundationNetworking
-#endif
-
 extension Bench {
     struct Failover: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
@@ -29,13 +25,8 @@ extension Bench {
 
         func run() async throws {
             try await withExitCodes {
-                let bench = BenchFailover()
-                do {
-                    try await bench.run(kills: kills)
-                    bench.stop()
-                } catch {
-                    bench.stop()
-                    throw error
+                try await BenchProcesses.with { processes in
+                    try await BenchFailover(nodes: NodeProcesses(program("millrace"), in: processes)).run(kills: kills)
                 }
             }
         }
@@ -43,26 +34,22 @@ extension Bench {
 }
 
 /// `millrace bench failover`: three processes, killed one after the other.
-private final class BenchFailover {
+private struct BenchFailover {
     private static let keys = 16
-    private let folder = FileManager.default.temporaryDirectory.appending(path: "millrace-failover-\(getpid())")
-    private let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-    /// The processes by node number.
-    private var processes: [Int: Process] = [:]
+    let nodes: NodeProcesses
 
     func run(kills: Int) async throws {
-        for node in 1...3 { try start(node) }
         var (ofLeaders, ofOthers): ([Double], [Double]) = ([], [])
         for round in 0..<kills {
             Bench.tell("killing nodes", round: round, of: kills)
-            let status = try await settled()
+            let status = try await nodes.settled()
             let leader = status.leader!
             let isLeader = round.isMultiple(of: 2)
             let victim = isLeader ? leader : (1...3).filter { $0 != leader }[round / 2 % 2]
             let witness = (1...3).first { $0 != victim }!
             let pause = try await pause(killing: victim, asking: witness, round: round)
             if isLeader { ofLeaders.append(pause) } else { ofOthers.append(pause) }
-            try start(victim)
+            try nodes.start(victim)
         }
         say("  \(BenchFailover.keys) drained keys, 100 tokens/s each; the longest pause of any of them\n")
         for (name, pauses) in [
@@ -79,55 +66,10 @@ private final class BenchFailover {
         say("  (target: median 500 ms, p99 900 ms)")
     }
 
-    func stop() {
-        for process in processes.values {
-            kill(process.processIdentifier, SIGKILL)
-            process.waitUntilExit()
-        }
-        try? group.syncShutdownGracefully()
-        try? FileManager.default.removeItem(at: folder)
-    }
-
-    private func start(_ node: Int) throws {
-        let process = Process()
-        process.executableURL = program("millrace")
-        process.arguments = [
-            "serve", "--node", "\(node)", "--cluster",
-            (1...3).map { "\($0)=127.0.0.1:\(17_100 + $0)" }.joined(separator: ","), "--data",
-            folder.appending(path: "\(node)").path, "--resp", "127.0.0.1:\(16_380 + node)", "--http",
-            "127.0.0.1:\(18_080 + node)",
-        ]
-        process.standardOutput = FileHandle.nullDevice
-        process.standardError = FileHandle.nullDevice
-        try process.run()
-        processes[node] = process
-    }
-
-    /// Waits until all nodes serve their part of the ranges.
-    private func settled() async throws -> ClusterStatus {
-        for _ in 0..<600 {
-            try await Task.sleep(for: .milliseconds(100))
-            var all: [ClusterStatus] = []
-            for node in 1...3 { if let status = await BenchFailover.status(of: node) { all.append(status) } }
-            let isWell = all.count == 3 && all.allSatisfy { $0.health == "ok" && $0.leader == all[0].leader }
-            guard isWell, all[0].leader != nil else { continue }
-            let served = (1...3).map { node in all[0].ranges.count { $0.owner == node } }
-            if served.min()! >= 20 { return all[0] }
-        }
-        throw StartFailure(.failed, "the cluster was not well within a minute: is another program using its ports?")
-    }
-
-    private static func status(of node: Int) async -> ClusterStatus? {
-        let url = URL(string: "http://127.0.0.1:\(18_080 + node)/v1/cluster")!
-        // A node that is about to start does not answer.
-        guard let data = try? await URLSession.shared.data(from: url).0 else { return nil }
-        return try? JSONDecoder().decode(ClusterStatus.self, from: data)
-    }
-
     /// Kills a node while another one is asked for tokens. Returns the longest pause of any key, in seconds.
     private func pause(killing victim: Int, asking witness: Int, round: Int) async throws -> Double {
         var watched: [(channel: any Channel, grants: EventLoopFuture<[NIODeadline]>)] = []
-        let loop = group.next()
+        let loop = MultiThreadedEventLoopGroup.singleton.next()
         for key in 0..<BenchFailover.keys {
             let grants = loop.makePromise(of: [NIODeadline].self)
             let command = respCommand(["CL.THROTTLE", "f\(round)-\(key)", "99", "100", "1"])
@@ -138,14 +80,13 @@ private final class BenchFailover {
                         try channel.pipeline.syncOperations.addHandler(GrantWatcher(command, done: grants))
                     }
                 }
-                .connect(host: "127.0.0.1", port: 16_380 + witness).get()
+                .connect(host: "127.0.0.1", port: nodes.respPort(of: witness)).get()
             watched.append((channel, grants.futureResult))
         }
         // The bucket is empty after less than a second.
         try await Task.sleep(for: .milliseconds(1_500))
         let start = NIODeadline.now()
-        kill(processes[victim]!.processIdentifier, SIGKILL)
-        processes[victim]!.waitUntilExit()
+        nodes.processes[victim]?.kill()
         try await Task.sleep(for: .seconds(3))
         let end = NIODeadline.now()
         var longest = TimeAmount.zero

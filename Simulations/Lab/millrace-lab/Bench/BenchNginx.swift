@@ -37,9 +37,7 @@ final class BenchNginx {
     }
 
     func stop() {
-        // It has nothing to save, and may have inherited a signal mask that blocks other signals.
-        kill(process.processIdentifier, SIGKILL)
-        process.waitUntilExit()
+        process.kill()
         try? FileManager.default.removeItem(at: folder)
     }
 }

@@ -12,15 +12,22 @@ struct InstalledProgram {
         url = URL(filePath: path)
     }
 
+    init(at url: URL) { self.url = url }
+
     /// Runs it to completion and returns its output.
-    func output(_ arguments: [String]) throws -> String {
+    func output(_ arguments: [String]) throws -> String { try start(arguments)() }
+
+    /// Starts it. The result waits until it has ended, and returns its output.
+    func start(_ arguments: [String]) throws -> () -> String {
         let (process, pipe) = (Process(), Pipe())
         process.executableURL = url
         process.arguments = arguments
         process.standardOutput = pipe
         process.standardError = pipe
         try process.run()
-        defer { process.waitUntilExit() }
-        return String(decoding: pipe.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
+        return {
+            defer { process.waitUntilExit() }
+            return String(decoding: pipe.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
+        }
     }
 }

@@ -1,0 +1,172 @@
+import ArgumentParser
+import CommandLineSupport
+import Foundation
+import MillraceServer
+
+extension Bench {
+    /// `millrace bench increx`: three nodes beside Redis's own limiter.
+    struct Increx: AsyncParsableCommand {
+        static let configuration: CommandConfiguration = CommandConfiguration(
+            abstract: "CL.THROTTLE and INCREX against INCREX in Redis 8.8 with two replicas.",
+            discussion: """
+                Each load gets three new nodes as processes, and a new Redis with two replicas and append-only files. \
+                Three redis-benchmark processes with 16 connections each drive them in turn. Beside each figure is its \
+                ratio to Redis's. The processor time is that of all three servers for one request.
+                """)
+
+        /// The loads.
+        enum Row: String, CaseIterable, ExpressibleByArgument {
+            case hot, quiet, small, slow
+        }
+
+        /// The nodes that get the load.
+        enum Driven: String, CaseIterable, ExpressibleByArgument {
+            case one, spread
+        }
+
+        @Option(parsing: .upToNextOption, help: "The loads to measure.")
+        var rows: [Row] = Row.allCases
+
+        @Option(parsing: .upToNextOption, help: "Whether one node gets the load, or all three.")
+        var driven: [Driven] = Driven.allCases
+
+        @Option(parsing: .upToNextOption, help: "How many commands a connection sends before it waits.")
+        var depths: [Int] = [1, 16]
+
+        @Option(help: "Seconds for each measurement; at most 60.")
+        var seconds: Double = 3
+
+        @Option(help: "Seconds of load before the first round; at most 60. Ownership follows the load in about four.")
+        var warmUp: Double = 5
+
+        @Option(help: "Rounds, of which the median counts.")
+        var rounds: Int = 3
+
+        @Flag(help: "Compare with one Redis without replicas or disk.")
+        var lone: Bool = false
+
+        @Option(help: ArgumentHelp("The millrace program to measure, if not the one beside this.", valueName: "path"))
+        var program: String?
+
+        @Option(
+            help: ArgumentHelp(
+                "The redis-server, if not the one on the PATH. redis-cli and redis-benchmark must be beside it.",
+                valueName: "path"))
+        var redis: String?
+
+        func validate() throws {
+            guard seconds > 0, seconds <= 60, (0...60).contains(warmUp), (1...100).contains(rounds),
+                depths.allSatisfy((1...1_000).contains)
+            else { throw ValidationError("seconds from 0 to 60, rounds from 1 to 100, depths from 1 to 1,000") }
+        }
+
+        func run() async throws {
+            try await withExitCodes {
+                let folder: URL = try redisFolder()
+                for row in rows {
+                    for (driven, depth) in driven.flatMap({ driven in depths.map { (driven, $0) } }) {
+                        let title: String = "\(row.title), \(driven == .one ? "one node" : "spread"), \(depth) deep"
+                        try await BenchProcesses.with { processes in
+                            var contenders: [Contender] = try await start(row, driven, redis: folder, in: processes)
+                            measure(&contenders, keys: row.keys, depth: depth, redis: folder, title: title)
+                            say(Increx.table(title, contenders))
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+extension Bench.Increx {
+    /// The folder of Redis's programs.
+    private func redisFolder() throws -> URL {
+        let server: URL? = redis.map { URL(filePath: $0) } ?? InstalledProgram("redis-server")?.url
+        guard let folder = server?.resolvingSymlinksInPath().deletingLastPathComponent(),
+            ["redis-server", "redis-cli", "redis-benchmark"].allSatisfy({
+                FileManager.default.isExecutableFile(atPath: folder.appending(path: $0).path)
+            })
+        else {
+            throw StartFailure(
+                .failed,
+                "this needs redis-server 8.8 or later, with redis-cli and redis-benchmark beside it: use --redis")
+        }
+        return folder
+    }
+
+    /// Starts the servers. The first contender is Redis.
+    private func start(_ row: Row, _ driven: Driven, redis: URL, in owner: BenchProcesses) async throws -> [Contender] {
+        let durability: RedisPeer.Durability = lone ? .none : row == .slow ? .always : .everySecond
+        let peer: RedisPeer = try await RedisPeer.start(from: redis, durability, in: owner)
+        let millrace: URL = program.map { URL(filePath: $0) } ?? CommandLineSupport.program("millrace")
+        let nodes: NodeProcesses = try NodeProcesses(millrace, in: owner)
+        try await nodes.settled()
+        let ports: [Int] = (1...3).map { nodes.respPort(of: driven == .one ? 1 : $0) }
+        let servers: [Process] = Array(nodes.processes.values)
+        let contenders: [Contender] = [
+            Contender(
+                "Redis, INCREX", servers: peer.processes, ports: ports.map { _ in peer.port }, command: row.increx),
+            Contender("CL.THROTTLE", servers: servers, ports: ports, command: row.throttle),
+            Contender("INCREX", servers: servers, ports: ports, command: row.increx),
+        ]
+        return row == .hot || row == .slow ? contenders : contenders.dropLast()
+    }
+
+    private func measure(_ contenders: inout [Contender], keys: Int, depth: Int, redis: URL, title: String) {
+        let benchmark: InstalledProgram = InstalledProgram(at: redis.appending(path: "redis-benchmark"))
+        for round in 0..<rounds {
+            Bench.tell(title, round: round, of: rounds)
+            for i in contenders.indices {
+                // redis-benchmark takes a number of requests, and no duration. A short run finds that number.
+                let leadIns: [Double] = round > 0 ? [] : i == 0 ? [0.3] : [0.3, warmUp].filter { $0 > 0 }
+                for lead in leadIns {
+                    contenders[i].run(benchmark, keys: keys, depth: depth, seconds: lead, counts: false)
+                }
+                contenders[i].run(benchmark, keys: keys, depth: depth, seconds: seconds, counts: true)
+            }
+        }
+    }
+
+    /// A line for each contender: the medians of its figures, and of their ratios to the first one's in the same round.
+    private static func table(_ title: String, _ contenders: [Contender]) -> String {
+        let lines: [String] = contenders.map { contender in
+            let name: String = "    " + contender.name.padding(toLength: 16, withPad: " ", startingAt: 0)
+            if let failure = contender.failure { return "\(name)failed: \(failure)" }
+            func column(_ format: String, _ figure: (Contender.Sample) -> Double) -> String {
+                let ratios: [Double] = zip(contender.samples, contenders[0].samples).map { figure($0) / figure($1) }
+                return String(format: format + " %5.2fx", median(contender.samples.map(figure)), median(ratios))
+            }
+            return name + column("%7.1fk/s") { $0.perSecond / 1e3 }
+                + column("    processor %6.1f us") { $0.processorTime }
+                + column("    p99 %6.2f ms") { $0.p99 }
+        }
+        return (["  " + title] + lines).joined(separator: "\n")
+    }
+}
+
+extension Bench.Increx.Row {
+    /// The number of keys, and the tokens that each has in so many seconds.
+    private var shape: (keys: Int, tokens: Int, seconds: Int) {
+        switch self {
+        case .hot: (1, 1_000_000, 1)
+        case .quiet: (100_000, 100, 60)
+        case .small: (100_000, 16, 32)
+        case .slow: (1_000_000, 5, 900)
+        }
+    }
+
+    fileprivate var title: String {
+        switch self {
+        case .hot: "one hot key"
+        case .quiet: "100,000 keys, 100 a minute"
+        case .small: "100,000 keys, 16 in 32 s"
+        case .slow: "1,000,000 keys, 5 in 15 minutes"
+        }
+    }
+
+    fileprivate var keys: Int { shape.keys }
+    fileprivate var throttle: [String] {
+        ["CL.THROTTLE", "\(shape.tokens - 1)", "\(shape.tokens)", "\(shape.seconds)"]
+    }
+    fileprivate var increx: [String] { ["INCREX", "UBOUND", "\(shape.tokens)", "EX", "\(shape.seconds)", "ENX"] }
+}

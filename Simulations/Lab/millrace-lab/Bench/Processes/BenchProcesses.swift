@@ -1,0 +1,85 @@
+import Foundation
+import MillraceServer
+import Synchronization
+import UnixSignals
+
+/// The servers that a measurement has started, and a folder for their data. Neither outlasts the measurement, even if
+/// it is interrupted.
+final class BenchProcesses: Sendable {
+    let folder: URL = FileManager.default.temporaryDirectory.appending(path: "millrace-bench-\(UUID().uuidString)")
+    private let running: Mutex<[Process]> = Mutex([])
+    private let lastPort: Mutex<Int> = Mutex(Int.random(in: 20_000..<30_000))
+
+    /// Calls `body`, and then ends all processes that it has started.
+    static func with<Result>(_ body: (BenchProcesses) async throws -> Result) async throws -> Result {
+        let processes: BenchProcesses = BenchProcesses()
+        try FileManager.default.createDirectory(at: processes.folder, withIntermediateDirectories: true)
+        let signals: UnixSignalsSequence = await UnixSignalsSequence(trapping: .sigint, .sigterm)
+        let watching: Task<Void, Never> = Task {
+            for await signal in signals {
+                processes.end()
+                exit(128 + signal.rawValue)
+            }
+        }
+        defer {
+            watching.cancel()
+            processes.end()
+        }
+        return try await body(processes)
+    }
+
+    /// Starts a server. Its output is dropped.
+    func start(_ program: URL, _ arguments: [String]) throws -> Process {
+        let process: Process = Process()
+        (process.executableURL, process.arguments) = (program, arguments)
+        (process.standardOutput, process.standardError) = (FileHandle.nullDevice, FileHandle.nullDevice)
+        do { try process.run() } catch { throw StartFailure(.failed, "cannot start '\(program.path)': \(error)") }
+        running.withLock { $0.append(process) }
+        return process
+    }
+
+    /// A port of 127.0.0.1 that is free now. It is below those that the system gives to outgoing connections.
+    func freePort() throws -> Int {
+        try lastPort.withLock { port in
+            guard let free = (port + 1..<32_768).first(where: BenchProcesses.isFree) else {
+                throw StartFailure(.failed, "no port from \(port) to 32767 is free")
+            }
+            port = free
+            return free
+        }
+    }
+
+    private static func isFree(_ port: Int) -> Bool {
+        let descriptor: Int32 = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+        defer { close(descriptor) }
+        var address: sockaddr_in = sockaddr_in()
+        (address.sin_family, address.sin_port) = (sa_family_t(AF_INET), in_port_t(port).bigEndian)
+        address.sin_addr.s_addr = UInt32(0x7f00_0001).bigEndian
+        return withUnsafeBytes(of: &address) {
+            bind(descriptor, $0.assumingMemoryBound(to: sockaddr.self).baseAddress, socklen_t($0.count)) == 0
+        }
+    }
+
+    private func end() {
+        for process in running.withLock({ $0 }) { process.kill() }
+        try? FileManager.default.removeItem(at: folder)
+    }
+}
+
+extension Process {
+    /// Ends it at once. It has nothing to save, and may have inherited a signal mask that blocks other signals.
+    func kill() {
+        guard isRunning else { return }
+        Foundation.kill(processIdentifier, SIGKILL)
+        waitUntilExit()
+    }
+
+    /// The processor time that it and its finished children have used, in seconds.
+    func processorTime() throws -> Double {
+        let text: String = try String(contentsOfFile: "/proc/\(processIdentifier)/stat", encoding: .utf8)
+        // The fields after the program's name begin with the third. The 14th to the 17th are the times.
+        let fields: [Substring] = text.split(separator: ")").last?.split(separator: " ") ?? []
+        let ticks: Double = fields.dropFirst(11).prefix(4).compactMap { Double($0) }.reduce(0, +)
+        return ticks / Double(sysconf(Int32(_SC_CLK_TCK)))
+    }
+}

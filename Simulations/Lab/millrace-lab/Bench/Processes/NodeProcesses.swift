@@ -1,0 +1,58 @@
+import AdminAPI
+import Foundation
+import MillraceServer
+
+#if canImport(FoundationNetworking)
+    import FoundationNetworking
+#endif
+
+/// Three nodes, each in a process of its own. They are numbered from 1.
+final class NodeProcesses {
+    private let program: URL
+    private let owner: BenchProcesses
+    private let ports: [(peer: Int, resp: Int, http: Int)]
+    /// The processes by node number.
+    private(set) var processes: [Int: Process] = [:]
+
+    /// Starts the nodes with this `millrace` program.
+    init(_ program: URL, in owner: BenchProcesses) throws {
+        (self.program, self.owner) = (program, owner)
+        ports = try (1...3).map { _ in (try owner.freePort(), try owner.freePort(), try owner.freePort()) }
+        for node in 1...3 { try start(node) }
+    }
+
+    func respPort(of node: Int) -> Int { ports[node - 1].resp }
+
+    func start(_ node: Int) throws {
+        let members: String = (1...3).map { "\($0)=127.0.0.1:\(ports[$0 - 1].peer)" }.joined(separator: ",")
+        processes[node] = try owner.start(
+            program,
+            [
+                "serve", "--node", "\(node)", "--cluster", members, "--data",
+                owner.folder.appending(path: "\(node)").path, "--resp", "127.0.0.1:\(respPort(of: node))", "--http",
+                "127.0.0.1:\(ports[node - 1].http)",
+            ])
+    }
+
+    /// Waits until all nodes serve their part of the ranges.
+    @discardableResult
+    func settled() async throws -> ClusterStatus {
+        for _ in 0..<600 where processes.values.allSatisfy(\.isRunning) {
+            try await Task.sleep(for: .milliseconds(100))
+            var all: [ClusterStatus] = []
+            for node in 1...3 { if let status = await status(of: node) { all.append(status) } }
+            let isWell = all.count == 3 && all.allSatisfy { $0.health == "ok" && $0.leader == all[0].leader }
+            guard isWell, all[0].leader != nil else { continue }
+            let served = (1...3).map { node in all[0].ranges.count { $0.owner == node } }
+            if served.min()! >= 20 { return all[0] }
+        }
+        throw StartFailure(.failed, "three nodes of '\(program.path)' did not form a cluster within a minute")
+    }
+
+    private func status(of node: Int) async -> ClusterStatus? {
+        let url = URL(string: "http://127.0.0.1:\(ports[node - 1].http)/v1/cluster")!
+        // A node that is about to start does not answer.
+        guard let data = try? await URLSession.shared.data(from: url).0 else { return nil }
+        return try? JSONDecoder().decode(ClusterStatus.self, from: data)
+    }
+}
