@@ -29,6 +29,14 @@ public struct AddressRange: Hashable, Sendable, CustomStringConvertible {
     /// Whether an address lies in this range. An IPv4 address counts as `::ffff:a.b.c.d`.
     public func contains(address: UInt128) -> Bool { (address ^ base).leadingZeroBitCount >= length }
 
+    /// The same for all spellings of a range.
+    struct Network: Hashable {
+        let prefix: UInt128
+        let length: Int
+    }
+
+    var network: Network { Network(prefix: base >> (128 - length), length: length) }
+
     private static let colon: UInt8 = UInt8(ascii: ":")
 
     private static func number(_ text: ArraySlice<UInt8>, radix: Int, digits: Int) -> Int? {

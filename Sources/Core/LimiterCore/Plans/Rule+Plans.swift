@@ -59,6 +59,15 @@ extension Rule {
         if plans.reduce(0, { $0 + $1.addresses.count }) > Plan.maximumAddresses {
             return "its plans can have at most \(Plan.maximumAddresses) address ranges: store the plans of single keys"
         }
+        var owners: [AddressRange.Network: String] = [:]
+        for plan in plans {
+            for range in plan.addresses {
+                guard let other = owners.updateValue(plan.name, forKey: range.network), other != plan.name else {
+                    continue
+                }
+                return "the plans '\(other)' and '\(plan.name)' both have the addresses \(range): keep them in one"
+            }
+        }
         for list in [quotas] + plans.compactMap(\.quotas) where Set(list.map(\.period.counter)).count < list.count {
             return "two quotas have the same period: keep the smaller one"
         }
@@ -66,6 +75,9 @@ extension Rule {
             return "its quotas can have at most \(Quota.maximumPeriods) different periods"
         }
         if let blockFor, !Rule.blockTimes.contains(blockFor) { return "'blockFor' must be from 1 ms to 36 years" }
+        if blockFor != nil, !limitsRate, quotas.isEmpty, plans.isEmpty, overrides.isEmpty {
+            return "only a rate or a quota can block a key: add one, or omit 'blockFor'"
+        }
         if let planHeader, !KeySource.isHeaderName(planHeader) {
             return "'\(planHeader.prefix(80))' is not the name of a header: write only the name, such as X-Plan"
         }
