@@ -14,6 +14,14 @@ import Testing
             let answer = try await bench.call("PUT", "/v1/rules", Self.file, headers: Self.yaml)
             #expect(answer.status == 200 && answer.body.contains(#""applied":1"#))
             #expect(try await bench.call("GET", "/v1/rules/envoy.web.user").status == 200)
+            #expect(
+                try await bench.call("GET", "/v1/domains").body
+                    == #"{"domains":[{"descriptors":[{"descriptor":"user","effect":"rule envoy.web.user"}],"domain":"web"}]}"#
+            )
+            #expect(
+                try await bench.call("GET", "/v1/history").body.contains(
+                    #""descriptors":[{"after":"rule envoy.web.user","before":null,"descriptor":"user"}],"domain":"web""#
+                ))
             #expect(try await bench.call("DELETE", "/v1/domains/web").status == 200)
             #expect(try await bench.call("DELETE", "/v1/domains/web").status == 404)
             #expect(try await bench.call("GET", "/v1/domains/web").status == 405)

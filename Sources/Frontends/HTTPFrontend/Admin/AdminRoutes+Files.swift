@@ -24,15 +24,8 @@ extension AdminRoutes {
         do { version = try await control.apply(parts: set.parts, by: caller.name) } catch {
             throw AdminRoutes.problem(error)
         }
-        var json = JSONText()
-        json.object { json in
-            json.field("applied", set.rules.count)
-            json.field("version", version)
-            guard !set.warnings.isEmpty else { return }
-            json.name("warnings")
-            json.array(set.warnings) { $0.raw(RuleFile.quoted($1.description)) }
-        }
-        return AdminRoutes.ok(json)
+        let warnings: [String]? = set.warnings.isEmpty ? nil : set.warnings.map(\.description)
+        return AdminRoutes.ok(encoding: Answers.Applied(applied: set.rules.count, version: version, warnings: warnings))
     }
 
     /// Answers `GET /v1/domains`.
@@ -40,26 +33,7 @@ extension AdminRoutes {
         let isCurrent: Bool = await control.catchUp()
         let domains: [Domain] = await control.domains()
         return try await rendering.run(for: caller) {
-            var json = JSONText()
-            json.object { json in
-                json.name("domains")
-                json.array(domains.map(DomainOutline.init)) { json, outline in
-                    json.object { AdminRoutes.add(outline, to: &$0) }
-                }
-                if !isCurrent { json.field("stale", true) }
-            }
-            return AdminRoutes.ok(json)
-        }
-    }
-
-    private static func add(_ outline: DomainOutline, to json: inout JSONText) {
-        json.field("domain", outline.domain)
-        json.name("descriptors")
-        json.array(outline.descriptors) { json, line in
-            json.object { json in
-                json.field("descriptor", line.descriptor)
-                json.field("effect", line.effect)
-            }
+            AdminRoutes.ok(encoding: Answers.Domains(domains, isCurrent: isCurrent))
         }
     }
 }

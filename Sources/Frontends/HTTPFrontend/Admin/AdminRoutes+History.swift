@@ -2,6 +2,7 @@ import AccessTokens
 import Descriptors
 import HummingbirdCore
 import LimiterCore
+import NIOCore
 import RuleFiles
 
 /// The routes for the rules' history and for rollbacks.
@@ -33,31 +34,12 @@ extension AdminRoutes {
                 }
             }
             if !domains.isEmpty {
-                json.name("domainChanges")
-                json.array(domains) { json, change in json.object { add(change, to: &$0) } }
+                json.field(
+                    "domainChanges", raw: String(buffer: AdminJSON.encode(domains.map(Answers.DomainChange.init))))
             }
             if !isCurrent { json.field("stale", true) }
         }
         return AdminRoutes.ok(json)
-    }
-
-    private static func add(_ change: PastDomainChange, to json: inout JSONText) {
-        let difference = DomainDifference(
-            from: change.before.map(DomainOutline.init), to: change.after.map(DomainOutline.init))
-        json.field("version", change.version)
-        json.field("atMs", change.origin.wallTimeMs)
-        json.field("by", change.origin.author)
-        json.field("domain", (change.after ?? change.before)?.name ?? "")
-        json.field("kind", (difference?.kind ?? .changed).rawValue)
-        json.field("reordered", difference?.reordered ?? false)
-        json.name("descriptors")
-        json.array(difference?.descriptors ?? []) { json, descriptor in
-            json.object { json in
-                json.field("descriptor", descriptor.descriptor)
-                json.field("before", raw: descriptor.before.map(RuleFile.quoted) ?? "null")
-                json.field("after", raw: descriptor.after.map(RuleFile.quoted) ?? "null")
-            }
-        }
     }
 
     /// Answers `PUT /v1/rollback`.
@@ -95,12 +77,7 @@ extension AdminRoutes {
         do { version = try await control.rollBack(to: wanted, prefix: prefix, by: caller.name) } catch {
             throw AdminRoutes.problem(error)
         }
-        var json = JSONText()
-        json.object { json in
-            json.field("rolledBackTo", wanted)
-            json.field("version", version)
-        }
-        return AdminRoutes.ok(json)
+        return AdminRoutes.ok(encoding: Answers.RolledBack(rolledBackTo: wanted, version: version))
     }
 
     // MARK: Parameters

@@ -170,7 +170,8 @@ struct AdminRoutes: Sendable {
             members: [("problems", "[\(problems)]")])
     }
 
-    static func problem(_ error: ControlError) -> Problem {
+    /// `route` shows whether a change has happened.
+    static func problem(_ error: ControlError, shownBy route: String = "/v1/rules") -> Problem {
         switch error.code {
         case .refused:
             Problem(
@@ -178,7 +179,7 @@ struct AdminRoutes: Sendable {
                 detail: error.message, remedy: "correct the change; nothing was changed")
         case .timeout:
             .unavailable(
-                error.message, remedy: "check with GET /v1/rules whether the change happened; send it again if not")
+                error.message, remedy: "check with GET \(route) whether the change happened; send it again if not")
         default:
             .unavailable(error.message, remedy: "try again, or at another node; GET /v1/cluster shows the leader")
         }

@@ -1,0 +1,67 @@
+import AdminAPI
+import Descriptors
+import LimiterCore
+import RuleFiles
+
+/// The answers of the routes for files, domains and the history. Rules themselves are written by `RuleFile`.
+extension Answers {
+    struct Applied: Encodable {
+        let applied: Int
+        let version: UInt64
+        /// Nil if there are none.
+        let warnings: [String]?
+    }
+
+    struct RolledBack: Encodable {
+        let rolledBackTo, version: UInt64
+    }
+
+    struct Domains: Encodable {
+        struct Outline: Encodable {
+            let domain: String
+            let descriptors: [Line]
+        }
+
+        struct Line: Encodable {
+            let descriptor, effect: String
+        }
+
+        let domains: [Outline]
+        let stale: Bool?
+
+        init(_ domains: [Domain], isCurrent: Bool) {
+            self.domains = domains.map(DomainOutline.init).map { outline in
+                Outline(
+                    domain: outline.domain,
+                    descriptors: outline.descriptors.map { Line(descriptor: $0.descriptor, effect: $0.effect) })
+            }
+            stale = isCurrent ? nil : true
+        }
+    }
+
+    struct DomainChange: Encodable {
+        struct Line: Encodable {
+            let descriptor: String
+            let before, after: Nullable<String>
+        }
+
+        let version: UInt64
+        let atMs: Int64
+        let by, domain, kind: String
+        let reordered: Bool
+        let descriptors: [Line]
+
+        init(_ change: PastDomainChange) {
+            let difference: DomainDifference? = DomainDifference(
+                from: change.before.map(DomainOutline.init), to: change.after.map(DomainOutline.init))
+            (version, atMs, by) = (change.version, change.origin.wallTimeMs, change.origin.author)
+            domain = (change.after ?? change.before)?.name ?? ""
+            (kind, reordered) = ((difference?.kind ?? .changed).rawValue, difference?.reordered ?? false)
+            descriptors = (difference?.descriptors ?? []).map {
+                Line(
+                    descriptor: $0.descriptor, before: Nullable(wrappedValue: $0.before),
+                    after: Nullable(wrappedValue: $0.after))
+            }
+        }
+    }
+}
