@@ -2,22 +2,46 @@ public import LimiterCore
 
 /// A rule in words.
 extension Rule {
-    /// One line for a list: the name, the rate and the slots.
+    /// One line for a list: the name, the rate, the quotas, the slots, the plans' names and the lock-out.
     public var summary: String {
         let padding = String(repeating: " ", count: max(0, 24 - name.count))
-        let rate: String? = limitsRate ? "\(RateText.render(limit)), burst \(limit.burst)" : nil
-        let slots: String? = concurrency.map { "\($0.slots) at a time, lease \(DurationText.render($0.lease))" }
-        return "\(name)\(padding)  " + [rate, slots].compactMap { $0 }.joined(separator: "; ")
+        let parts: [String?] = [
+            limitsRate ? "\(RateText.render(limit)), burst \(limit.burst)" : nil,
+            quotas.isEmpty ? nil : "quota \(Rule.text(quotas))",
+            concurrency.map { "\($0.slots) at a time, lease \(DurationText.render($0.lease))" },
+            plans.isEmpty ? nil : "plan\(plans.count == 1 ? "" : "s") \(plans.map(\.name).joined(separator: ", "))",
+            blockFor.map { "blocks for \(DurationText.render($0))" },
+        ]
+        return "\(name)\(padding)  " + parts.compactMap { $0 }.joined(separator: "; ")
     }
 
     /// Each field with its value. They come from the rule's JSON, so that a new field cannot be forgotten here.
     var settings: [(name: String, value: String)] {
         let fields: [Document.Entry] = (try? JSONDocument.read(RuleFile.json(self)))?.entries ?? []
-        return fields.filter { $0.key != "name" }.flatMap { field -> [(name: String, value: String)] in
-            guard ["overrides", "weights"].contains(field.key) else { return [(field.key, Rule.text(field.value))] }
-            return field.value.entries.map {
-                ("\(field.key.dropLast()) \(DomainOutline.word($0.key))", Rule.text($0.value))
+        return fields.flatMap { field -> [(name: String, value: String)] in
+            switch field.key {
+            case "name": []
+            case "quota": [("quota", Rule.text(quotas))]
+            case "plans": planSettings
+            case "overrides", "weights":
+                field.value.entries.map {
+                    ("\(field.key.dropLast()) \(DomainOutline.word($0.key))", Rule.text($0.value))
+                }
+            default: [(field.key, Rule.text(field.value))]
             }
+        }
+    }
+
+    /// The limits of each plan, and the plan of each address range.
+    package var planSettings: [(name: String, value: String)] {
+        plans.flatMap { plan -> [(name: String, value: String)] in
+            let limits: [String] = [
+                plan.isUnlimited ? "unlimited" : nil,
+                plan.limit.map { "rate \(RateText.render($0)), burst \($0.burst)" },
+                plan.quotas.map { "quota \(Rule.text($0))" },
+            ].compactMap { $0 }
+            return [("plan \(plan.name)", limits.isEmpty ? "the rule's limits" : limits.joined(separator: ", "))]
+                + plan.addresses.map { ("addresses \($0)", "plan \(plan.name)") }
         }
     }
 
@@ -25,8 +49,13 @@ extension Rule {
     package var furtherSettings: [(name: String, value: String)] {
         let defaults: [(name: String, value: String)] = (try? Rule(name: name, limit: limit))?.settings ?? []
         return settings.filter { setting in
-            !["concurrency", "lease"].contains(setting.name) && !defaults.contains { $0 == setting }
+            !["quota", "concurrency", "lease", "blockFor"].contains(setting.name)
+                && !defaults.contains { $0 == setting }
         }
+    }
+
+    private static func text(_ quotas: [Quota]) -> String {
+        quotas.isEmpty ? "none" : quotas.map { QuotaText.render($0) }.joined(separator: " and ")
     }
 
     private static func text(_ value: Document) -> String {
@@ -36,6 +65,7 @@ extension Rule {
             return RateText.render(tokens: tokens, period: period)
         }
         return value.scalar
-            ?? (value.items.map(text) + value.entries.map { "\($0.key) \(text($0.value))" }).joined(separator: ", ")
+            ?? (value.items.map { text($0) } + value.entries.map { "\($0.key) \(text($0.value))" }).joined(
+                separator: ", ")
     }
 }

@@ -32,6 +32,9 @@ public struct RuleDifference: Sendable {
     }
 
     /// The change of one rule, with a line for each field.
+    ///
+    /// The offsets of a time zone do not count, only its name. Releases have different tables of them, and their nodes
+    /// must agree on whether a file is in force.
     public static func lines(from old: Rule?, to new: Rule?) -> [String] {
         guard old != new, let rule = new ?? old else { return [] }
         let (before, after) = (old?.settings ?? [], new?.settings ?? [])
@@ -41,10 +44,11 @@ public struct RuleDifference: Sendable {
         }
         let was = Dictionary(before.map { (Array($0.name.utf8), $0.value) }) { first, _ in first }
         let kept = Set(after.map { Array($0.name.utf8) })
-        return ["~ \(rule.name)"]
-            + after.filter { was[Array($0.name.utf8)] != $0.value }
+        let changes: [String] =
+            after.filter { was[Array($0.name.utf8)] != $0.value }
             .map { line($0.name, from: was[Array($0.name.utf8)], to: $0.value) }
             + before.filter { !kept.contains(Array($0.name.utf8)) }.map { line($0.name, from: $0.value, to: nil) }
+        return changes.isEmpty ? [] : ["~ \(rule.name)"] + changes
     }
 
     static func line(_ name: String, from old: String?, to new: String?) -> String {

@@ -1,5 +1,6 @@
 import Basics
 import LimiterCore
+import RuleFiles
 import TestSupport
 
 extension SplitMix64 {
@@ -13,7 +14,7 @@ extension SplitMix64 {
         for i in 0..<count {
             // The index makes the name unique.
             let name = i == 0 ? pick(names) : "\(pick(names))\(i)"
-            rules.append(rule(name: name))
+            rules.append(chance(oneIn: 3) ? ruleWithAccounts(name: name) : rule(name: name))
         }
         return rules
     }
@@ -29,6 +30,34 @@ extension SplitMix64 {
         ).reserving(percentForCritical: canBeDivided ? below(100) : 0).overriding(overrides).trying(
             beside: bool() ? "null" + name.prefix(60) : nil
         ).keyed(by: bool() ? .address : .header(pick(["X-Api-Key", "null", "#", "*"])))
+    }
+
+    mutating func ruleWithAccounts(name: String) -> Rule {
+        let plans: [Plan] = ["pro", "null", "1.5", "-"].filter { _ in bool() }.enumerated().map { place, name in
+            let addresses: [AddressRange] = ["10.\(place).0.0/16", "::\(place)"].filter { _ in bool() }.map {
+                AddressRange($0.utf8)!
+            }
+            guard !chance(oneIn: 4) else { return try! Plan(name: name, isUnlimited: true, addresses: addresses) }
+            return try! Plan(
+                name: name, limit: bool() ? limit() : nil, quotas: bool() ? quotas() : nil, addresses: addresses)
+        }
+        return try! Rule(name: name, limit: bool() ? limit() : .unlimited).with(
+            quotas: quotas(), plans: plans, blockFor: bool() ? within(Rule.blockTimes) : nil,
+            planHeader: plans.isEmpty || bool() ? nil : pick(["X-Plan", "null", "#"]))
+    }
+
+    mutating func quotas() -> [Quota] {
+        let zone: TimeZoneRules = .named(pick(["UTC", "Europe/Berlin", "Etc/GMT+2", "UTC-03:30"]))!
+        let periods: [Period] = [
+            .calendar(.month, zone: zone, startDay: 1 + below(31)),
+            .calendar(.week, zone: zone, startDay: 1 + below(7)),
+            .calendar(pick([.minute, .hour, .day, .year]), zone: zone),
+            .aligned(pick([1_000_000_000, 3_600_000_000_000])),
+            .duration(pick([Period.lengths.lowerBound, 60_000_000_000, Period.lengths.upperBound])),
+        ]
+        return periods.filter { _ in chance(oneIn: 4) }.map {
+            try! Quota(tokens: 1 << below(61), per: $0, countsRefused: chance(oneIn: 4))
+        }
     }
 
     mutating func limit() -> Limit {

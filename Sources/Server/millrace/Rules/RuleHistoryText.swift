@@ -27,7 +27,10 @@ struct RuleHistoryText {
         let rules: [Entry] = answer.changes.reversed().map {
             let isKnown: Bool = [$0.before, $0.after].allSatisfy { $0 == nil || $0?.rule != nil }
             let lines: [String] = RuleDifference.lines(from: $0.before?.rule, to: $0.after?.rule)
-            return Entry(version: $0.version, atMs: $0.atMs, by: $0.by, lines: isKnown ? lines : ["? \($0.rule)"])
+            let unseen: [String] = ["~ \($0.rule)", "    ~ the offsets of a time zone, or the order of addresses"]
+            return Entry(
+                version: $0.version, atMs: $0.atMs, by: $0.by,
+                lines: !isKnown ? ["? \($0.rule)"] : lines.isEmpty ? unseen : lines)
         }
         let all: [Entry] = (domains + rules).sorted { $0.version > $1.version }
         var last: UInt64?

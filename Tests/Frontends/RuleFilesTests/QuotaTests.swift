@@ -1,0 +1,156 @@
+import Foundation
+import LimiterCore
+import RuleFiles
+import Testing
+
+private let second: Int64 = 1_000_000_000
+
+/// Quotas, plans and lock-outs in files.
+@Suite struct QuotaTests {
+    private func rule(_ fields: String) throws(RuleFileError) -> Rule {
+        try RuleFile.parse("rules: [{name: a, \(fields)}]", file: "f")[0]
+    }
+
+    @Test(
+        arguments: [
+            ("5/month", .calendar(.month)), ("5 per Day", .calendar(.day)), ("5/min", .calendar(.minute)),
+            ("5 requests a year", .calendar(.year)), ("5/h", .calendar(.hour)), ("5/s", .aligned(second)),
+            ("5/15m", .duration(900 * second)), ("5/1h", .duration(3_600 * second)),
+            ("[{tokens: 5, per: monthly, startDay: last}]", .calendar(.month, startDay: 31)),
+            ("{tokens: 5, per: week, startDay: Sun, timeZone: utc}", .calendar(.week, startDay: 7)),
+            ("{tokens: 5, per: 2 weeks, aligned: true}", .aligned(14 * 86_400 * second)),
+        ] as [(String, Period)])
+    func spellings(text: String, period: Period) throws {
+        let rule: Rule = try rule("quota: \(text)")
+        #expect(try rule.quotas == [Quota(tokens: 5, per: period)] && !rule.limitsRate)
+    }
+
+    @Test(arguments: [
+        ("quota: 5", "such as 10000/month"), ("quota: 10k/month", "whole tokens"), ("quota: 0/day", "1 to "),
+        ("quota: 5/m", "write minute or month"), ("quota: 5/mnth", "did you mean 'month'?"),
+        ("quota: 5/3 months", "or days, such as 90d"), ("quota: 5/0s", "from a millisecond"),
+        ("quota: []", "quota: 10000/month or concurrency"), ("quota: {tokens: 5}", "'per' is missing"),
+        ("quota: [5/day, 6/day]", "the same period"), ("quota: 5/day, burst: 5", "'rate' is missing"),
+        ("quota: 5/day, timeZone: Asia/Tokyo", "belongs to a quota"),
+        ("quota: {tokens: 5, per: month, startDay: 32}", "write 31 for the last day"),
+        ("quota: {tokens: 5, per: week, startDay: 1}", "monday to sunday"),
+        ("quota: {tokens: 5, per: week, startDay: tusday}", "did you mean 'tuesday'?"),
+        ("quota: {tokens: 5, per: day, startDay: 1}", "only weeks and months"),
+        ("quota: {tokens: 5, per: 24h, timeZone: UTC}", "is a duration"),
+        ("quota: {tokens: 5, per: day, aligned: true}", "belongs to durations"),
+        ("quota: 5/day, blockFor: 0s", "from 1ms to 36 years"),
+        ("quota: 5/day, onLimit: {delay: 1s}", "only for a rate"),
+        ("quota: 5/day, planFrom: X-Plan", "expected {header: X-Plan}"), ("quota: 5/day, plans: [pro]", "a mapping"),
+        ("quota: 5/day, plans: {Pro: {}}", "a-z"), ("quota: 5/day, plans: {p: {}, p: {}}", "two plans"),
+        ("quota: 5/day, plans: {p: {burst: 5}}", "plan 'p': field 'rate' is missing"),
+        ("quota: 5/day, plans: {p: {unlimited: true, rate: 1/s}}", "omit one or the other"),
+        ("quota: 5/day, plans: {p: {adresses: []}}", "did you mean 'addresses'?"),
+        ("quota: 5/day, plans: {p: {addresses: [10.0.0.0/33]}}", "0 to 32 after the slash"),
+        ("quota: 5/day, plans: {p: {addresses: 10.0.0.*}}", "such as 203.0.113.7"),
+    ])
+    func mistakes(fields: String, message: String) throws {
+        let error: RuleFileError = try #require(throws: RuleFileError.self) { try rule(fields) }
+        #expect(error.problems.count == 1 && error.description.contains(message), "\(error)")
+    }
+
+    // MARK: Time zones
+
+    @Test(
+        arguments: [
+            ("Europe/Berln", "Europe/Berlin"), ("europe/berlin", "Europe/Berlin"), ("New York", "America/New_York"),
+            ("BST", "Europe/London"), ("Asia/Kolkta", "Asia/Kolkata"), ("../../etc/passwd", nil), ("UTC+19", nil),
+            ("UTC+1:60", nil), ("UTC+", nil), ("UTC+-1", nil), ("", nil),
+        ] as [(String, String?)])
+    func unknownZones(name: String, suggestion: String?) throws {
+        let error: RuleFileError = try #require(throws: RuleFileError.self) {
+            try rule("quota: {tokens: 5, per: day, timeZone: '\(name)'}")
+        }
+        #expect(error.description.contains("expected a time zone"))
+        if let suggestion { #expect(error.description.hasSuffix("did you mean '\(suggestion)'?")) }
+    }
+
+    @Test func fixedOffsets() {
+        #expect(["UTC+05:30", "GMT-8", "UTC"].map { TimeZoneRules.named($0)?.offset } == [19_800, -28_800, 0])
+    }
+
+    @Test func everyZoneHasFoundationsOffsets() throws {
+        for name in TimeZone.knownTimeZoneIdentifiers {
+            let (rules, zone) = (
+                try #require(TimeZoneRules.named(name), "\(name)"), try #require(TimeZone(identifier: name))
+            )
+            // Days in January and July of 2027, and in July of 2099.
+            for time: Int64 in [1_800_000_000, 1_815_000_000, 4_087_000_000] {
+                let offset: Int32 = rules.changes.last { $0.time <= time }?.offset ?? rules.offset
+                #expect(offset == zone.secondsFromGMT(for: Date(timeIntervalSince1970: Double(time))), "\(name)")
+            }
+        }
+    }
+
+    @Test func anotherTableOfTheSameZoneIsNoDifference() throws {
+        let read: Rule = try rule("quota: {tokens: 5, per: day, timeZone: Europe/Berlin}")
+        let zone: TimeZoneRules = try TimeZoneRules(name: "Europe/Berlin", offset: 3_600, changes: [])
+        let other: Rule = try read.with(quotas: [Quota(tokens: 5, per: .calendar(.day, zone: zone))])
+        #expect(read != other && RuleDifference.lines(from: other, to: read).isEmpty)
+    }
+
+    // MARK: Whole rules
+
+    private static let file: String = """
+        rules:
+          - name: api
+            rate: 10/s
+            quota: [{tokens: 10000, per: month, timeZone: Europe/Berlin, startDay: 15}, 5/15m]
+            plans:
+              free: {}
+              office: {unlimited: true, addresses: ["203.0.113.0/24", "2001:db8::/32"]}
+              pro: {rate: 100/s, burst: 200, quota: 1000/day}
+            planFrom: {header: "X-Plan"}
+            blockFor: 1h
+
+        """
+
+    @Test func aRuleInAllItsForms() throws {
+        let rules: [Rule] = try RuleFile.parse(Self.file, file: "f")
+        #expect(RuleFile.yaml(rules) == Self.file)
+        let fields: String = #"""
+            "quota":[{"tokens":10000,"per":"month","timeZone":"Europe/Berlin","startDay":15},{"tokens":5,"per":"15m"}],\#
+            "plans":{"free":{},"office":{"unlimited":true,"addresses":["203.0.113.0/24","2001:db8::/32"]},\#
+            "pro":{"rate":{"tokens":100,"per":"1s"},"burst":200,"quota":[{"tokens":1000,"per":"day","timeZone":"UTC"}]}},\#
+            "planFrom":{"header":"X-Plan"},"blockFor":"1h",
+            """#
+        #expect(RuleFile.json(rules[0]).contains(fields))
+        #expect(
+            rules[0].summary.hasSuffix(
+                "  10/s, burst 10; quota 10000/month (Europe/Berlin, from day 15) and 5/15m; plans free, office, pro; "
+                    + "blocks for 1h"))
+    }
+
+    @Test func eachPlanAndEachRangeHasALine() throws {
+        let changed: String = Self.file.replacing("1000/day", with: "[]").replacing(", 5/15m", with: "")
+            .replacing("113.0/24", with: "114.0/24").replacing("1h", with: "2h").replacing("      free: {}\n", with: "")
+        let rules: [Rule] = try [Self.file, changed].map { try RuleFile.parse($0, file: "f")[0] }
+        let monthly: String = "10000/month (Europe/Berlin, from day 15)"
+        #expect(
+            RuleDifference.lines(from: rules[0], to: rules[1]) == [
+                "~ api", "    ~ quota: \(monthly) and 5/15m -> \(monthly)",
+                "    + addresses 203.0.114.0/24: plan office",
+                "    ~ plan pro: rate 100/s, burst 200, quota 1000/day -> rate 100/s, burst 200, quota none",
+                "    ~ blockFor: 1h -> 2h", "    - plan free: the rule's limits",
+                "    - addresses 203.0.113.0/24: plan office",
+            ])
+    }
+
+    @Test func plansMayNameLittle() throws {
+        let plans: [Plan] = try rule("rate: 10/s, plans: {a: , b: {burst: 50}}").plans
+        #expect(try plans == [Plan(name: "a"), Plan(name: "b", limit: Limit(tokens: 10, per: second, burst: 50))])
+        let onlyPlans: Rule = try rule("quota: [], plans: {trial: {quota: 5/day}}")
+        #expect(try !onlyPlans.limitsRate && RuleFile.parseOne(json: RuleFile.json(onlyPlans)) == onlyPlans)
+    }
+
+    @Test(arguments: [("9/month", 1), ("9/day", 0), ("{tokens: 9, per: month, timeZone: Asia/Tokyo}", 0)])
+    func aPlanWithoutTheRulesZoneGetsAWarning(quota: String, warnings: Int) throws {
+        let own: String = "{tokens: 5, per: month, timeZone: Europe/Berlin}"
+        let text: String = "rules: [{name: a, quota: \(own), plans: {pro: {quota: \(quota)}}}]"
+        #expect(try RuleSet(TextFile(name: "f", text: text)).warnings.count == warnings)
+    }
+}
