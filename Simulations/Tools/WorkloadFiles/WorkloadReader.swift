@@ -70,6 +70,9 @@ struct WorkloadReader {
                 let name = reader.text(entry.value)
             else { continue }
             names.append(name)
+            guard self.rules[name]?.hasAccounts == true else { continue }
+            reader.report(
+                item.position, "rule '\(name)': a workload can have only rates: omit 'quota', 'plans' and 'blockFor'")
         }
         return rules
     }

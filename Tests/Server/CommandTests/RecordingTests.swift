@@ -105,6 +105,19 @@ private let second: Int64 = 1_000_000_000
         }
     }
 
+    @Test("Rules with quotas are left out, with their requests")
+    func quotas() throws {
+        var recording = Recording()
+        let requests: [RecordedBatch.Request] = [0, 1].map { .init(key: $0, age: 0, cost: 1, outcome: .allowed) }
+        recording.add(batch(1, at: 0, [key("a", rule: "sold"), key("b")], requests), of: 1, at: 0)
+        let sold: Rule = try Rule(name: "sold", limit: .unlimited).with(quotas: [Quota(tokens: 5, per: .calendar(.day))]
+        )
+        let files = recording.files(rules: [rule, sold], started: "2026-12-20T01:02:03Z", length: second)
+        var text: String = ""
+        files.writeRecording { text += $0 }
+        #expect(files.requests == 1 && files.keys == 1 && !text.contains("sold"))
+    }
+
     @Test("A node that dies or restarts leaves a gap")
     func gaps() {
         var recording = Recording()

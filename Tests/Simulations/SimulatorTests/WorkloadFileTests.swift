@@ -164,6 +164,13 @@ import WorkloadFiles
         #expect(problems.count == 1, "\(problems)")
     }
 
+    @Test func quotasAreNotIgnored() {
+        #expect(
+            Self.problems("rules: [{name: a, quota: 5/day}]\nload: [{rule: a, perSecond: 1}]") == [
+                "w.yaml:1:9: rule 'a': a workload can have only rates: omit 'quota', 'plans' and 'blockFor'"
+            ])
+    }
+
     @Test func whatIsMissing() {
         #expect(
             Self.problems("nodes: 3\n") == [

@@ -41,7 +41,10 @@ extension Recording {
     /// The recording as text. `started` is the start time in ISO 8601, and `length` its length in nanoseconds; later
     /// requests are left out.
     func files(rules: [Rule], started: String, length: Int64) -> Files {
-        let order = order(until: length)
+        // A replay could not know what these keys had used of their quotas, nor their plans.
+        let leftOut: Set<String> = Set(rules.filter(\.hasAccounts).map(\.name))
+        let rules: [Rule] = rules.filter { !$0.hasAccounts }
+        let order = order(until: length).filter { !leftOut.contains(keys[requests[$0.place].key].key.rule) }
         let demands = firstDemands(order)
         var numbers: [Int: Int] = [:]
         var (heads, names): ([String], [String]) = ([], [])
