@@ -16,6 +16,7 @@ extension SystemTests {
                     rate_limit: {unit: hour, requests_per_unit: 5}
 
             """
+        private static let quota: String = "{tokens: 5, per: month, timeZone: Europe/Berlin}"
         private static let ban: String =
             "      - {key: user, value: mallory, rate_limit: {unit: hour, requests_per_unit: 0}}\n"
 
@@ -39,6 +40,7 @@ extension SystemTests {
                 for (name, text) in [
                     ("web.yaml", Self.web), ("ban.yaml", Self.web + Self.ban),
                     ("api.yaml", "rules: [{name: api, rate: 10000/30d, key: {header: X-Api-Key}}]"),
+                    ("sold.yaml", "rules: [{name: sold, quota: \(Self.quota), plans: {pro: {unlimited: true}}}]"),
                     ("trial.yaml", "rules: [{name: trial, rate: 1/s, tries: nothing}]"),
                 ] { _ = try cluster.folder.write(name, text) }
 
@@ -59,6 +61,10 @@ extension SystemTests {
                 #expect(
                     try run("millrace rules history").contains("user:\(NSUserName())\n  ~ domain web\n      + \(line)"))
 
+                _ = try run("millrace rules apply sold.yaml")
+                #expect(try run("millrace rules apply sold.yaml --dry-run") == "nothing would change\n")
+                #expect(try run("millrace rules history sold").contains("quota 5/month (Europe/Berlin); plan pro\n"))
+
                 // The first node of the list is of no use any more.
                 let first: ClusterHarness.Node = cluster.nodes[0]
                 #expect(cluster.terminate(first) == .exited(0))
@@ -68,6 +74,7 @@ extension SystemTests {
                     })
                 let list: String = try run("millrace rules list")
                 #expect(list.contains("10000/30d, burst 10000") && list.hasSuffix(line), "\(list)")
+                #expect(try run("millrace member transfer 1", code: 1).contains("node 1 does not answer"))
                 #expect(
                     try run("millrace status --http https://127.0.0.1:\(cluster.nodes[1].httpPort)", code: 1).contains(
                         "does not speak TLS"))

@@ -103,6 +103,13 @@ extension Node {
             throw ControlError(
                 .refused, "node \(old) leads, and its older version cannot be asked to hand over: upgrade it first")
         }
+        // The leader would take no changes while it waits for the target in vain.
+        if let target,
+            await members().members.contains(where: { $0.id == Int(target.rawValue) && $0.reachable == false })
+        {
+            throw ControlError(
+                .unavailable, "node \(target) does not answer, so it cannot lead: start it, or name another node")
+        }
         let before: NodeID?
         do {
             let (refusal, leader) = try await driver.act { runtime in

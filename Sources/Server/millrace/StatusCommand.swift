@@ -25,7 +25,7 @@ struct StatusCommand: AsyncParsableCommand {
             let data = try await HTTPClient(target.http).get("GET", "/v1/cluster")
             let status: ClusterStatus
             do { status = try JSONDecoder().decode(ClusterStatus.self, from: data) } catch {
-                throw StartFailure(.failed, "what answers at \(target.http) is not a Millrace node: \(error)")
+                throw StartFailure(.failed, "what answers at \(target.oneNode) is not a Millrace node: \(error)")
             }
             print(json ? String(decoding: data, as: UTF8.self) : StatusCommand.text(status))
             if strict ? StatusCommand.condition(status).state != .healthy : !json && status.health != "ok" {

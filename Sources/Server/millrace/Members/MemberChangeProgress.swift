@@ -69,7 +69,7 @@ struct MemberChangeProgress {
                 guard failures < Self.maximumFailures else {
                     throw StartFailure(
                         .failed,
-                        "the node at \(target.http) no longer answers. The change continues: check its progress "
+                        "the node at \(target.oneNode) no longer answers. The change continues: check its progress "
                             + "with 'millrace member list --http' and the address of another node")
                 }
             }

@@ -140,7 +140,7 @@ struct MemberCommand: AsyncParsableCommand {
 extension MemberList {
     init(decoding data: Data, from target: Target) throws {
         do { self = try JSONDecoder().decode(MemberList.self, from: data) } catch {
-            throw StartFailure(.failed, "what answers at \(target.http) is not a Millrace node: \(error)")
+            throw StartFailure(.failed, "what answers at \(target.oneNode) is not a Millrace node: \(error)")
         }
     }
 

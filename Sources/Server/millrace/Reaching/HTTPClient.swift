@@ -52,6 +52,8 @@ struct HTTPClient {
     }
 
     struct Answer {
+        /// Which of the nodes has answered.
+        var node: NodeURL
         var status: Int
         var body: Data
     }
@@ -60,16 +62,32 @@ struct HTTPClient {
     func get(_ method: String, _ path: String, body: Data? = nil, type: String = "application/json") async throws
         -> Data
     {
-        let answer: Answer = try await send(method, path, body: body, type: type)
-        guard (200..<300).contains(answer.status) else { throw Problem(answer).failure }
-        return answer.body
+        try await answer(method, path, body: body, type: type).body
     }
 
-    /// Like ``get(_:_:body:type:)``, but nil if a node of an earlier release does not have the route.
-    func getIfKnown(_ path: String) async throws -> Data? {
+    /// Like ``get(_:_:body:type:)``, with the node that has answered.
+    func answer(_ method: String, _ path: String, body: Data? = nil, type: String = "application/json") async throws
+        -> Answer
+    {
+        let answer: Answer = try await send(method, path, body: body, type: type)
+        guard (200..<300).contains(answer.status) else { throw failure(answer) }
+        return answer
+    }
+
+    /// Nil if a node of an earlier release does not have the route.
+    func answerIfKnown(_ path: String) async throws -> Answer? {
         let answer: Answer = try await send("GET", path, body: nil, type: "")
-        guard (200..<300).contains(answer.status) || answer.status == 404 else { throw Problem(answer).failure }
-        return answer.status == 404 ? nil : answer.body
+        guard (200..<300).contains(answer.status) || answer.status == 404 else { throw failure(answer) }
+        return answer.status == 404 ? nil : answer
+    }
+
+    /// What an `application/problem+json` answer says.
+    private func failure(_ answer: Answer) -> StartFailure {
+        let problem: Problem? = try? JSONDecoder().decode(Problem.self, from: answer.body)
+        let title: String =
+            (problem?.title ?? "HTTP status \(answer.status)") + (nodes.count > 1 ? " (at \(answer.node))" : "")
+        return StartFailure(
+            .failed, [title, problem?.detail, problem?.remedy].compactMap { $0 }.joined(separator: "\n  "))
     }
 
     private func send(_ method: String, _ path: String, body: Data?, type: String) async throws -> Answer {
@@ -81,7 +99,7 @@ struct HTTPClient {
                 body: body.map { ByteBuffer(bytes: $0) }
             ) { head, body in
                 let bytes: ByteBuffer = try await body.collect(upTo: HTTPClient.maximumAnswer)
-                return Answer(status: Int(head.status.code), body: Data(bytes.readableBytesView))
+                return Answer(node: node, status: Int(head.status.code), body: Data(bytes.readableBytesView))
             }
         }
     }
@@ -188,7 +206,8 @@ struct HTTPClient {
             try await exchange.run(method: .GET, path: node.prefix + path, headers: headers) { head, parts in
                 guard head.status == .ok else {
                     let problem: ByteBuffer = try await parts.collect(upTo: HTTPClient.maximumEvent)
-                    throw Problem(Answer(status: Int(head.status.code), body: Data(problem.readableBytesView))).failure
+                    throw failure(
+                        Answer(node: node, status: Int(head.status.code), body: Data(problem.readableBytesView)))
                 }
                 while let part = try await parts.next(), try body(part.readableBytesView) {}
             }
@@ -196,19 +215,9 @@ struct HTTPClient {
     }
 }
 
-/// An `application/problem+json` answer.
-private struct Problem {
-    private struct Document: Decodable {
-        var title: String?
-        var detail: String?
-        var remedy: String?
-    }
-
-    let failure: StartFailure
-
-    init(_ answer: HTTPClient.Answer) {
-        let document = try? JSONDecoder().decode(Document.self, from: answer.body)
-        let lines = [document?.title ?? "HTTP status \(answer.status)", document?.detail, document?.remedy]
-        failure = StartFailure(.failed, lines.compactMap { $0 }.joined(separator: "\n  "))
-    }
+/// The body of an answer with an error.
+private struct Problem: Decodable {
+    var title: String?
+    var detail: String?
+    var remedy: String?
 }

@@ -18,6 +18,9 @@ struct Target: ParsableArguments {
     /// The nodes as they were written.
     var http: String { Target.nodes(given: given, environment: ProcessInfo.processInfo.environment).text }
 
+    /// For messages that cannot say which of several nodes it was.
+    var oneNode: String { http.contains { $0 == "," || $0.isWhitespace } ? "one of \(http)" : http }
+
     /// The nodes, and the flag or variable that names them.
     static func nodes(given: [String], environment: [String: String]) -> (text: String, source: String) {
         guard given.isEmpty else { return (given.joined(separator: ","), "--http") }

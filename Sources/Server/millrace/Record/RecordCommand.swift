@@ -57,6 +57,9 @@ struct RecordCommand: AsyncParsableCommand {
                 "\(files.requests) requests for \(files.keys) keys in \(length / 1_000_000_000) s are in \(file), and the names "
                     + "of the keys in \(namesFile)")
             warn(of: result, members: status.members.map(\.id))
+            for rule in rules + added where rule.hasAccounts {
+                say("The rule '\(rule.name)' is left out: quotas, plans and blockFor cannot be replayed")
+            }
             for rule in later where !rules.contains(rule) && !added.contains(rule) {
                 say("The rule '\(rule.name)' changed meanwhile: a replay starts from its earlier limits")
             }
@@ -64,7 +67,7 @@ struct RecordCommand: AsyncParsableCommand {
     }
 
     private func rules(of client: HTTPClient) async throws -> [Rule] {
-        try RulesCommand.rules(try await client.get("GET", "/v1/rules"), from: target)
+        try RulesCommand.rules(in: try await client.answer("GET", "/v1/rules"))
     }
 
     /// Says what is missing.
@@ -79,7 +82,7 @@ struct RecordCommand: AsyncParsableCommand {
         if recording.lost > 0 {
             say("\(recording.lost) requests were lost, because there were too many at a time: --part 0.1 records fewer")
         }
-        if result.isCutOff { say("The recording ended early, because the node at \(target.http) stopped sending") }
+        if result.isCutOff { say("The recording ended early, because the node at \(target.oneNode) stopped sending") }
         for node in recording.nodes.sorted() {
             guard let gap = recording.gap(of: node, until: result.lastHeard) else { continue }
             let times = [gap.lowerBound, gap.upperBound].map { "\(Double($0 / 100_000_000) / 10) s" }

@@ -51,7 +51,7 @@ extension RulesCommand {
         }
 
         private func preview(_ set: RuleSet) async throws {
-            let current: [Rule] = try rules(try await HTTPClient(target.http).get("GET", "/v1/rules"), from: target)
+            let current: [Rule] = try rules(in: try await HTTPClient(target.http).answer("GET", "/v1/rules"))
             let outlines: [DomainOutline]? = set.domains.isEmpty ? [] : try await domains(at: target)
             if outlines == nil {
                 warn("this node's release does not tell its descriptors, so only changes of rules are shown")

@@ -30,10 +30,10 @@ extension RulesCommand {
             try await withExitCodes {
                 let encoded: String? = name?.addingPercentEncoding(withAllowedCharacters: .alphanumerics)
                 let query = "?top=\(top)" + (encoded.map { "&rule=\($0)" } ?? "")
-                let data = try await HTTPClient(target.http).get("GET", "/v1/history\(query)")
-                if json { return print(String(decoding: data, as: UTF8.self)) }
-                try checkCurrent(data, from: target)
-                let changes = try RuleHistoryText(data, top: top)
+                let answer: HTTPClient.Answer = try await HTTPClient(target.http).answer("GET", "/v1/history\(query)")
+                if json { return print(String(decoding: answer.body, as: UTF8.self)) }
+                try checkCurrent(answer)
+                let changes = try RuleHistoryText(answer.body, top: top)
                 print(changes.lines.isEmpty ? "no such change is remembered" : changes.lines.joined(separator: "\n"))
             }
         }

@@ -21,6 +21,12 @@ struct RulesCommand: AsyncParsableCommand {
                   burst: 200               # default: tokens
                   onLimit: reject          # or {delay: 2s}
                   onIsolation: deny        # deny | share | allow
+                  quota: 10000/month       # or {tokens: 10000, per: month, timeZone: Europe/Berlin}
+                  plans:
+                    pro: {rate: 1000/s, quota: 1000000/month}
+                - name: login
+                  quota: 5/15m
+                  blockFor: 1h             # after a refusal
             """,
         subcommands: [List.self, Get.self, Apply.self, Delete.self, History.self, RollBack.self])
 
@@ -35,12 +41,9 @@ struct RulesCommand: AsyncParsableCommand {
 
         func run() async throws {
             try await withExitCodes {
-                let data = try await HTTPClient(target.http).get("GET", "/v1/rules")
-                if json {
-                    print(String(decoding: data, as: UTF8.self))
-                    return
-                }
-                let rules = try RulesCommand.rules(data, from: target)
+                let answer: HTTPClient.Answer = try await HTTPClient(target.http).answer("GET", "/v1/rules")
+                if json { return print(String(decoding: answer.body, as: UTF8.self)) }
+                let rules: [Rule] = try RulesCommand.rules(in: answer)
                 let lines: [String] =
                     try await rules.map(\.summary) + (domains(at: target) ?? []).flatMap(\.linesWithoutRules)
                 print(
@@ -96,34 +99,38 @@ struct RulesCommand: AsyncParsableCommand {
     private struct Staleness: Decodable { var stale: Bool? }
 
     /// Throws if the node is not sure that its answer is up to date.
-    static func checkCurrent(_ data: Data, from target: Target) throws {
-        guard (try? JSONDecoder().decode(Staleness.self, from: data))?.stale != true else {
-            throw StartFailure(
-                .failed,
-                "the node at \(target.http) may not know the current rules: 'millrace status' says why. Ask another node, "
-                    + "or add --json to see what it knows")
-        }
+    static func checkCurrent(_ answer: HTTPClient.Answer) throws { try checkCurrent(answer.body, at: "\(answer.node)") }
+
+    static func checkCurrent(_ data: Data, from target: Target) throws { try checkCurrent(data, at: target.oneNode) }
+
+    private static func checkCurrent(_ data: Data, at node: String) throws {
+        guard (try? JSONDecoder().decode(Staleness.self, from: data))?.stale == true else { return }
+        throw StartFailure(
+            .failed,
+            "the node at \(node) could not confirm with a majority that its answer is current: 'millrace status' says "
+                + "why, and --json shows what it knows")
     }
 
     /// Decodes the rules in a node's answer.
-    static func rules(_ data: Data, from target: Target) throws -> [Rule] {
-        try checkCurrent(data, from: target)
+    static func rules(in answer: HTTPClient.Answer) throws -> [Rule] {
+        try checkCurrent(answer)
         do {
-            return try RuleFile.parse(String(decoding: data, as: UTF8.self), file: "the answer", format: .json)
+            return try RuleFile.parse(String(decoding: answer.body, as: UTF8.self), file: "the answer", format: .json)
         } catch {
-            throw StartFailure(.failed, "what answers at \(target.http) is not a Millrace node: \(error)")
+            throw StartFailure(
+                .failed, "what answers at \(answer.node) is not a Millrace node, or one of a later release: \(error)")
         }
     }
 
     /// The domains in force; nil if the node is of an earlier release, which does not tell them.
     static func domains(at target: Target) async throws -> [DomainOutline]? {
-        struct Answer: Decodable { var domains: [DomainOutline] }
-        guard let data = try await HTTPClient(target.http).getIfKnown("/v1/domains") else { return nil }
-        try checkCurrent(data, from: target)
-        guard let answer = try? JSONDecoder().decode(Answer.self, from: data) else {
-            throw StartFailure(.failed, "what answers at \(target.http) is not a Millrace node")
+        struct List: Decodable { var domains: [DomainOutline] }
+        guard let answer = try await HTTPClient(target.http).answerIfKnown("/v1/domains") else { return nil }
+        try checkCurrent(answer)
+        guard let list = try? JSONDecoder().decode(List.self, from: answer.body) else {
+            throw StartFailure(.failed, "what answers at \(answer.node) is not a Millrace node")
         }
-        return answer.domains
+        return list.domains
     }
 
     static func checkName(_ name: String) throws {

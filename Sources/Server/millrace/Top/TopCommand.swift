@@ -60,7 +60,7 @@ struct TopCommand: AsyncParsableCommand {
             left -= 1
             return left > 0
         }
-        if left > 0 { throw StartFailure(.failed, "the node at \(target.http) has stopped") }
+        if left > 0 { throw StartFailure(.failed, "the node at \(target.oneNode) has stopped") }
     }
 
     private static func take(_ name: String, _ data: Data, into screen: inout Screen) throws {
