@@ -50,7 +50,7 @@ import Testing
 
     @Test func anApplicationBuildsOnlyWhatTheClientNeeds() {
         let ours = Self.client.filter { Self.groups[$0] != nil && Self.groups[$0] != "Client" }
-        #expect(ours == ["Basics", "Discovery", "Holders", "LimiterCore", "Slots", "SystemTime", "Wire"])
+        #expect(ours == ["Accounts", "Basics", "Discovery", "Holders", "LimiterCore", "Slots", "SystemTime", "Wire"])
     }
 
     /// The tests run on Linux with Glibc, where the compiler would not notice.

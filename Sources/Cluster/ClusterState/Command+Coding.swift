@@ -1,3 +1,4 @@
+import Accounts
 public import Basics
 import Descriptors
 import LimiterCore
@@ -13,7 +14,7 @@ extension Command {
         case .genesis, .rulesOfFormat3, .assign, .covers, .release: .fixedMembers
         case .members, .upgrade: .members
         case .slots: .slots
-        case .budget, .outage: .keys
+        case .budget, .outage, .accounts: .keys
         }
     }
 
@@ -81,6 +82,9 @@ extension Command {
             writer.write(node.rawValue)
             writer.write(isCertain)
             writer.write(request)
+        case .accounts(let batch):
+            writer.write(UInt8(11))
+            writer.write(batch)
         }
         return writer.bytes
     }
@@ -144,6 +148,8 @@ extension Command {
             self = .outage(
                 try reader.readStamps(), by: try reader.readNode(), isCertain: try reader.readBool(),
                 try reader.readRequestID())
+        case 11:
+            self = .accounts(try reader.readAccountBatch())
         default:
             throw DecodingFailure("log entries of kind \(kind) are not known to this version of Millrace: upgrade it")
         }
@@ -173,11 +179,6 @@ extension ByteWriter {
     mutating func write(_ request: RequestID) {
         write(request.incarnation)
         write(request.number)
-    }
-
-    mutating func write(_ origin: ChangeOrigin) {
-        write(origin.author)
-        write(origin.wallTimeMs)
     }
 
     /// A mask of the floors that are in use, then those floors. Of the 64 classes, few are ever forgotten.
@@ -292,10 +293,6 @@ extension ByteReader {
 
     mutating func readRequestID() throws(DecodingFailure) -> RequestID {
         RequestID(incarnation: try read(), number: try read())
-    }
-
-    mutating func readOrigin() throws(DecodingFailure) -> ChangeOrigin {
-        ChangeOrigin(author: try readString(limit: ChangeOrigin.maximumAuthorBytes), wallTimeMs: try read())
     }
 
     /// A point on an axis. One that no axis can reach would stay in the log's state for ever.

@@ -1,3 +1,4 @@
+public import Accounts
 public import Basics
 public import Descriptors
 public import LimiterCore
@@ -46,9 +47,10 @@ public enum RuleChange: Hashable, Sendable {
     /// The first format that has this kind of change.
     var firstFormat: Format {
         switch self {
-        case .put(let rule) where rule.keySource != .address: .keys
+        case .put(let rule) where rule.keySource != .address || rule.hasAccounts: .keys
         case .put(let rule): rule.tries != nil ? .trials : rule.concurrency != nil ? .slots : .fixedMembers
         case .delete, .rollBack: .fixedMembers
+        case .putDomain(_, let rules) where rules.contains(where: \.hasAccounts): .keys
         case .putDomain, .deleteDomain: .members
         }
     }
@@ -164,6 +166,8 @@ public enum Command: Hashable, Sendable {
     case members([MemberChange], RequestID)
     /// A batch of slot operations from one node's callers or from the leader.
     case slots([SlotOperation], RequestID)
+    /// A batch of operations on accounts from one node's callers and clients.
+    case accounts(AccountBatch)
     /// Switches on a format. All members know it.
     case upgrade(to: Format)
     /// Sets how many live keys fit into the memory of the smallest node.

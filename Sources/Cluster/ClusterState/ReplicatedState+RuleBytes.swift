@@ -2,8 +2,8 @@ import LimiterCore
 
 /// The size of all rules. The limits on their number and on each of them would allow more than a snapshot can hold.
 extension ReplicatedState {
-    /// The maximum size of all overrides and weights, in bytes. Each counts 64 more than its key. Earlier versions
-    /// count, and so do deleted rules until their buckets have refilled.
+    /// The maximum size of all overrides, weights and plans, in bytes. Each counts 64 more than its key. Earlier
+    /// versions count, and so do deleted rules until their buckets have refilled.
     public static let maximumRuleBytes = 64 << 20
 
     /// Why these changes would make the rules too large; nil if they may be proposed.
@@ -30,7 +30,9 @@ extension Rule {
     private static let entryBytes = 64
 
     fileprivate var listBytes: Int {
-        (concurrency?.weights ?? []).reduce(Rule.bytes(of: overrides)) { $0 + Rule.entryBytes + $1.client.utf8.count }
+        (concurrency?.weights ?? []).reduce(Rule.bytes(of: overrides) + accountBytes) {
+            $0 + Rule.entryBytes + $1.client.utf8.count
+        }
     }
 
     fileprivate static func bytes(of overrides: [Override]) -> Int {

@@ -1,3 +1,4 @@
+public import Accounts
 public import Basics
 public import Descriptors
 public import LimiterCore
@@ -22,6 +23,8 @@ public enum Effect: Equatable, Sendable {
     case released(RangeID)
     /// A batch of operations on slots was applied, or a change of the rules that concerns them.
     case slots([SlotEvent], RequestID?)
+    /// A batch of operations on accounts has counted, with the outcome of each.
+    case accounts([AccountOutcome])
     /// The request was applied. If it was refused, the text says why.
     case done(RequestID, refusal: String?)
 }
@@ -42,6 +45,7 @@ public struct ReplicatedState: ~Copyable {
     private var domainHistory = Domains()
     private var ranges: RangeMap<RangeState>
     public private(set) var slots = SlotTable()
+    package private(set) var accounts = AccountTable()
     /// The budget for live keys. Owners take no new keys beyond it (design, section 3).
     public private(set) var maximumKeys = ClusterParameters().initialKeys
     /// The last entry before ``Format/keys``. Versions of rules up to here may have records of their own.
@@ -127,13 +131,19 @@ public struct ReplicatedState: ~Copyable {
             return [.formed]
         case .rules(let changes, let request, let origin):
             let effects = apply(changes, request, by: origin, at: index)
-            guard effects.contains(.rulesChanged), slots.count > 0 else { return effects }
+            guard effects.contains(.rulesChanged) else { return effects }
+            followRules()
+            guard slots.count > 0 else { return effects }
             slots.remainder = slotRemainder
             let events = slots.rulesChanged(at: index) { [rules] in rules.slots($0) }
             if format >= .offers { slots.makeOffers(of: events, proposedBy: request.incarnation) }
             return effects + [.slots(events, nil)]
         case .rulesOfFormat3(let changes, let request):
+            defer { followRules() }
             return apply(format3: changes, request, at: index)
+        case .accounts(let batch):
+            guard format >= .keys else { return [] }
+            return accounts.apply(batch, at: index, drift: parameters.drift).map { [.accounts($0)] } ?? []
         case .assign(let assignments):
             let format = format
             return assignments.filter { ranges[$0.range].assign($0, index: index, format: format) }
@@ -187,6 +197,12 @@ public struct ReplicatedState: ~Copyable {
         members = ClusterMembers([member])
         // Their callers hear nothing from the new cluster.
         slots = SlotTable()
+        accounts.forgetProposers()
+    }
+
+    private mutating func followRules() {
+        guard let genesis else { return }
+        accounts.follow(rules, hash: KeyedHash(secret: (genesis.secretHigh, genesis.secretLow)))
     }
 
     private mutating func use(_ format: Format) {
@@ -299,6 +315,7 @@ public struct ReplicatedState: ~Copyable {
         StateImage(
             applied: applied, genesis: genesis, format: format, members: members, rules: rules,
             deletedRules: deletedRules, history: history, domains: domainHistory, slots: slots,
+            accounts: accounts.image(),
             ranges: RangeID.all.map { ranges[$0].image() }, lastLegacyEntry: lastLegacyEntry, maximumKeys: maximumKeys)
     }
 
@@ -346,6 +363,8 @@ public struct ReplicatedState: ~Copyable {
         for range in RangeID.all { try ranges[range].read(from: &reader, format: format) }
         maximumKeys = parameters.initialKeys
         if format >= .keys { (lastLegacyEntry, maximumKeys) = (try reader.read(), Int(try reader.read(UInt32.self))) }
+        if format >= .keys { try accounts.read(from: &reader) }
+        followRules()
         if format >= .slots { slots = try reader.readSlotTable() }
         if reader.remaining > 0 { domainHistory = try Domains(from: &reader, format: format) }
         try reader.finish()

@@ -1,3 +1,4 @@
+import Accounts
 public import Basics
 import LimiterCore
 import Slots
@@ -33,6 +34,7 @@ public struct StateImage: Sendable {
     var history: RuleHistory
     var domains: Domains
     var slots: SlotTable
+    var accounts: AccountImage
     var ranges: [Range]
     var lastLegacyEntry: LogIndex
     var maximumKeys: Int
@@ -65,6 +67,7 @@ public struct StateImage: Sendable {
         if format >= .keys {
             writer.write(lastLegacyEntry)
             writer.write(UInt32(maximumKeys))
+            accounts.encode(into: &writer)
         }
         if format >= .slots { writer.write(slots) }
         // Omitted where there never was a domain, so that earlier versions can read the snapshot.

@@ -18,6 +18,7 @@ extension VersionedRule {
     {
         let isSameArithmetic =
             rule.limit == self.rule.limit && rule.overrides == self.rule.overrides && rule.exact == self.rule.exact
+            && rule.quotas == self.rule.quotas && rule.plans == self.rule.plans && rule.blockFor == self.rule.blockFor
         guard !isSameArithmetic else { return VersionedRule(rule: rule, version: self.version, previous: previous) }
         // Nothing was handed out under a version that the same log entry replaces.
         guard self.version != version else { return VersionedRule(rule: rule, version: version, previous: previous) }

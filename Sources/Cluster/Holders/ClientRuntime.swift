@@ -1,3 +1,4 @@
+import Accounts
 public import Basics
 public import LimiterCore
 public import Slots
@@ -32,6 +33,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     /// The node is about to stop. Only it can take back what it has lent, so the client stays until then at the latest.
     private var goesAt: ClockTime?
     private var slots = PendingSlotRequests()
+    private var keyRequests = PendingKeyRequests()
 
     /// How long a client stays with a stopping node to return its allowances, in nanoseconds.
     private static var returningTime: Int64 { 200_000_000 }
@@ -92,7 +94,14 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             }
         case .slotWanted(let id): outputs.wantedSlots.append(id)
         case .record(let sampled): outputs.recording = .some(sampled)
-        case .slotRequest, .report, .recorded, .figures:
+        case .accountAnswers(let answers):
+            for numbered in answers { holder.receive(numbered.answer, to: numbered.number, store: store, now: now) }
+        case .keyAnswer(let number, let answer):
+            guard let request = keyRequests.answered(number) else { return }
+            if case .done = answer { holder.forget(after: request, store: store, now: now) }
+            outputs.keyAnswers.append((number, answer))
+        case .keyBlocked(let request): holder.forget(after: request, store: store, now: now)
+        case .slotRequest, .report, .recorded, .figures, .accountOperations, .keyRequest:
             throw ClientViolation("a node must not send reports to a client")
         }
     }
@@ -120,6 +129,8 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         if node != whole.node {
             node = whole.node
             holder.connected(to: whole.node, entropy: entropy, now: now)
+            holder.repeatAccountRequests(store: store, now: now)
+            outputs.keyAnswers += keyRequests.giveUp(isDisconnected: true, now: now)
             outputs.slotAnswers += slots.connected(now: now).map { ($0, nil, .refused(.forgotten)) }
         }
     }
@@ -135,6 +146,15 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
 
     /// Gives back a slot that is no longer needed.
     public mutating func giveBack(_ slot: SlotID, now: ClockTime) { slots.giveBack(slot, now: now) }
+
+    /// Submits a request about keys. Its answer will have the same number.
+    public mutating func submit(_ request: KeyRequest, number: UInt64, now: ClockTime) {
+        if let fault = request.fault { return outputs.keyAnswers.append((number, .refused(fault))) }
+        guard Rule.isName(request.rule) else { return outputs.keyAnswers.append((number, .noSuchRule)) }
+        if !keyRequests.add(request, number: number, now: now) {
+            outputs.keyAnswers.append((number, .unavailable("too many requests about keys are waiting: try again")))
+        }
+    }
 
     /// Takes requests that the table could not decide. `sink` comes back with their decisions.
     public mutating func submit(_ requests: [PendingRequest], sink: Int, now: ClockTime) {
@@ -160,10 +180,18 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             isTickDue = false
             outputs.slotAnswers += slots.takeOverdue(now: now).map { ($0, nil, .unavailable(.isolated)) }
             slots.probe(now: now)
+            outputs.keyAnswers += keyRequests.giveUp(now: now)
             // Usage costs a message, so it is not reported with every tick.
             holder.tick(
                 store: store, collectsUsage: isLeaving || goesAt != nil || ticks % configuration.usageTicks == 0,
                 now: now)
+        }
+        holder.serveAccounts(store: store, now: now)
+        if node != nil, let (first, operations) = holder.takeAccountOperations() {
+            for start in stride(from: 0, to: operations.count, by: AccountOperation.maximumPerBatch) {
+                let part = operations[start...].prefix(AccountOperation.maximumPerBatch)
+                outputs.messages.append(.accountOperations(first: first + UInt64(start), Array(part)))
+            }
         }
         for (_, report) in holder.reportsDue(store: store, now: now) where node != nil {
             outputs.messages.append(.report(report))
@@ -173,6 +201,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         holder.tellWatchers(on: store)
         if node != nil {
             outputs.messages += slots.takeUnsent(now: now).map { .slotRequest(number: $0.number, $0.request) }
+            outputs.messages += keyRequests.takeUnsent()
         }
         var result = ClientOutputs()
         swap(&result, &outputs)
@@ -189,7 +218,14 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     /// The silence of an earlier connection does not count: a client that has just come back would leave at once.
     public func isNodeSilent(now: ClockTime) -> Bool {
         if node != nil, slots.isNodeSilent(now: now) { return true }
-        guard isConnected, let reachableSince, let unansweredSince = holder.unansweredSince else { return false }
+        guard isConnected, let reachableSince else { return false }
+        // An account's answer comes only with a commit, which may have to wait for an election.
+        if let since = holder.accounts.unansweredSince,
+            now - max(reachableSince, since, holder.accounts.heardAt) > configuration.requestTimeout
+        {
+            return true
+        }
+        guard let unansweredSince = holder.unansweredSince else { return false }
         return now - max(reachableSince, unansweredSince) > configuration.silence
     }
 
@@ -234,6 +270,8 @@ public struct ClientOutputs: Sendable {
     public var decided: [Holder.Decided] = []
     /// Answers to requests for slots, by number. Nil stands for a request that the client has given up.
     public var slotAnswers: [(number: UInt64, request: SlotRequest?, answer: SlotAnswer)] = []
+    /// Answers to requests about keys, by number.
+    public var keyAnswers: [(number: UInt64, answer: KeyAnswer)] = []
     /// Slots that the client should give back once they are idle.
     public var wantedSlots: [SlotID] = []
     /// The rules in force from now on, if they have changed.

@@ -14,7 +14,7 @@ extension Holder {
         conversations[i].lastHeard = now
         conversations[i].readings = answer.readings
         for reading in answer.readings { bracket(reading, sent: conversations[i].firstSent, store: store, now: now) }
-        for item in answer.items {
+        for item in answer.items where !conversations[i].outdated.contains(item.id) {
             let bracket = brackets[item.range.index]
             // Skip items from past epochs: the allowance would be spent against the wrong bracket.
             guard answer.readings.contains(where: { $0.range == item.range && $0.epoch == bracket.epoch }) else {
@@ -111,6 +111,7 @@ extension Holder {
                             AxisReading(range: waiting.request.bucket.range, epoch: verdict.epoch, axis: verdict.axis),
                             sent: waiting.sent, store: store, now: now)
                     }
+                    if waiting.request.purpose == .reset { forget(reset: waiting.request, store: store, now: now) }
                     let decision = decision(waiting.request, verdict, number: k, now: now)
                     if !decision.isAllowed, waiting.sink != Holder.clientSink {
                         keys.update(waiting.request.bucket.id) { $0.hunger.noteRefusal(now: now) }

@@ -66,6 +66,7 @@ extension Holder {
 
     /// Returns all loans, and asks for no more, because this holder is about to leave.
     package mutating func stopBorrowing(store: some AllowanceStore, now: ClockTime) {
+        if borrows { accounts.nextReview = now }
         borrows = false
         for id in loans.all { settleSpent(of: id, returnsRest: true, store: store, now: now) }
         settle([], now: now)
@@ -73,7 +74,7 @@ extension Holder {
 
     /// Whether owners have heard of all loans and reservations that have ended, and no allowance is on its way here.
     package var hasReturnedAll: Bool {
-        loans.isEmpty
+        loans.isEmpty && !hasAccountLoans && !accounts.asked.values.contains(where: \.concernsLoan)
             && conversations.allSatisfy { conversation in
                 conversation.settled.isEmpty
                     && conversation.outstanding?.items.contains { $0.settlement != nil || $0.want > 0 } != true

@@ -9,7 +9,14 @@ extension Holder {
     package mutating func submit(
         _ request: PendingRequest, sink: Int, beside owner: Tenant, now: ClockTime
     ) -> WaitingGroup? {
-        guard let time = accept(request, sink: sink, now: now) else { return nil }
+        guard !request.bucket.isAccount, !request.mayBeBlocked else {
+            submitToAccount(request, sink: sink, now: now)
+            return nil
+        }
+        counters.requests += 1
+        let deadline: ClockTime = now + requestTimeout
+        func record() -> Waiting { Waiting(request: request, sink: sink, deadline: deadline, notBefore: now) }
+        guard let time = accept(request, record, now: now) else { return nil }
         guard needsNoReport(request, to: owner, now: now) else {
             route(waiting(request, sink: sink, now: now), now: now)
             return nil

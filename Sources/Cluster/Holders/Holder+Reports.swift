@@ -25,6 +25,7 @@ extension Holder {
                 let report = makeReport(i, store: store, now: now)
                 conversations[i].outstanding = report
                 conversations[i].firstSent = now
+                if !conversations[i].outdated.isEmpty { conversations[i].outdated = [] }
                 conversations[i].lastSent = now
                 if conversations[i].unansweredSince == nil { conversations[i].unansweredSince = now }
                 counters.reports += 1

@@ -6,27 +6,32 @@ public import LimiterCore
 extension Holder {
     /// Takes a request that the table could not decide.
     public mutating func submit(_ request: PendingRequest, sink: Int, now: ClockTime) {
-        guard accept(request, sink: sink, now: now) != nil else { return }
-        route(waiting(request, sink: sink, now: now), now: now)
+        if request.bucket.isAccount || request.mayBeBlocked { return submitToAccount(request, sink: sink, now: now) }
+        counters.requests += 1
+        let waiting = waiting(request, sink: sink, now: now)
+        if accept(request, { waiting }, now: now) != nil { route(waiting, now: now) }
     }
 
-    /// Counts a request, and returns its cost in virtual time. If no owner can be asked, it decides the request and
-    /// returns nil.
-    mutating func accept(_ request: PendingRequest, sink: Int, now: ClockTime) -> Int64? {
-        counters.requests += 1
+    /// Returns a request's cost in virtual time. If no owner can be asked, it decides the request and returns nil. Only
+    /// then does it need the request's record.
+    mutating func accept(_ request: PendingRequest, _ waiting: () -> Waiting, now: ClockTime) -> Int64? {
         guard waitingCount < Holder.maximumWaiting else {
-            decide(waiting(request, sink: sink, now: now), .unavailable(.overloaded, limit: request.bucket.burst))
+            decide(waiting(), .unavailable(.overloaded, limit: request.bucket.burst))
             return nil
         }
         guard let time = request.time else {
-            // Such a request comes from a trial rule whose burst is smaller than the active rule's.
+            // Such a request comes from a trial rule or a plan whose burst is smaller than its cost.
             keys.ask(request.bucket, key: request.key, asked: 0, now: now)
             keys.update(request.bucket.id) { $0.traffic.count(admitted: 0, refused: 1) }
-            decide(waiting(request, sink: sink, now: now), Decision(outcome: .limited, limit: request.bucket.burst))
+            decide(waiting(), Decision(outcome: .limited, limit: request.bucket.burst))
+            return nil
+        }
+        guard request.purpose != .reset || namesKeys else {
+            decide(waiting(), .unavailable(.notUpgraded, limit: request.bucket.burst))
             return nil
         }
         if isIsolated(request.bucket.range, now: now) {
-            decideAlone(waiting(request, sink: sink, now: now), now: now)
+            decideAlone(waiting(), now: now)
             return nil
         }
         let asked = request.purpose == .take && request.isDemand ? time : 0
@@ -102,7 +107,10 @@ extension Holder {
             // Only nodes have shares.
             decide(waiting, .unavailable(cause, limit: bucket.burst))
         case .share:
-            decide(waiting, shares.decide(bucket, cost: waiting.request.cost, now: now))
+            // Only the rate is shared, by the plan that the request names.
+            let rate = bucket.isAccount ? directory?.rate(of: bucket, key: waiting.request.key, plan: bucket.plan) : bucket
+            let decision = rate.map { shares.decide($0.with(bucket.priority), cost: waiting.request.cost, now: now) }
+            decide(waiting, decision ?? .unavailable(cause, limit: bucket.burst))
         case .allow:
             var decision = Decision(outcome: .allowed, limit: bucket.burst)
             decision.isIsolated = true
@@ -125,6 +133,11 @@ extension Holder {
     }
 
     mutating func decide(_ waiting: Waiting, _ decision: Decision, span: HeldSpan? = nil) {
+        if let step = waiting.step {
+            var original = waiting
+            (original.request, original.step) = (step.request, nil)
+            return decide(original, conclude(step, rate: decision), span: span)
+        }
         var decision = decision
         switch decision.outcome {
         case .allowed: counters.admitted += 1
@@ -134,7 +147,7 @@ extension Holder {
         count(decision, about: waiting.request)
         let arrived = waiting.deadline + -requestTimeout
         // A client reports its own requests to watchers, and a front end reports the requests that it gathers.
-        if waiting.request.bucket.isWatched, waiting.sink != Holder.clientSink, !waiting.request.gathers {
+        if waiting.request.bucket.isWatched, waiting.sink >= 0, !waiting.request.gathers {
             watched.append(WatchedRequest(waiting.request, decision, arrived: arrived))
         }
         if waiting.request.bucket.isShadow, decision.outcome == .limited {

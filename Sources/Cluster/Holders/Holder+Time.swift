@@ -8,6 +8,7 @@ extension Holder {
         if collectsUsage { collectUsage(store: store, now: now) }
         if now >= nextLook { reviewUnrouted(now: now) }
         expire(now: now)
+        reviewAccounts(store: store, now: now)
     }
 
     /// Retries the requests that have no known owner. There may be tens of thousands, so this does not happen at each
@@ -49,6 +50,7 @@ extension Holder {
     public mutating func distrustClock(store: some AllowanceStore) {
         store.withEachTable { $0.discardAll() }
         generation &+= 1
+        for at in accounts.asked.values.indices { accounts.asked.values[at].mayLend = false }
         for i in brackets.indices { brackets[i] = Bracket(epoch: 0, base: 0, tag: brackets[i].tag &+ 1) }
         // Their answers would be bracketed by a clock reading from before the jump.
         for i in conversations.indices where conversations[i].outstanding != nil { abandon(i) }

@@ -43,13 +43,16 @@ extension Holder {
         let scaled = drift.longest(now.ns)
         var usage: [AllowanceTable.Usage] = []
         var ended: [SettledReservation] = []
+        var returned: [(view: AccountView, tokens: Int64)] = []
         store.withEachTable { table in
             guard !table.isEmpty else { return }
             // This comes first, so that the records with usage are still there below.
             table.clear(4, scaled: scaled)
             if table.hasUsage { table.takeUsage(limit: Report.maximumItems, scaled: scaled) { usage.append($0) } }
             ended += table.takeSettled()
+            if !table.accounts.returned.isEmpty { returned += table.accounts.returned.takeAll() }
         }
+        sendReturned(returned, now: now)
         for use in usage {
             if use.used > 0 { settleSpent(of: use.id, store: store, now: now) }
             // A key that was replaced in the cache has no demand to report.

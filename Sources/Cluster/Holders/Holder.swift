@@ -19,6 +19,8 @@ public struct Holder: ~Copyable {
         var sent = ClockTime(ns: 0)
         /// Whether it has skipped a report in order to travel with its bucket's settlement.
         var wasHeldBack = false
+        /// What the key's account has decided, if the request has passed one.
+        var step: AccountStep?
     }
 
     /// The conversation with one owner.
@@ -31,6 +33,8 @@ public struct Holder: ~Copyable {
         var outstanding: Report?
         var firstSent = ClockTime(ns: 0)
         var lastSent = ClockTime(ns: 0)
+        /// The buckets whose keys were reset or blocked since then. The answer's word about them is ignored.
+        var outdated: Set<BucketID> = []
         var verdictsSeen: UInt64 = 0
         /// The time since which reports have not been answered.
         var unansweredSince: ClockTime?
@@ -84,6 +88,7 @@ public struct Holder: ~Copyable {
     public var directory: RuleDirectory? {
         didSet { if let directory { keys.follow(directory) } }
     }
+    var accounts = OpenAccounts()
     var conversations: [Conversation] = []
     /// Requests that have been sent and wait for a verdict, by ticket.
     var tickets: [UInt64: Waiting] = [:]
@@ -144,6 +149,8 @@ public struct Holder: ~Copyable {
     public static let maximumWaiting = 65_536
     /// The sink of requests that a node's ``Lender`` makes for embedded clients. Callers' sinks are numbered from 0.
     public static let clientSink = -1
+    /// The sink of the resets and looks that a node makes for operators.
+    package static let operatorSink = -2
     /// The maximum number of ended reservations that wait for the next report to an owner. The unused tokens of further
     /// reservations stay with this holder.
     static let maximumSettled = 16_384
@@ -190,8 +197,10 @@ public struct Holder: ~Copyable {
         return directory.identity(of: bucket, key: key.span.bytes)
     }
 
-    /// The number of requests that wait for an owner.
-    public var waitingCount: Int { tickets.count + unrouted.count + conversations.reduce(0) { $0 + $1.queue.count } }
+    /// The number of requests that wait for an owner or for their account.
+    public var waitingCount: Int {
+        conversations.reduce(tickets.count + unrouted.count + accounts.waitingCount) { $0 + $1.queue.count }
+    }
 
     /// The decisions made since the last call.
     public mutating func takeDecided() -> [Decided] { decided.takeAll() }

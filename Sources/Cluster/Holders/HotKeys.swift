@@ -31,12 +31,15 @@ struct HotKeys {
     private var entries: [Entry?]
     /// The identity of each entry. With many quiet keys, most look-ups find another key and touch only this.
     private var ids: [BucketID?]
+    /// The range of each entry. It is all that the limits which callers bring for one key have in common.
+    private var ranges: [RangeID]
 
     /// `capacity` is a power of two, and at least 2.
     init(capacity: Int = HotKeys.capacity) {
         precondition(capacity > 1 && capacity & (capacity - 1) == 0, "\(capacity) is not a power of two")
         entries = Array(repeating: nil, count: capacity)
         ids = Array(repeating: nil, count: capacity)
+        ranges = Array(repeating: RangeID(0), count: capacity)
     }
 
     private func cell(_ id: BucketID) -> Int {
@@ -103,7 +106,7 @@ struct HotKeys {
             return
         }
         guard let cell = room(for: bucket.id, now: now) else { return }
-        ids[cell] = bucket.id
+        (ids[cell], ranges[cell]) = (bucket.id, bucket.range)
         entries[cell] = Entry(
             key: key, demand: Demand(asked: asked, now: now), traffic: KeyTraffic(now: now),
             bucket: bucket.with(.normal))
@@ -127,6 +130,13 @@ struct HotKeys {
     mutating func refresh(_ id: BucketID, now: ClockTime) -> Entry? {
         update(id) { $0.refresh(now: now) }
         return self[id]
+    }
+
+    /// The buckets of a key under the limits that callers have brought.
+    func bucketsOfCallers(_ key: [UInt8], in range: RangeID) -> [BucketID] {
+        ranges.indices.compactMap { cell in
+            ranges[cell] == range && entries[cell]?.bucket.ruleHash == 0 && entries[cell]!.key == key ? ids[cell] : nil
+        }
     }
 
     /// Calls `body` for each key.

@@ -1,3 +1,4 @@
+import Accounts
 import ClusterState
 import Descriptors
 import Holders
@@ -29,6 +30,8 @@ extension NodeRuntime {
             holder.tick(store: store, now: now)
             lender.tick()
             slotBatcher.tick(table: state.slots, now: now)
+            for (caller, outcome) in accountBatcher.expire(now: now) { deliver(outcome, to: caller, now: now) }
+            expireKeyRequests(now: now)
             expireChanges()
             confirmDue(now: now)
         }
@@ -39,24 +42,19 @@ extension NodeRuntime {
             // The leader works in the first round, so that its proposals leave with this batch and not at the next
             // tick.
             if round == 0, isTick { didSomething = lead(now: now) || didSomething }
+            didSomething = proposeAccounts(now: now) || didSomething
             didSomething = exchangeReports(now: now) || didSomething
             didSomething = flushOwner(now: now, isTick: isTick && round == 0) || didSomething
             didSomething = proposeSlots(now: now) || didSomething
+            didSomething = passOnDecisions(now: now) || didSomething
             if !didSomething { break }
         }
-        updateStatus()
         noteChanges()
         if isTick {
             noteProgress()
             compactIfDue()
         }
-        for decided in holder.takeDecided() {
-            if decided.sink == Holder.clientSink {
-                lender.decided(decided, holder: holder, now: now)
-            } else {
-                outputs.decided.append(decided)
-            }
-        }
+        answerAccountClients()
         holder.tellWatchers(on: store)
         answerSlotRequests(now: now)
         for (client, message) in lender.takePending() { outputs.clientMessages.append((client, message)) }
@@ -64,6 +62,7 @@ extension NodeRuntime {
         swap(&outputs.admissions, &owner.admissions)
         swap(&outputs.lentAllowances, &owner.lentAllowances)
         swap(&outputs.returnedTo, &owner.returnedTo)
+        swap(&outputs.resets, &owner.resets)
         vitals = NodeVitals(
             role: raft.role, term: raft.term, commitIndex: raft.commitIndex, lastIndex: raft.lastIndex,
             served: owner.served)
@@ -72,6 +71,21 @@ extension NodeRuntime {
         let mayRest = lastLeader != nil && !isDraining && !raft.missesHeartbeats
         outputs.ticksAtOnce = rest.note(isIdle: mayRest && outputs.hasOnlyHeartbeats, at: ticks)
         swap(&result, &outputs)
+    }
+
+    /// Returns whether a decision has led to further work.
+    private mutating func passOnDecisions(now: ClockTime) -> Bool {
+        var hasWork = false
+        for decided in holder.takeDecided() {
+            switch decided.sink {
+            case Holder.clientSink: lender.decided(decided, holder: holder, now: now)
+            case Holder.operatorSink:
+                continueKeyRequest(after: decided, now: now)
+                hasWork = true
+            default: outputs.decided.append(decided)
+            }
+        }
+        return hasWork || holder.hasAccountWork
     }
 
     private mutating func advanceRaft(now: ClockTime) -> Bool {
@@ -150,6 +164,8 @@ extension NodeRuntime {
                 let isOwn = request?.incarnation == configuration.incarnation
                 slotBatcher.applied(
                     events, batch: isOwn ? request?.number : nil, at: entry.index, table: state.slots, now: now)
+            case .accounts(let outcomes):
+                if case .accounts(let batch) = command { applied(batch, outcomes: outcomes, now: now) }
             case .done, .assigned, .covered, .stamped, .released:
                 continue
             }
@@ -164,6 +180,7 @@ extension NodeRuntime {
         enableFeatures(of: state.format)
         updatePeers()
         renewDirectory()
+        for (caller, outcome) in accountBatcher.restored(state.accounts) { deliver(outcome, to: caller, now: now) }
     }
 
     private mutating func enableFeatures(of format: Format) {
@@ -200,7 +217,8 @@ extension NodeRuntime {
     /// Sends the reports that are due. Reports to this node itself take the same path without the network.
     private mutating func exchangeReports(now: ClockTime) -> Bool {
         let due = holder.reportsDue(store: store, now: now)
-        for (target, report) in due {
+        for (target, asked) in due {
+            let report = state.accounts.hasBlocks ? withoutBlockedLoans(asked) : asked
             guard target == configuration.node else {
                 send(.report(report), to: target)
                 continue
@@ -306,6 +324,7 @@ extension NodeRuntime {
             if raft.leader != nil {
                 owner.leaderChanged()
                 slotBatcher.leaderChanged()
+                accountBatcher.repeatBatches()
                 updatePeers()
             }
             outputs.events.append(.leaderChanged(raft.leader, term: raft.term))

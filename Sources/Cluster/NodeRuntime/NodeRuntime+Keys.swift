@@ -1,3 +1,4 @@
+import Accounts
 import Basics
 import ClusterState
 import Holders
@@ -40,7 +41,7 @@ extension NodeRuntime {
             var shown = key(KeyText.text(of: entry.key), ofRule: entry.rule, now: now)
         else { return nil }
         shown.refusedPerSecond += entry.perSecond.refused
-        if state.rules[at].rule.limitsRate {
+        if state.rules[at].rule.limitsTokens {
             // A request that takes both tokens and a slot counts once.
             shown.admittedPerSecond = max(shown.admittedPerSecond, entry.perSecond.admitted)
         } else {
@@ -63,11 +64,11 @@ extension NodeRuntime {
     ) -> [HotKey] {
         guard let directory else { return [] }
         return holder.hotKeys(count, now: now, where: matches).map { hot in
-            let (tokens, holders) = standing(of: hot.bucket, key: hot.key, now: now)
+            let (tokens, limit, holders) = nearestLimit(of: hot.bucket, key: hot.key, known: hot.tokens, now: now)
             let key = HotKey(
                 key: KeyText.text(of: hot.key),
                 rule: directory.ruleName(of: hot.bucket) ?? RuleDirectory.earlierVersionName,
-                tokens: tokens ?? hot.tokens, limit: hot.bucket.with(.critical).burst, holders: holders,
+                tokens: tokens, limit: limit, holders: holders,
                 perSecond: (admitted: hot.admittedPerSecond, refused: hot.refusedPerSecond))
             return located(key, in: hot.bucket.range)
         }
@@ -78,12 +79,14 @@ extension NodeRuntime {
     /// The key is written as in the list of busy keys, where `\xff` stands for one byte.
     public mutating func key(_ key: String, ofRule rule: String, now: ClockTime) -> HotKey? {
         let (name, bytes) = (Array(rule.utf8), KeyText.key(of: key))
-        guard let bucket = directory?.bucket(rule: name.span.bytes, key: bytes.span.bytes) else { return nil }
+        guard var bucket = directory?.bucket(rule: name.span.bytes, key: bytes.span.bytes) else { return nil }
+        if bucket.isAccount {
+            bucket = directory?.rate(of: bucket, key: bytes, plan: look(at: bucket, key: bytes, now: now).plan) ?? bucket
+        }
         let rates = holder.rates(of: bucket.id, now: now)
-        let (tokens, holders) = standing(of: bucket, key: bytes, now: now)
-        let burst = bucket.with(.critical).burst
+        let (tokens, limit, holders) = nearestLimit(of: bucket, key: bytes, known: bucket.with(.critical).burst, now: now)
         let found = HotKey(
-            key: key, rule: rule, tokens: tokens ?? burst, limit: burst, holders: holders,
+            key: key, rule: rule, tokens: tokens, limit: limit, holders: holders,
             perSecond: (admitted: rates.admitted, refused: rates.refused))
         return located(found, in: bucket.range)
     }
@@ -102,12 +105,37 @@ extension NodeRuntime {
         guard let directory else { return [] }
         var shares: [String: Double] = [:]
         holder.forEachKey(now: now) { bucket, key, known in
-            let burst = bucket.with(.critical).burst
+            let (tokens, burst, _) = nearestLimit(of: bucket, key: key, known: known, now: now)
             guard burst > 0, let rule = directory.ruleName(of: bucket) else { return }
-            let tokens = standing(of: bucket, key: key, now: now).tokens ?? known
             shares[rule] = min(shares[rule] ?? 1, Double(max(0, tokens)) / Double(burst))
         }
         return shares.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+    }
+
+    /// The limit of a key that has the fewest tokens left: its bucket, or one of its quotas. `known` is what the bucket
+    /// had at the last decision.
+    private func nearestLimit(
+        of bucket: RequestedBucket, key: [UInt8], known: Int64, now: ClockTime
+    ) -> (tokens: Int64, limit: Int64, holders: Int) {
+        let (tokens, holders) = bucket.isAccount ? (nil, 0) : standing(of: bucket, key: key, now: now)
+        var nearest = (tokens: tokens ?? known, limit: bucket.with(.critical).burst, holders: holders)
+        guard bucket.isAccount || bucket.ruleHash != 0 else { return nearest }
+        let answer: AccountAnswer = look(at: bucket, key: key, now: now)
+        for (i, window) in answer.windows.enumerated()
+        where bucket.isAccount && i == 0 || window.limit - window.used < nearest.tokens {
+            (nearest.tokens, nearest.limit) = (max(0, window.limit - window.used), window.limit)
+        }
+        if answer.blockedUntil > 0 { nearest.tokens = 0 }
+        return nearest
+    }
+
+    /// A key's account in this node's replica, at the time that its own wall clock shows.
+    private func look(at bucket: RequestedBucket, key: [UInt8], now: ClockTime) -> AccountAnswer {
+        guard let id = directory?.account(of: bucket, key: key).id else { return AccountAnswer() }
+        var clock: ClusterClock = state.accounts.clock
+        clock.time = max(clock.time, min(Period.latestTime, wallClock(at: now) ?? 0))
+        let request = AccountRequest(account: id, limits: bucket.accountLimits, cost: 0, count: 0)
+        return state.accounts.ruling(on: request, at: clock, drift: state.parameters.drift).answer
     }
 
     /// The tokens left in a bucket and the number of its holders. Its owner knows both. Others know the `tat` that they

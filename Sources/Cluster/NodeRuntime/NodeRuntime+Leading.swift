@@ -1,3 +1,4 @@
+import Accounts
 import ClusterState
 import LimiterCore
 import Owners
@@ -74,10 +75,17 @@ extension NodeRuntime {
         return status
     }
 
-    mutating func updateStatus() {
-        let status = ownStatus
-        guard status != lastStatus else { return }
-        lastStatus = status
-        raft.heartbeatContext = status.encoded()
+    /// Reads and writes the clocks that travel with Raft's messages. Call it before Raft takes the message.
+    mutating func noteClocks(in message: Message, now: ClockTime) {
+        switch message.body {
+        case .heartbeat:
+            var status = ownStatus
+            if state.format >= .keys { status.wallClock = wallClock(at: now) }
+            raft.heartbeatContext = status.encoded()
+        case .heartbeatResponse(_, let context):
+            if let wall = NodeStatus(decoding: context)?.wallClock { wallClocks.heard(wall, from: message.from, now: now) }
+        case .append, .snapshotChunk: wallClocks.receivedEntries(now: now)
+        default: break
+        }
     }
 }

@@ -1,3 +1,4 @@
+import Accounts
 import ClusterState
 import Holders
 import LimiterCore
@@ -26,7 +27,7 @@ extension NodeRuntime {
         guard mayStop || raft.leader == nil || isRemoved || state.format < .keys else { return false }
         // Under heavy load, some settlement is always on its way.
         let isLate = ticks >= drainsSince + configuration.timing.ticks(configuration.timing.detection)
-        return isLate || holder.hasReturnedAll && !lender.awaitsReturns
+        return isLate || holder.hasReturnedAll && !lender.awaitsReturns && accountBatcher.pendingCount == 0
     }
 
     /// Whether other nodes own all ranges and may grant.

@@ -1,3 +1,4 @@
+import Accounts
 public import ClusterState
 public import Holders
 public import LimiterCore
@@ -21,6 +22,13 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var slotBatcher: SlotBatcher
     var slotClients = SlotClients()
     var slotDecisions = SlotDecisions()
+    var accountBatcher: AccountBatcher<AccountCaller>
+    var accountClients: [ClientID: AccountClient] = [:]
+    /// The clients that have answers to send.
+    var answeredClients: [ClientID] = []
+    var keyRequests = KeyRequests()
+    var wallClocks: WallClocks
+    var ownWallClock: (wall: Int64, readAt: ClockTime)?
     var assigner: Assigner
     var pendingProposals = PendingProposals()
     /// The members that the log on the disk named at the start, as far as it went. Some of that may not be committed,
@@ -76,8 +84,6 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var membersAskedAt: UInt64 = 0
     var isRemoved = false
     var contacts = Contacts()
-    /// The last status for the leader.
-    var lastStatus: NodeStatus?
     /// The numbers of the newest write that was handed out, and of the newest one that is durable.
     var lastWrite: UInt64 = 0
     var lastDurable: UInt64 = 0
@@ -113,6 +119,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             seed: seeds.next() ^ configuration.incarnation,
             requestTimeout: configuration.timing.requestTimeout, isolationAfter: configuration.timing.isolation)
         slotBatcher = SlotBatcher(incarnation: configuration.incarnation)
+        accountBatcher = AccountBatcher(process: Tenant(node: configuration.node, incarnation: configuration.incarnation))
+        wallClocks = WallClocks(now: now)
         assigner = Assigner(
             node: configuration.node, detectionTicks: Int(configuration.timing.ticks(configuration.timing.detection)),
             minimumMisses: configuration.minimumMissesOfSoleOwner)
@@ -154,7 +162,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     ) throws(PeerViolation) {
         switch message {
         case .raft(let message):
-            try receive(message, from: peer)
+            try receive(message, from: peer, now: now)
         case .coordination(let message):
             do { try message.validate() } catch { throw PeerViolation(.malformed, error.description) }
             switch message {
@@ -181,7 +189,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         }
     }
 
-    mutating func receive(_ message: Message, from peer: NodeID) throws(PeerViolation) {
+    mutating func receive(_ message: Message, from peer: NodeID, now: ClockTime) throws(PeerViolation) {
         // Otherwise one node could vote and acknowledge entries in the name of a majority.
         guard message.from == peer else {
             throw PeerViolation(.misaddressed, "node \(peer) sent a message in the name of node \(message.from)")
@@ -194,6 +202,12 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             }
         }
         if let proposal, pendingIndex(of: proposal) != nil { return }
+        var message = message
+        if case .accounts(var batch)? = proposal, raft.role == .leader {
+            guard stamp(&batch, now: now) else { return }
+            message.body = .forward(Command.accounts(batch).encoded(as: state.format))
+        }
+        noteClocks(in: message, now: now)
         let lastIndex = raft.lastIndex
         do throws(PeerViolation) { try raft.step(message) } catch {
             if error.code == .committedConflict { damage = error.message }
@@ -221,6 +235,11 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     }
 
     private mutating func submit(_ request: PendingRequest, key: KeyIdentity?, sink: Int, now: ClockTime) {
+        if state.accounts.hasBlocks, mayBeBlocked(request.bucket, key: request.key) {
+            var request = request
+            request.mayBeBlocked = true
+            return holder.submit(request, sink: sink, now: now)
+        }
         guard let group = holder.submit(request, sink: sink, beside: owner.tenant, now: now) else { return }
         let verdict = owner.admit(group, to: request.bucket, key: key, state: state, now: now)
         holder.finish(request, sink: sink, verdict: verdict, now: now)
@@ -250,6 +269,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     public mutating func clientDisconnected(_ client: ClientID) {
         for slot in slotClients.disconnected(client) { slotBatcher.withdraw(slot) }
         lender.disconnected(client)
+        accountClients[client] = nil
     }
 
     /// Takes a client's message. Throws if no correct client can have sent it. Then close the connection.
@@ -264,9 +284,13 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             }
             return submit(request, number: own, now: now)
         }
+        if case .accountOperations(let first, let operations) = message {
+            return receive(operations, first: first, from: client, now: now)
+        }
         guard case .report(let report) = message else { return }
+        let blocked = blockedBuckets(in: report)
         let answer = lender.receive(
-            report, from: client, holder: &holder, store: store, applied: state.applied, now: now)
+            report, from: client, holder: &holder, store: store, applied: state.applied, blocked: blocked, now: now)
         if let answer { outputs.clientMessages.append((client, .answer(answer))) }
     }
 
@@ -347,6 +371,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         owner.distrustClock()
         holder.distrustClock(store: store)
         slotBatcher.distrustClock(now: now)
+        accountBatcher.distrustClock()
+        wallClocks = WallClocks(now: now)
     }
 
     /// Records each admission in the outputs from now on, for a decision log.

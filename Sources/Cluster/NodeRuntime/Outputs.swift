@@ -98,6 +98,10 @@ public struct Outputs: Sendable {
     public var completions: [Completion] = []
     /// Answers to requests for slots, by number.
     public var slotAnswers: [(number: UInt64, answer: SlotAnswer)] = []
+    /// Answers to requests about keys, by number.
+    public var keyAnswers: [(number: UInt64, answer: KeyAnswer)] = []
+    /// Keys that were blocked, to send now to all connected clients that know accounts.
+    public var blockedKeys: [KeyRequest] = []
     public var events: [NodeEvent] = []
     /// Admissions by this owner, if ``NodeRuntime/traceAdmissions()`` was called.
     public var admissions: [Owner.Admission] = []
@@ -105,6 +109,8 @@ public struct Outputs: Sendable {
     package var lentAllowances: [Owner.LentAllowance] = []
     /// The buckets to which this owner has taken spans back, if ``NodeRuntime/traceAdmissions()`` was called.
     package var returnedTo: [BucketID] = []
+    /// The keys that this owner has reset, if ``NodeRuntime/traceAdmissions()`` was called.
+    package var resets: [BucketID] = []
     /// Messages to send now to embedded clients, in this order, if they are still connected.
     public var clientMessages: [(to: ClientID, message: ClientMessage)] = []
     /// The changed rules, to send now to all connected clients.
@@ -132,6 +138,9 @@ public struct Outputs: Sendable {
         peers = nil
         completions.clear()
         slotAnswers.clear()
+        keyAnswers.clear()
+        blockedKeys.clear()
+        resets.clear()
         events.clear()
         admissions.clear()
         lentAllowances.clear()

@@ -1,3 +1,5 @@
+import Accounts
+import Basics
 import ClusterState
 import LimiterCore
 import Raft
@@ -11,6 +13,7 @@ struct PendingProposals: Sendable {
     private enum Identity: Hashable {
         case covers(RequestID)
         case slots(RequestID)
+        case accounts(RequestID)
         case release(RangeID, epoch: UInt64, chunk: UInt32)
         case assign([Assignment])
 
@@ -18,6 +21,8 @@ struct PendingProposals: Sendable {
             switch command {
             case .covers(_, let request): self = .covers(request)
             case .slots(_, let request): self = .slots(request)
+            case .accounts(let batch):
+                self = .accounts(RequestID(incarnation: batch.proposer.incarnation, number: batch.number))
             case .release(let part): self = .release(part.range, epoch: part.epoch, chunk: part.chunk)
             case .assign(let assignments): self = .assign(assignments)
             case .genesis, .rules, .rulesOfFormat3, .members, .upgrade, .budget, .outage: return nil

@@ -144,10 +144,9 @@ extension Lender {
     }
 
     /// Forwards a group of a client's requests as this node's own.
-    private mutating func forward(
-        _ group: WaitingGroup, of item: ReportItem, to bucket: RequestedBucket, conversation: UInt64,
-        holder: inout Holder,
-        now: ClockTime
+    mutating func forward(
+        _ group: WaitingGroup, of item: ReportItem, to bucket: RequestedBucket, mayBeBlocked: Bool = false,
+        conversation: UInt64, holder: inout Holder, now: ClockTime
     ) {
         let count = Int(group.count)
         let mine = waiting[conversation, default: 0] + count
@@ -158,18 +157,19 @@ extension Lender {
         }
         waiting[conversation] = mine
         counters.forwarded += UInt64(count)
-        let cost = bucket.terms.tokens(in: group.time)
+        let cost = item.terms.tokens(in: group.time)
         for k in 0..<UInt64(group.count) {
             let number = nextNumber
             nextNumber += 1
             asked[number] = Asked(
                 conversation: conversation, ticket: group.firstTicket + k, id: bucket.id, time: group.time,
-                tolerance: bucket.room, range: bucket.range)
+                tolerance: item.terms.room(for: group.priority), range: bucket.range, terms: item.terms)
             var request = PendingRequest(
                 bucket: bucket, key: item.name?.key ?? [], cost: cost, purpose: group.purpose,
                 maximumWait: group.maximumWait,
                 number: number)
-            request.gathers = group.gathers
+            // The client could not put the span of a plan's rate back.
+            (request.gathers, request.mayBeBlocked) = (group.gathers && !mayBeBlocked, mayBeBlocked)
             // A client that only makes reservations asks for no allowance.
             request.isDemand = !group.gathers || item.want > 0
             request.closed = group.closed

@@ -9,7 +9,12 @@ extension Lender {
         // The conversation may be over. Each number comes back once.
         guard let request = asked.removeValue(forKey: decided.number) else { return }
         if let left = waiting[request.conversation] { waiting[request.conversation] = left > 1 ? left - 1 : nil }
-        let decision = decided.decision
+        var decision = decided.decision
+        if decision.account != nil {
+            // A client works out what is left from the time until its own idea of the bucket is full.
+            let left = Amount(decision.remaining / request.terms.unit) * request.terms.emissionInterval
+            decision.resetAfter = (Amount(max(0, request.tolerance - left.value)) + decision.dueIn).value
+        }
         shares.charge(
             request.id, to: request.conversation,
             granted: decision.isAllowed && !decision.isIsolated ? request.time : 0,

@@ -18,6 +18,8 @@ public struct Lender: ~Copyable {
         /// The part of the bucket that the request can use, in nanoseconds.
         var tolerance: Int64
         var range: RangeID
+        /// The limit as the client knows it.
+        var terms: BucketTerms
     }
 
     /// An admission of a client's request from the node's own allowances; for the decision log of tests.
@@ -127,10 +129,11 @@ public struct Lender: ~Copyable {
     /// Answers a client's report, or repeats the answer; nil if it is older than the newest one, or if the node is too
     /// busy for it. The client repeats it then.
     ///
-    /// `applied` is the last log index that this node has applied. It does not know later rule versions yet.
+    /// `applied` is the last log index that this node has applied. It does not know later rule versions yet. `blocked`
+    /// has the report's buckets whose keys may be blocked.
     public mutating func receive(
         _ report: Report, from client: ClientID, holder: inout Holder, store: some AllowanceStore,
-        applied: UInt64, now: ClockTime
+        applied: UInt64, blocked: Set<BucketID> = [], now: ClockTime
     ) -> Answer? {
         begin(report.conversation, of: client)
         switch conversations.heard(report, from: client, now: now) {
@@ -149,6 +152,15 @@ public struct Lender: ~Copyable {
             guard let bucket = Lender.bucket(of: item, directory: holder.directory, applied: applied) else {
                 for group in item.waiting {
                     conversations.give(Verdict(.notOwner, for: group), to: report.conversation)
+                }
+                continue
+            }
+            // The client knows nothing of this account, so it gets nothing to decide by.
+            if bucket.isAccount || blocked.contains(item.id) {
+                for group in item.waiting {
+                    forward(
+                        group, of: item, to: bucket.with(group.priority), mayBeBlocked: true,
+                        conversation: report.conversation, holder: &holder, now: now)
                 }
                 continue
             }

@@ -16,12 +16,13 @@ extension NodeStatus {
         writer.write(address?.host ?? "")
         writer.write(UInt16(address?.port ?? 0))
         // Older versions cannot read these. So they are 0 until all nodes know ``Format/misses`` and ``Format/keys``.
-        let hasKeys = maximumKeys > 0 || isMeasuring
+        let hasKeys = maximumKeys > 0 || isMeasuring || wallClock != nil
         if misses > 0 || hasKeys { writer.write(misses) }
         if hasKeys {
             writer.write(maximumKeys)
             writer.write(isMeasuring)
         }
+        if let wallClock { writer.write(wallClock) }
         return writer.bytes
     }
 
@@ -40,6 +41,7 @@ extension NodeStatus {
             if !host.isEmpty, port > 0 { address = Address(host: host, port: port) }
             if reader.remaining > 0 { misses = try reader.read() }
             if reader.remaining > 0 { (maximumKeys, isMeasuring) = (try reader.read(), try reader.readBool()) }
+            if reader.remaining > 0 { wallClock = try reader.read(Int64.self) }
             try reader.finish()
         } catch {
             return nil

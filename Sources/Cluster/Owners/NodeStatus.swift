@@ -19,6 +19,8 @@ public struct NodeStatus: Hashable, Sendable {
     public var maximumKeys: UInt32 = 0
     /// Whether it has yet to tell the log how long an outage lasted. A tenure that began before would miss that.
     public var isMeasuring = false
+    /// Its wall clock when it answered, in nanoseconds since 1970; nil if it does not say.
+    public var wallClock: Int64?
 
     public init(
         incarnation: UInt64, applied: LogIndex, served: UInt64, isDraining: Bool, newestFormat: Format = .newest,

@@ -40,7 +40,7 @@ extension Owner {
         let group = waiter.group
         switch opening {
         case .noRoom(let tat)? where group.time == 0 || group.purpose == .giveBack,
-            .otherRate(let tat)? where group.time == 0, .absent(let tat)?:
+            .otherRate(let tat)? where group.time == 0 && group.purpose != .reset, .absent(let tat)?:
             give(Verdict(looking: group, at: tenures[range].axis(at: now), tat: tat), to: waiter.conversation)
         case .noRoom?:
             count { $0.refusedKeys += UInt64(group.count) }

@@ -65,7 +65,8 @@ extension Owner {
         func waiter(_ group: WaitingGroup) -> Tenure.Waiter {
             Tenure.Waiter(conversation: conversation, bucket: named, group: group, since: now)
         }
-        let intent: Tenure.Intent = item.waiting.contains { $0.time > 0 } ? .change : item.want > 0 ? .borrow : .look
+        let isChange = item.waiting.contains { $0.time > 0 || $0.purpose == .reset }
+        let intent: Tenure.Intent = isChange ? .change : item.want > 0 ? .borrow : .look
         let opening = open(named, in: range, to: intent, state: state, axis: axis)
         guard case .open(var bucket)? = opening else {
             for group in item.waiting { turnAway(waiter(group), opening, in: range, now: now) }
@@ -94,8 +95,8 @@ extension Owner {
         let shown = tenures[range].shownTat(of: bucket, axis: axis)
         tenures[range].shares.end(turn, granted: max(0, shown - max(before, axis)), of: item.terms, now: now)
         tenures[range].update(bucket, axis: axis)
-        // A caller may bring a faster limit at any time. Holders must not refuse by the slow one for hours after that.
-        let mayFall = bucket.record.mayFall || item.key?.rule == 0 && item.terms.isSlow
+        // A key may be reset or get a faster limit at any time. Holders must not refuse it for long after that.
+        let mayFall = bucket.record.mayFall || item.key != nil && shown - axis > Owner.longestRefusal
         return AnswerItem(
             range: range, id: item.id, tat: shown + closed,
             mayFall: mayFall && state.format >= .members, allowance: allowance)
@@ -107,6 +108,10 @@ extension Owner {
         state: borrowing ReplicatedState, now: ClockTime
     ) -> Bool {
         let axis = tenures[range].axis(at: now)
+        if waiter.group.purpose == .reset {
+            reset(waiter, in: range, &bucket, state: state, now: now)
+            return false
+        }
         if waiter.group.purpose == .giveBack {
             let given = (Amount(waiter.group.time) * Int64(waiter.group.count)).value
             if now - waiter.since < Owner.pendingReturnTimeout, pendingReturns.count < Owner.maximumPendingReturns,
@@ -298,6 +303,7 @@ extension Owner {
     private mutating func decideAgain(
         _ waiter: Tenure.Waiter, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime
     ) {
+        if waiter.reset != nil { return confirmReset(waiter, in: range, state: state, now: now) }
         let axis = tenures[range].axis(at: now)
         guard isCurrent(waiter.bucket, in: range, state: state) else {
             return dismiss(waiter, .notOwner, in: range, now: now)

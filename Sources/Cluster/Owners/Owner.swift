@@ -45,6 +45,8 @@ public struct Owner: ~Copyable {
     package var lentAllowances: [LentAllowance] = []
     /// The buckets whose spans may be handed out a second time from now on, noted together with ``admissions``.
     package var returnedTo: [BucketID] = []
+    /// The keys that were reset, noted together with ``admissions``.
+    package var resets: [BucketID] = []
     public private(set) var counters = Counters()
     private let inPlace = InPlace()
 
@@ -126,6 +128,8 @@ public struct Owner: ~Copyable {
     /// No further release begins while those in flight have this many buckets. Releasing all full ranges at once would
     /// stall the node for seconds, and none of them would serve meanwhile.
     static let maximumReleasedBuckets = 65_536
+    /// For how long a holder may refuse requests by a `tat` without asking again, in nanoseconds.
+    static let longestRefusal: Int64 = 1_000_000_000
     /// The maximum number of cover batches in flight.
     static let maximumBatches = 2
     /// How long a bound that is not urgent may wait to be batched.
@@ -230,7 +234,7 @@ public struct Owner: ~Copyable {
             case .done(let request, _):
                 guard request.incarnation == tenant.incarnation else { continue }
                 batchApplied(request.number, state: state, now: now)
-            case .rulesChanged, .membersChanged, .slots, .upgraded:
+            case .rulesChanged, .membersChanged, .slots, .accounts, .upgraded:
                 continue
             }
         }

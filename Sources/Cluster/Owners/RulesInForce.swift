@@ -5,6 +5,9 @@ import LimiterCore
 struct RulesInForce: Sendable {
     /// By ``LimitTag/limit``.
     private var rules: [UInt64: (version: UInt64, terms: BucketTerms)] = [:]
+    /// The rules whose plans have rates of their own. An owner does not know a key's plan, so such keys are converted
+    /// only at their next use.
+    private var withPlans: Set<UInt64> = []
     private var overrides: [BucketID: BucketTerms] = [:]
     private var overridden = [[BucketID]](repeating: [], count: RangeID.count)
 
@@ -13,10 +16,10 @@ struct RulesInForce: Sendable {
     init(_ directory: RuleDirectory) {
         for (index, (versioned, hash)) in zip(directory.rules, directory.ruleHashes).enumerated() {
             rules[LimitTag.limit(ofRule: hash)] = (versioned.version, directory.terms(ofRule: index))
-            let name = Array(versioned.rule.name.utf8)
+            if versioned.rule.plans.contains(where: { $0.limit != nil }) { withPlans.insert(LimitTag.limit(ofRule: hash)) }
             for override in versioned.rule.overrides {
                 let key = Array(override.key.utf8)
-                guard let bucket = directory.bucket(rule: name.span.bytes, key: key.span.bytes) else { continue }
+                let bucket = directory.rate(ofRule: index, tier: 0, key: key)
                 let id = directory.identity(of: bucket, key: key.span.bytes).id
                 overrides[id] = bucket.terms
                 overridden[bucket.range.index].append(id)
@@ -33,7 +36,8 @@ struct RulesInForce: Sendable {
 
     /// Whether keys with this tag may have another rate now.
     func mayBeOutdated(_ tag: LimitTag) -> Bool {
-        rules[tag.limit].map { !LimitTag(rule: tag.limit, terms: $0.terms).hasSameRate(as: tag) } ?? false
+        guard !withPlans.contains(tag.limit) else { return false }
+        return rules[tag.limit].map { !LimitTag(rule: tag.limit, terms: $0.terms).hasSameRate(as: tag) } ?? false
     }
 
     func overriddenKeys(in range: RangeID) -> [BucketID] { overridden[range.index] }

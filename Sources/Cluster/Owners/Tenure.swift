@@ -24,6 +24,9 @@ struct Tenure: ~Copyable {
         var since: ClockTime
         /// Whether a bound has been asked for them.
         var hasAsked = false
+        /// For a reset that was carried out: the virtual time that the key had used, and the number of bounds that make
+        /// the reset last.
+        var reset: (used: Int64, bounds: UInt64)?
     }
 
     var phase = Phase.none

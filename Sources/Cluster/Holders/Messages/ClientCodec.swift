@@ -1,3 +1,4 @@
+import Accounts
 public import Basics
 public import LimiterCore
 import Slots
@@ -25,6 +26,11 @@ public enum ClientCodec {
         case record = 72
         case recorded = 73
         case figures = 74
+        case accountOperations = 75
+        case accountAnswers = 76
+        case keyRequest = 77
+        case keyAnswer = 78
+        case keyBlocked = 79
     }
 
     /// The message as bytes. Cost: one pass over it, and usually one allocation.
@@ -73,6 +79,32 @@ public enum ClientCodec {
             var writer = writer(.slotAnswer, bytes: 32)
             writer.write(number)
             writer.write(answer)
+            return writer.bytes
+        case .accountOperations(let first, let operations):
+            var writer = writer(.accountOperations, bytes: 12 + 48 * operations.count)
+            writer.write(first)
+            writer.write(each: operations) { $0.write($1) }
+            return writer.bytes
+        case .accountAnswers(let answers):
+            var writer = writer(.accountAnswers, bytes: 4 + 96 * answers.count)
+            writer.write(each: answers) { writer, numbered in
+                writer.write(numbered.number)
+                writer.write(numbered.answer)
+            }
+            return writer.bytes
+        case .keyRequest(let number, let request):
+            var writer = writer(.keyRequest, bytes: 128)
+            writer.write(number)
+            writer.write(request)
+            return writer.bytes
+        case .keyAnswer(let number, let answer):
+            var writer = writer(.keyAnswer, bytes: 128)
+            writer.write(number)
+            writer.write(answer)
+            return writer.bytes
+        case .keyBlocked(let request):
+            var writer = writer(.keyBlocked, bytes: 128)
+            writer.write(request)
             return writer.bytes
         }
     }
@@ -129,6 +161,16 @@ public enum ClientCodec {
         case .recorded: message = .recorded(Array(try reader.readCounted()))
         case .slotRequest: message = .slotRequest(number: try reader.read(), try reader.readSlotRequest())
         case .slotAnswer: message = .slotAnswer(number: try reader.read(), try reader.readSlotAnswer())
+        case .accountOperations: message = .accountOperations(first: try reader.read(), try reader.readAccountOperations())
+        case .accountAnswers:
+            message = .accountAnswers(
+                try reader.readEach(limit: AccountOperation.maximumPerBatch, bytesEach: 40) {
+                    (reader: inout ByteReader) throws(DecodingFailure) -> NumberedAnswer in
+                    NumberedAnswer(number: try reader.read(), answer: try reader.readAccountAnswer())
+                })
+        case .keyRequest: message = .keyRequest(number: try reader.read(), try reader.readKeyRequest())
+        case .keyAnswer: message = .keyAnswer(number: try reader.read(), try reader.readKeyAnswer())
+        case .keyBlocked: message = .keyBlocked(try reader.readKeyRequest())
         }
         try reader.finish()
         return message

@@ -1,3 +1,4 @@
+public import Accounts
 public import Basics
 public import LimiterCore
 public import Slots
@@ -63,6 +64,14 @@ public struct ClientRules: Hashable, Sendable {
     package static let maximumRulesPerPart = 512
 }
 
+/// The answer to a client's operation on an account.
+public struct NumberedAnswer: Hashable, Sendable {
+    public var number: UInt64
+    public var answer: AccountAnswer
+
+    public init(number: UInt64, answer: AccountAnswer) { (self.number, self.answer) = (number, answer) }
+}
+
 /// A message between an embedded client and its node.
 public enum ClientMessage: Hashable, Sendable {
     /// From the node: when a client has connected, and when rules change.
@@ -86,6 +95,16 @@ public enum ClientMessage: Hashable, Sendable {
     case recorded([UInt8])
     /// From the client, for the node's metrics.
     case figures(ClientFigures)
+    /// From the client. They have consecutive numbers, which grow from message to message.
+    case accountOperations(first: UInt64, [AccountOperation])
+    /// From the node.
+    case accountAnswers([NumberedAnswer])
+    /// From the client. The answer has the same number.
+    case keyRequest(number: UInt64, KeyRequest)
+    /// From the node.
+    case keyAnswer(number: UInt64, KeyAnswer)
+    /// From the node: these keys of a rule without accounts were blocked, so their allowances are void.
+    case keyBlocked(KeyRequest)
     /// From the node: it is about to stop, and the client should go to another node.
     case goodbye
 }
@@ -96,6 +115,13 @@ extension ClientMessage {
         if case .slotRequest(_, let request) = self { return try request.validate() }
         if case .recorded = self { return }
         if case .figures = self { return }
+        if case .keyRequest = self { return }
+        if case .accountOperations(let first, let operations) = self {
+            guard first <= .max / 2, operations.allSatisfy(\.isOfClient) else {
+                throw InvalidValue("an operation on an account that only nodes may make")
+            }
+            return
+        }
         guard case .report(let report) = self else {
             throw InvalidValue("a client sent a message that only nodes may send")
         }
@@ -145,8 +171,9 @@ extension ClientMessage {
             guard lease <= Rule.maximumDelay + Concurrency.leases.upperBound else {
                 throw InvalidValue("a lease of \(lease) ns")
             }
-        case .slotAnswer, .slotWanted, .record, .goodbye: break
-        case .report, .slotRequest, .recorded, .figures: throw InvalidValue("a node must not send a client's messages")
+        case .slotAnswer, .slotWanted, .record, .goodbye, .accountAnswers, .keyAnswer, .keyBlocked: break
+        case .report, .slotRequest, .recorded, .figures, .accountOperations, .keyRequest:
+            throw InvalidValue("a node must not send a client's messages")
         }
     }
 }

@@ -1,7 +1,7 @@
 /// What the log has decided about a group of equal requests to an account (design, section 10).
 ///
 /// Times are nanoseconds since 1970 by the cluster's clock.
-package struct AccountAnswer: Hashable, Sendable {
+public struct AccountAnswer: Hashable, Sendable {
     /// Why the requests beyond ``admitted`` did not pass.
     package enum Refusal: UInt8, Sendable {
         /// A quota has too few tokens left, or all requests have passed.

@@ -30,8 +30,8 @@ public struct KeyRequest: Hashable, Sendable {
 
     /// The maximum number of items.
     public static let maximumItems: Int = 20_000
-    /// The maximum size of all keys together, in bytes.
-    public static let maximumKeyBytes: Int = 1 << 20
+    /// The maximum size of all keys and their plans' names together, in bytes. A request must fit into one log entry.
+    public static let maximumKeyBytes: Int = 768 << 10
 
     public init(rule: String, items: [Item], plan: String? = nil) {
         (self.rule, self.items, self.plan) = (rule, items, plan)
@@ -48,11 +48,19 @@ public struct KeyRequest: Hashable, Sendable {
     /// The key, if all items have the same one.
     public var onlyKey: [UInt8]? { items.allSatisfy { $0.key == items[0].key } ? items.first?.key : nil }
 
+    /// The size of all keys and their plans' names, in bytes.
+    public var textBytes: Int {
+        items.reduce(0) { sum, item in
+            if case .plan(let name?) = item.action { sum + item.key.count + name.utf8.count } else { sum + item.key.count }
+        }
+    }
+
     /// Why no rule can take it; nil if there is no such reason.
     public var fault: String? {
-        guard (1...KeyRequest.maximumItems).contains(items.count),
-            items.reduce(0, { $0 + $1.key.count }) <= KeyRequest.maximumKeyBytes
-        else { return "a request can have 1 to \(KeyRequest.maximumItems) changes with up to 1 MiB of keys: split it" }
+        guard (1...KeyRequest.maximumItems).contains(items.count), textBytes <= KeyRequest.maximumKeyBytes else {
+            return "a request can have 1 to \(KeyRequest.maximumItems) changes, with "
+                + "\(KeyRequest.maximumKeyBytes >> 10) KiB of keys and plans: split it"
+        }
         if let plan, !Rule.isName(plan) { return "there is no plan '\(plan.prefix(80))'" }
         for item in items {
             guard (1...Rule.maximumKeyBytes).contains(item.key.count) else {

@@ -44,6 +44,14 @@ extension Rule {
 
     private static let fastestLimit: Limit = try! Limit(tokens: 10_000_000, per: 1_000_000_000, burst: 1_000_000_000)
 
+    /// About the size of its quotas and plans in a message, in bytes.
+    package var accountBytes: Int {
+        let all: [Quota] = quotas + plans.flatMap { $0.quotas ?? [] }
+        return all.reduce(plans.reduce(0) { $0 + 128 + 64 * $1.addresses.count }) { sum, quota in
+            if case .calendar(_, let zone, _) = quota.period { sum + 96 + 8 * zone.changes.count } else { sum + 18 }
+        }
+    }
+
     /// The periods of its quotas and those of its plans, one for each counter.
     var periods: [Period] {
         var seen: Set<UInt64> = []

@@ -62,6 +62,15 @@ public struct Decision: Equatable, Sendable {
 
     public var isAllowed: Bool { outcome == .allowed }
 
+    /// Says that this refusal blocks its key for `time` nanoseconds. `start` is about now by the cluster's clock.
+    package mutating func block(for time: Int64, from start: Int64) {
+        (remaining, retryAfter) = (0, max(retryAfter, time))
+        resetAfter = max(resetAfter, retryAfter)
+        account = account.map {
+            AccountDetails(plan: $0.plan, isPlanStored: $0.isPlanStored, limits: $0.limits, blockedUntil: start + time)
+        }
+    }
+
     /// A request that nobody could decide, with the reason.
     public static func unavailable(_ cause: Cause, limit: Int64) -> Decision {
         var decision = Decision(outcome: .unavailable, limit: limit)

@@ -22,8 +22,9 @@ struct HeldTokens: Sendable {
         used: Int64, returns: Bool = false, on store: some AllowanceStore, drift: DriftBound, now: ClockTime
     ) {
         precondition(used >= 0 && used <= cost, "\(used) of \(cost) tokens")
-        if used < cost, let view = decision?.account?.view {
-            store.withTable(for: view.account.id) { $0.accounts.putBack(cost - used, of: view) }
+        // A shadow rule lets a request pass that has taken nothing.
+        if let account = decision?.account, let view = account.view, used < account.tokens {
+            store.withTable(for: view.account.id) { $0.accounts.putBack(account.tokens - used, of: view) }
         }
         if let rate { settle(used: used, of: rate, returns: returns, on: store, scaled: drift.longest(now.ns)) }
         if bucket.isWatched, used > 0, let decision {

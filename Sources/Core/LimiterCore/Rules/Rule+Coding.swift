@@ -54,6 +54,11 @@ extension ByteWriter {
         write(each: rule.recent) { $0.write($1) }
     }
 
+    package mutating func write(_ origin: ChangeOrigin) {
+        write(origin.author)
+        write(origin.wallTimeMs)
+    }
+
     /// Writes an earlier version without the time at which it has refilled.
     package mutating func write(_ earlier: VersionedRule.Earlier) {
         write(earlier.version)
@@ -139,6 +144,10 @@ extension ByteReader {
             (reader: inout ByteReader) throws(DecodingFailure) -> VersionedRule.Earlier in try reader.readEarlier()
         }
         return VersionedRule(rule: rule, version: version, previous: previous)
+    }
+
+    package mutating func readOrigin() throws(DecodingFailure) -> ChangeOrigin {
+        ChangeOrigin(author: try readString(limit: ChangeOrigin.maximumAuthorBytes), wallTimeMs: try read())
     }
 
     package mutating func readEarlier() throws(DecodingFailure) -> VersionedRule.Earlier {

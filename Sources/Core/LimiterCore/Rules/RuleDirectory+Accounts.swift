@@ -65,7 +65,7 @@ extension RuleDirectory {
         return account
     }
 
-    func rate(ofRule index: Int, tier: Int, key: [UInt8]) -> RequestedBucket {
+    package func rate(ofRule index: Int, tier: Int, key: [UInt8]) -> RequestedBucket {
         rate(at: locate(rateOfRule: index, tier: tier, key: key), ofRule: index, tier: tier)
     }
 

@@ -119,7 +119,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
 
     /// Whether it has no buckets, and nothing to report.
     @inline(__always)
-    public var isEmpty: Bool { table.count == 0 && dirtyCount == 0 && settled.isEmpty }
+    public var isEmpty: Bool { table.count == 0 && dirtyCount == 0 && settled.isEmpty && accounts.returned.isEmpty }
 
     /// Whether the bucket has a record.
     public func contains(_ id: BucketID) -> Bool { table.find(id) != nil }

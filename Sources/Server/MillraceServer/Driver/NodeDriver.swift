@@ -30,6 +30,7 @@ final class NodeDriver: @unchecked Sendable {
         var durable: UInt64 = 0
         var slotRequests: [(request: SlotRequest, reply: @Sendable (SlotAnswer) -> Void)] = []
         var withdrawnSlots: [SlotID] = []
+        var keyRequests: [(request: KeyRequest, origin: ChangeOrigin, reply: @Sendable (KeyAnswer) -> Void)] = []
         var isScheduled = false
     }
 
@@ -67,6 +68,8 @@ final class NodeDriver: @unchecked Sendable {
     private var nextSink = 0
     private var changes: [UInt64: EventLoopPromise<Completion.Result>] = [:]
     private var slotCallers = SlotCallers()
+    private var keyCallers: [UInt64: @Sendable (KeyAnswer) -> Void] = [:]
+    private var nextKeyCaller: UInt64 = 0
     private var survey = ClusterSurvey()
     private var ticker: Ticker
     private var clockJump = ClockJump()
@@ -177,6 +180,8 @@ final class NodeDriver: @unchecked Sendable {
         for (_, promise) in changes { promise.succeed(.unknown) }
         changes = [:]
         slotCallers.stop()
+        for reply in keyCallers.values { reply(.unknown) }
+        keyCallers = [:]
         // Another thread reports to this loop when it has encoded the state, so the loop must still run then.
         return .andAllComplete([transport?.stop(), encoding].compactMap { $0 }, on: loop)
     }
@@ -192,13 +197,15 @@ final class NodeDriver: @unchecked Sendable {
         defer { setTicker() }
         var due = ticker.fired(at: loop.now)
         let now = SystemClock.now()
-        if let step = clockJump.step(now: now, wall: SystemClock.wall()) {
+        let wall = SystemClock.wall()
+        if let step = clockJump.step(now: now, wall: wall) {
             logger.warning(
                 "the wall clock and the monotonic clock have drifted apart suddenly: giving up all ranges and allowances",
                 metadata: ["step_ms": "\(step / 1_000_000)"])
             observer.clockJumped(by: step, transport: transport)
             runtime.distrustClock(now: now)
         }
+        runtime.setWallClock(wall, now: now)
         watchDisk(now)
         watchForCluster()
         repeat {
@@ -274,17 +281,18 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     private func readInbox() {
-        let (batches, durable, slotRequests, withdrawn) = inbox.withLock { inbox in
+        let (batches, durable, slotRequests, withdrawn, keyRequests) = inbox.withLock { inbox in
             inbox.isScheduled = false
             defer {
                 inbox.batches.removeAll(keepingCapacity: true)
                 inbox.slotRequests.removeAll(keepingCapacity: true)
                 inbox.withdrawnSlots.removeAll(keepingCapacity: true)
             }
-            return (inbox.batches, inbox.durable, inbox.slotRequests, inbox.withdrawnSlots)
+            return (inbox.batches, inbox.durable, inbox.slotRequests, inbox.withdrawnSlots, inbox.keyRequests.takeAll())
         }
         guard !isStopped else {
             for (_, reply) in slotRequests { reply(.unavailable(.timeout)) }
+            for (_, _, reply) in keyRequests { reply(.unavailable("this node is stopping: ask another one")) }
             return
         }
         // Read the clock after the requests, so that no decision has an earlier time than its request.
@@ -301,6 +309,11 @@ final class NodeDriver: @unchecked Sendable {
             runtime.submit(request, number: slotCallers.add(reply), spare: SlotID(from: &generator), now: now)
         }
         for id in withdrawn { runtime.withdraw(id) }
+        for (request, origin, reply) in keyRequests {
+            nextKeyCaller += 1
+            keyCallers[nextKeyCaller] = reply
+            runtime.submit(request, number: nextKeyCaller, by: origin, now: now)
+        }
         finish(now)
     }
 
@@ -341,6 +354,7 @@ final class NodeDriver: @unchecked Sendable {
             changes.removeValue(forKey: completion.number)?.succeed(completion.result)
         }
         for (number, answer) in outputs.slotAnswers { slotCallers.answer(number, answer) }
+        for (number, answer) in outputs.keyAnswers { keyCallers.removeValue(forKey: number)?(answer) }
         for event in outputs.events { log(event) }
         if drained != nil, runtime.hasDrained { endDraining() }
     }
@@ -586,6 +600,16 @@ extension NodeDriver: SlotHandler {
     }
 
     func withdraw(_ slot: SlotID) { schedule { $0.withdrawnSlots.append(slot) } }
+}
+
+extension NodeDriver: KeyHandler {
+    func submit(_ request: KeyRequest, by author: String, reply: @escaping @Sendable (KeyAnswer) -> Void) {
+        let origin = ChangeOrigin(author: author, wallTimeMs: SystemClock.wall() / 1_000_000)
+        schedule { $0.keyRequests.append((request, origin, reply)) }
+    }
+
+    /// The last changes of keys, newest first; none if the node has stopped.
+    func keyChanges() async -> [PastKeyChange] { (try? await withRuntime { runtime, _ in runtime.keyChanges }) ?? [] }
 }
 
 extension NodeDriver: PeerTransportDelegate {

@@ -1,0 +1,166 @@
+import Accounts
+import Basics
+package import LimiterCore
+
+// The allowances of busy accounts: when they begin, when they are renewed, and how the rest goes back.
+
+extension Holder {
+    /// How often allowances and waiting requests are looked at, in nanoseconds.
+    private static let reviewInterval: Int64 = 20_000_000
+    /// An allowance that was not used for so long goes back.
+    private static let idleTime: Int64 = 250_000_000
+
+    func hasRoomForLoan(of id: BucketID, _ bucket: RequestedBucket) -> Bool {
+        borrows && bucket.isAccount && (accounts.loanCount < OpenAccounts.maximumLoans || accounts.open[id]?.loan != nil)
+    }
+
+    /// Puts an answer into the table if its account is busy, in place of the last one.
+    mutating func beginLoan(_ view: AccountView, _ asked: OpenAccounts.Asked, store: some AllowanceStore, now: ClockTime) {
+        let (id, answer) = (view.account.id, view.answer)
+        // The log has counted from a moment after this process asked.
+        let until: ClockTime = asked.since + answer.life
+        let isTake: Bool = asked.requests.first.map { $0.request.cost > 0 && $0.request.purpose != .giveBack } ?? true
+        guard isTake, now < until, asked.mayLend, accounts.open[id]!.operations == 0,
+            accounts.open[id]!.demand.isBusy, hasRoomForLoan(of: id, view.account)
+        else {
+            endLoan(of: id, store: store, now: now)
+            return sendReturned([(view, answer.lent)], now: now)
+        }
+        // The answer counts all of the last allowance as used, although its rest is only now on its way back.
+        let isSameWindow: Bool = accounts.open[id]!.loan?.view.answer.windows.map(\.end) == answer.windows.map(\.end)
+        let old: AccountAllowances.Allowance? = store.withTable(for: id) { table in
+            let rest: Int64 = isSameWindow ? table.accounts.byAccount[id]?.tokens ?? 0 : 0
+            let new = AccountAllowances.Allowance(
+                view: view, until: until, tokens: answer.lent, spent: answer.counted - rest)
+            return table.accounts.byAccount.updateValue(new, forKey: id)
+        }
+        let usedAt: ClockTime = asked.requests.isEmpty ? accounts.open[id]!.loan?.usedAt ?? now : now
+        if let old { settle(old, now: now) }
+        accounts.open[id]!.loan = OpenAccounts.Loan(view: view, renewAt: asked.since + answer.life / 2, usedAt: usedAt)
+        accounts.loanCount += 1
+    }
+
+    /// Takes an account's allowance out of the table, and returns its rest.
+    mutating func endLoan(of id: BucketID, store: some AllowanceStore, now: ClockTime) {
+        guard accounts.open[id]?.loan != nil,
+            let old = store.withTable(for: id, { $0.accounts.byAccount.removeValue(forKey: id) })
+        else { return }
+        settle(old, now: now)
+    }
+
+    private mutating func settle(_ allowance: AccountAllowances.Allowance, now: ClockTime) {
+        note(allowance, now: now)
+        accounts.open[allowance.view.account.id]!.loan = nil
+        accounts.loanCount -= 1
+        sendReturned([(allowance.view, allowance.tokens)], now: now)
+    }
+
+    /// Counts what an allowance has decided since the last look.
+    private mutating func note(_ allowance: AccountAllowances.Allowance, now: ClockTime) {
+        let (id, admitted, refused) = (allowance.view.account.id, allowance.admitted, allowance.refused)
+        accounts.open[id]!.demand.add(requests: (Amount(admitted) + refused).value, tokens: admitted, now: now)
+        if admitted > 0 || refused > 0 { accounts.open[id]!.loan?.usedAt = now }
+        noteTraffic(of: allowance.view, key: accounts.open[id]!.key, admitted: admitted, refused: refused, now: now)
+    }
+
+    /// Sends tokens back to the log.
+    mutating func sendReturned(_ returned: [(view: AccountView, tokens: Int64)], now: ClockTime) {
+        for (view, tokens) in returned where tokens > 0 && view.hasQuotas {
+            var limits: AccountLimits = view.account.accountLimits
+            if case .rule(let rule, _) = limits { limits = .rule(rule, plan: view.answer.plan) }
+            accounts.send(
+                .putBack(AccountReturn(account: view.account.id, limits: limits, tokens: tokens, time: view.answer.time)),
+                OpenAccounts.Asked(concernsLoan: true, since: now))
+        }
+    }
+
+    /// Deals with the requests that their rates have refused since the last call.
+    mutating func sendUnused(store: some AllowanceStore, now: ClockTime) {
+        for (view, tokens) in accounts.unused.takeAll() {
+            let returned = store.withTable(for: view.account.id) { table in
+                table.accounts.putBack(tokens, of: view)
+                return table.accounts.returned.takeAll()
+            }
+            sendReturned(returned, now: now)
+        }
+        for account in accounts.lockedOut.takeAll() {
+            forgetLoan(of: account.id, store: store, now: now)
+            accounts.send(.lockOut(account.id, rule: account.ruleHash), OpenAccounts.Asked(since: now))
+        }
+    }
+
+    /// Ends an account's allowance, because the account has changed.
+    package mutating func forgetLoan(of id: BucketID, store: some AllowanceStore, now: ClockTime) {
+        endLoan(of: id, store: store, now: now)
+        accounts.closeIfIdle(id)
+    }
+
+    /// Whether any account has an allowance here.
+    package var hasAccountLoans: Bool { accounts.loanCount > 0 }
+
+    /// Renews and returns allowances, repeats requests, and times them out.
+    mutating func reviewAccounts(store: some AllowanceStore, now: ClockTime) {
+        guard !accounts.open.isEmpty || !accounts.asked.isEmpty, now >= accounts.nextReview else { return }
+        accounts.nextReview = now + Holder.reviewInterval
+        expireAsked(store: store, now: now)
+        let active: [BucketID] = accounts.open.compactMap { id, account in
+            account.loan != nil || !account.repeated.isEmpty || account.queue.first?.deadline ?? now + 1 <= now ? id : nil
+        }
+        for id in active.sorted() {
+            if accounts.open[id]!.operations == 0 {
+                let repeated: [Waiting] = accounts.open[id]!.repeated.takeAll()
+                accounts.open[id]!.queue.insert(contentsOf: repeated, at: 0)
+            }
+            for late in accounts.open[id]!.takeLate(now: now) {
+                accounts.waitingCount -= 1
+                decideAlone(late, cause: .timeout, now: now)
+            }
+            if accounts.open[id]!.loan != nil { reviewLoan(of: id, store: store, now: now) }
+            accounts.due.append(id)
+        }
+    }
+
+    private mutating func reviewLoan(of id: BucketID, store: some AllowanceStore, now: ClockTime) {
+        let allowance: AccountAllowances.Allowance = store.withTable(for: id) { table in
+            let at = table.accounts.byAccount.index(forKey: id)!
+            defer { (table.accounts.byAccount.values[at].admitted, table.accounts.byAccount.values[at].refused) = (0, 0) }
+            return table.accounts.byAccount.values[at]
+        }
+        note(allowance, now: now)
+        let loan: OpenAccounts.Loan = accounts.open[id]!.loan!
+        if !borrows { return endLoan(of: id, store: store, now: now) }
+        guard accounts.open[id]!.operations == 0 else { return }
+        if now >= allowance.until || now - loan.usedAt > Holder.idleTime { return endLoan(of: id, store: store, now: now) }
+        guard now >= loan.renewAt || allowance.tokens < loan.view.answer.lent / 2 else { return }
+        ask(id, about: loan.view.account, [], borrows: true, now: now)
+    }
+
+    /// Tells the callers whose requests have had no answer in time. A client also gives up operations that its node
+    /// has lost.
+    private mutating func expireAsked(store: some AllowanceStore, now: ClockTime) {
+        let late: [UInt64] = accounts.asked.compactMap { number, asked in
+            asked.requests.dropFirst(asked.timedOut).first?.deadline ?? now + 1 <= now ? number : nil
+        }
+        for number in late.sorted() {
+            let asked: OpenAccounts.Asked = accounts.asked[number]!
+            for waiting in asked.requests.dropFirst(asked.timedOut).prefix(while: { $0.deadline <= now }) {
+                accounts.asked[number]!.timedOut += 1
+                accounts.waitingCount -= 1
+                decideAlone(waiting, cause: .timeout, now: now)
+            }
+        }
+        guard role.isClient, now - (accounts.unansweredSince ?? now) > 2 * requestTimeout else { return }
+        for number in accounts.sentNumbers where now - accounts.asked[number]!.since > 2 * requestTimeout {
+            receive(AccountAnswer(.timeout), to: number, store: store, now: now)
+        }
+    }
+}
+
+extension OpenAccounts.Account {
+    fileprivate mutating func takeLate(now: ClockTime) -> [Holder.Waiting] {
+        let late: [Holder.Waiting] = (repeated + queue).filter { $0.deadline <= now }
+        repeated.removeAll { $0.deadline <= now }
+        queue.removeAll { $0.deadline <= now }
+        return late
+    }
+}

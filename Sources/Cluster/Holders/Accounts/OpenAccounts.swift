@@ -1,0 +1,114 @@
+import Accounts
+import LimiterCore
+
+/// The accounts that a holder is asking about or has an allowance of, and its operations on their way to the log.
+///
+/// An account has one round of operations in flight. Later requests wait for its answers, so they keep their order,
+/// and an allowance that comes with the answers can serve them.
+struct OpenAccounts {
+    struct Account {
+        let key: [UInt8]
+        var demand: AccountDemand
+        var queue: [Holder.Waiting] = []
+        /// Requests that the log could not decide yet. They go before the ``queue``.
+        var repeated: [Holder.Waiting] = []
+        /// The number of operations in flight, and how many of them have requests.
+        var operations: Int = 0
+        var operationsWithRequests: Int = 0
+        /// Its allowance in the table; nil if there is none.
+        var loan: Loan?
+    }
+
+    struct Loan {
+        var view: AccountView
+        /// When the next one is asked for, if this one is still in use.
+        var renewAt: ClockTime
+        /// When it was last seen in use.
+        var usedAt: ClockTime
+    }
+
+    /// An operation without an answer.
+    struct Asked {
+        /// The account with the limits that were asked for; nil if no account waits for the answer.
+        var account: RequestedBucket?
+        var requests: [Holder.Waiting] = []
+        /// How many of the first requests have timed out. Their tokens go back.
+        var timedOut: Int = 0
+        /// Whether the holder has or gets tokens that must go back before it leaves.
+        var concernsLoan: Bool = false
+        var since: ClockTime
+        /// False if the clock may have stopped since then, so that an allowance would have no known end.
+        var mayLend: Bool = true
+    }
+
+    var open: [BucketID: Account] = [:]
+    /// Accounts that may have something to do. Some are listed twice.
+    var due: [BucketID] = []
+    var asked: [UInt64: Asked] = [:]
+    /// The operations that have not left yet. Their numbers end just before ``nextNumber``.
+    var unsent: [AccountOperation] = []
+    var nextNumber: UInt64 = 1
+    /// No operation with a lower number waits for its answer.
+    var oldestNumber: UInt64 = 1
+    /// When an answer last came.
+    var heardAt: ClockTime = ClockTime(ns: .min)
+    /// Tokens of requests that their rate has refused, or that have timed out.
+    var unused: [(view: AccountView, tokens: Int64)] = []
+    /// Keys that are locked out, because their rate has refused a request.
+    var lockedOut: [RequestedBucket] = []
+    var waitingCount: Int = 0
+    var loanCount: Int = 0
+    var nextReview: ClockTime = ClockTime(ns: .min)
+    /// The demand of accounts that were open a moment ago. Each has one place, which the next account may take.
+    private var recent: [(id: BucketID, demand: AccountDemand)?] = []
+
+    /// The maximum number of accounts with an allowance.
+    static let maximumLoans: Int = 8_192
+    private static let recentCount: Int = 8_192
+
+    /// Opens an account, unless it is open.
+    mutating func begin(_ id: BucketID, key: [UInt8], now: ClockTime) {
+        guard open.index(forKey: id) == nil else { return }
+        if recent.isEmpty { recent = Array(repeating: nil, count: OpenAccounts.recentCount) }
+        let known: AccountDemand? = recent[OpenAccounts.place(of: id)].flatMap { $0.id == id ? $0.demand : nil }
+        open[id] = Account(key: key, demand: known ?? AccountDemand(now: now))
+    }
+
+    /// Closes an account that has nothing left to do.
+    mutating func closeIfIdle(_ id: BucketID) {
+        guard let at = open.index(forKey: id), open.values[at].isIdle else { return }
+        recent[OpenAccounts.place(of: id)] = (id, open.remove(at: at).value.demand)
+    }
+
+    /// Counts tokens that a request was admitted with, although no allowance had them.
+    mutating func noteAdmitted(_ tokens: Int64, of id: BucketID, now: ClockTime) {
+        if let at = open.index(forKey: id) {
+            open.values[at].demand.add(requests: 0, tokens: tokens, now: now)
+        } else if recent[OpenAccounts.place(of: id)]?.id == id {
+            recent[OpenAccounts.place(of: id)]!.demand.add(requests: 0, tokens: tokens, now: now)
+        }
+    }
+
+    mutating func send(_ operation: AccountOperation, _ waiting: Asked) {
+        unsent.append(operation)
+        asked[nextNumber] = waiting
+        nextNumber += 1
+    }
+
+    mutating func takeAsked(_ number: UInt64) -> Asked? {
+        defer { while oldestNumber < nextNumber, asked.index(forKey: oldestNumber) == nil { oldestNumber += 1 } }
+        return asked.removeValue(forKey: number)
+    }
+
+    /// The numbers of the operations that have left and have no answer, in ascending order.
+    var sentNumbers: [UInt64] { asked.keys.filter { $0 < nextNumber - UInt64(unsent.count) }.sorted() }
+
+    /// Since when an operation has had no answer; nil if all have one.
+    var unansweredSince: ClockTime? { asked.isEmpty ? nil : asked[oldestNumber]?.since }
+
+    private static func place(of id: BucketID) -> Int { Int(truncatingIfNeeded: id.high) & (recentCount - 1) }
+}
+
+extension OpenAccounts.Account {
+    fileprivate var isIdle: Bool { queue.isEmpty && repeated.isEmpty && operations == 0 && loan == nil }
+}

@@ -1,0 +1,44 @@
+import Basics
+package import LimiterCore
+
+// An operator has changed a key. What this holder knows of it must not outlive the change.
+
+extension Holder {
+    /// Drops the allowances and refusals that a committed request has made void.
+    package mutating func forget(after request: KeyRequest, store: some AllowanceStore, now: ClockTime) {
+        guard let directory, let place = directory.rules.place(ofRule: request.rule) else { return }
+        let name: [UInt8] = Array(request.rule.utf8)
+        for item in request.items where item.action != .show {
+            if hasAccountLoans, let account = directory.bucket(rule: name.span.bytes, key: item.key.span.bytes) {
+                forgetLoan(of: account.id, store: store, now: now)
+            }
+            // Behind an account, nobody reaches the allowances of a blocked key's rate.
+            let isBlock: Bool = if case .block(.some) = item.action { true } else { false }
+            guard item.action == .reset || isBlock && !directory.rules[place].rule.hasAccounts else { continue }
+            for rate in directory.rates(ofRule: place, key: item.key) {
+                forget(rate.id, isReset: !isBlock, store: store, now: now)
+            }
+        }
+    }
+
+    /// Drops what it knows of a key that its owner has reset, under any limit that callers have brought for it.
+    mutating func forget(reset request: PendingRequest, store: some AllowanceStore, now: ClockTime) {
+        // The log tells all nodes of the reset of a rule's key.
+        guard request.bucket.ruleHash == 0 else { return }
+        for id in keys.bucketsOfCallers(request.key, in: request.bucket.range) {
+            forget(id, isReset: true, store: store, now: now)
+        }
+    }
+
+    private mutating func forget(_ id: BucketID, isReset: Bool, store: some AllowanceStore, now: ClockTime) {
+        if isReset {
+            loans[id] = nil
+            for i in conversations.indices { conversations[i].settled.removeAll { $0.bucket.id == id } }
+        } else {
+            settleSpent(of: id, returnsRest: true, store: store, now: now)
+        }
+        store.withTable(for: id) { $0.forget(id, isReset: isReset, now: now) }
+        // The answer to a report in flight may have been made before the change.
+        for i in conversations.indices where conversations[i].outstanding != nil { conversations[i].outdated.insert(id) }
+    }
+}

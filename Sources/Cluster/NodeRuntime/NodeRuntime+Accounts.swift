@@ -1,0 +1,186 @@
+import Accounts
+import Basics
+import ClusterState
+import Holders
+public import LimiterCore
+import Owners
+import Raft
+
+// The operations on accounts of this node's holder and of its clients, and the clock that a leader stamps them with
+// (design, section 10).
+
+/// Who waits for the outcome of an operation.
+enum AccountCaller: Sendable {
+    case holder(UInt64)
+    case client(ClientID, UInt64)
+    /// A request about keys, by its number in ``KeyRequests``.
+    case keyRequest(UInt64)
+}
+
+/// What a node knows of one client's operations on accounts.
+struct AccountClient {
+    /// Operations with lower numbers are copies.
+    var nextNumber: UInt64 = 0
+    var pending: Int = 0
+    var answers: [NumberedAnswer] = []
+
+    /// The maximum number of a client's operations that wait for the log.
+    static let maximumPending: Int = 8_192
+}
+
+/// The figures of accounts, for operators.
+public struct AccountFigures: Equatable, Sendable {
+    public var counters: Int
+    public var blocks: Int
+    public var plans: Int
+    /// How many of the three there may be together.
+    public var budget: Int
+    /// Requests for new keys that this node has refused for lack of memory.
+    public var refusedKeys: UInt64
+    /// How far the cluster's clock is ahead of this node's wall clock at least, in nanoseconds.
+    public var clockAhead: Int64
+}
+
+extension NodeRuntime {
+    /// Says what this machine's wall clock shows at `now`, in nanoseconds since 1970. Call it with each tick.
+    public mutating func setWallClock(_ wall: Int64, now: ClockTime) {
+        ownWallClock = (min(max(0, wall), Period.latestTime), now)
+        wallClocks.heard(wall, from: configuration.node, now: now)
+    }
+
+    func wallClock(at now: ClockTime) -> Int64? { ownWallClock.map { $0.wall + (now - $0.readAt) } }
+
+    /// The last changes of keys, newest first.
+    public var keyChanges: [PastKeyChange] { state.accounts.pastChanges }
+
+    public var accountFigures: AccountFigures {
+        let (counters, blocks, plans) = state.accounts.counts
+        let clock: ClusterClock? = ownWallClock.flatMap { accountBatcher.clock(of: state.accounts, now: $0.readAt) }
+        return AccountFigures(
+            counters: counters, blocks: blocks, plans: plans, budget: accountBudget,
+            refusedKeys: accountBatcher.refusedKeys,
+            clockAhead: ownWallClock.map { max(0, (clock ?? state.accounts.clock).time - $0.wall) } ?? 0)
+    }
+
+    /// A counter takes less than half of the memory that is set aside for a bucket.
+    var accountBudget: Int { state.maximumKeys / 2 }
+
+    /// Whether a key of a rule without accounts must ask its account all the same.
+    func mayBeBlocked(_ bucket: RequestedBucket, key: [UInt8]) -> Bool {
+        guard state.accounts.hasBlocks, bucket.ruleHash != 0, let id = holder.identity(of: bucket, key: key)?.id else {
+            return false
+        }
+        return state.accounts.mayBeBlocked(id)
+    }
+
+    /// The buckets in a client's report whose keys may be blocked without its knowing.
+    func blockedBuckets(in report: Report) -> Set<BucketID> {
+        guard state.accounts.hasBlocks, let directory else { return [] }
+        return Set(
+            report.items.compactMap { item in
+                guard let name = item.name,
+                    let bucket = directory.bucket(rule: name.rule.span.bytes, key: name.key.span.bytes)
+                else { return nil }
+                return !bucket.isAccount && mayBeBlocked(bucket, key: name.key) ? item.id : nil
+            })
+    }
+
+    /// A report that asks for no allowance of a blocked key. The table would spend it without asking the account.
+    func withoutBlockedLoans(_ report: Report) -> Report {
+        var report: Report = report
+        for i in report.items.indices where report.items[i].want > 0 {
+            guard let key = report.items[i].key, state.accounts.mayBeBlocked(key.id) else { continue }
+            (report.items[i].want, report.items[i].reportsSpent) = (0, false)
+        }
+        return report
+    }
+
+    // MARK: Operations
+
+    mutating func receive(_ operations: [AccountOperation], first: UInt64, from client: ClientID, now: ClockTime) {
+        guard first >= accountClients[client, default: AccountClient()].nextNumber else { return }
+        accountClients[client, default: AccountClient()].nextNumber = first + UInt64(operations.count)
+        for (number, operation) in zip(first..., operations) {
+            accountClients[client]!.pending += 1
+            if accountClients[client]!.pending > AccountClient.maximumPending {
+                deliver(.answer(AccountAnswer(.overloaded)), to: .client(client, number), now: now)
+            } else {
+                submit(operation, for: .client(client, number), now: now)
+            }
+        }
+    }
+
+    mutating func submit(_ operation: AccountOperation, for caller: AccountCaller, now: ClockTime) {
+        guard state.format >= .keys else { return deliver(.answer(AccountAnswer(.notUpgraded)), to: caller, now: now) }
+        let context = AccountBatcher<AccountCaller>.Context(
+            budget: accountBudget, drift: state.parameters.drift,
+            isCurrent: raft.leader != nil && state.applied >= raft.commitIndex)
+        if let outcome = accountBatcher.submit(operation, for: caller, table: state.accounts, context: context, now: now) {
+            deliver(outcome, to: caller, now: now)
+        }
+    }
+
+    /// Passes the holder's operations on, and proposes the batches that are due. Returns whether there were any.
+    mutating func proposeAccounts(now: ClockTime) -> Bool {
+        holder.serveAccounts(store: store, now: now)
+        let own = holder.takeAccountOperations()
+        if let own {
+            for (number, operation) in zip(own.first..., own.operations) { submit(operation, for: .holder(number), now: now) }
+        }
+        var batches: [AccountBatch] = accountBatcher.flush(applied: state.applied, now: now)
+        // A batch that is not appended is lost. The batcher repeats it later.
+        for i in batches.indices where raft.role != .leader || stamp(&batches[i], now: now) {
+            _ = propose(.accounts(batches[i]))
+        }
+        return own != nil || !batches.isEmpty
+    }
+
+    /// Gives a batch the time at which this leader appends it. Returns false if it is in the log already, or if the
+    /// leader has not heard enough wall clocks yet.
+    mutating func stamp(_ batch: inout AccountBatch, now: ClockTime) -> Bool {
+        guard pendingIndex(of: .accounts(batch)) == nil,
+            let reading = wallClocks.stamp(voters: raft.voters, drift: state.parameters.drift, now: now)
+        else { return false }
+        batch.clock = reading
+        return true
+    }
+
+    /// Handles a batch that has counted, in the order of its operations.
+    mutating func applied(_ batch: AccountBatch, outcomes: [AccountOutcome], now: ClockTime) {
+        let callers: [AccountCaller] =
+            batch.proposer == owner.tenant
+            ? accountBatcher.applied(batch.number, outcomes: outcomes, clock: state.accounts.clock, now: now) : []
+        for (i, outcome) in outcomes.enumerated() {
+            if case .change(let request, _) = batch.operations[i], case .changed(.done) = outcome {
+                changed(by: request, now: now)
+            }
+            if i < callers.count { deliver(outcome, to: callers[i], now: now) }
+        }
+    }
+
+    mutating func deliver(_ outcome: AccountOutcome, to caller: AccountCaller, now: ClockTime) {
+        switch (caller, outcome) {
+        case (.holder(let number), .answer(let answer)): holder.receive(answer, to: number, store: store, now: now)
+        case (.client(let client, let number), .answer(let answer)):
+            // Expected: the client may have disconnected.
+            guard let at = accountClients.index(forKey: client) else { return }
+            accountClients.values[at].pending -= 1
+            if accountClients.values[at].answers.isEmpty { answeredClients.append(client) }
+            accountClients.values[at].answers.append(NumberedAnswer(number: number, answer: answer))
+        case (.keyRequest(let number), .changed(let answer)): continueKeyRequest(number, after: answer, now: now)
+        case (.holder, .changed), (.client, .changed), (.keyRequest, .answer):
+            preconditionFailure("\(outcome) is not the kind of outcome that \(caller) waits for")
+        }
+    }
+
+    /// Sends clients the answers that have come since the last call.
+    mutating func answerAccountClients() {
+        for client in answeredClients.takeAll() {
+            let answers: [NumberedAnswer] = accountClients[client]?.answers.takeAll() ?? []
+            for start in stride(from: 0, to: answers.count, by: AccountOperation.maximumPerBatch) {
+                let part: [NumberedAnswer] = Array(answers[start...].prefix(AccountOperation.maximumPerBatch))
+                outputs.clientMessages.append((client, .accountAnswers(part)))
+            }
+        }
+    }
+}

@@ -1,0 +1,173 @@
+import Accounts
+import Basics
+import ClusterState
+public import Holders
+public import LimiterCore
+
+// Operators' requests about keys. A request has up to three steps: the key's owner resets its rate, the log changes
+// its account, and a look finds its state for the answer.
+
+/// The requests about keys that have no answer yet.
+struct KeyRequests {
+    struct Open {
+        var request: KeyRequest
+        var origin: ChangeOrigin
+        /// Nil for the node's own callers.
+        var client: ClientID?
+        var number: UInt64
+        var deadline: ClockTime
+        /// Whether the log has its changes.
+        var isCommitted: Bool = false
+    }
+
+    var open: [UInt64: Open] = [:]
+    var nextNumber: UInt64 = 1
+    /// The size of the open requests' keys.
+    var bytes: Int = 0
+
+    static let maximumCount: Int = 16_384
+    static let maximumBytes: Int = 16 << 20
+}
+
+extension NodeRuntime {
+    /// Takes a request about keys. Its answer in ``Outputs/keyAnswers`` will have the same number.
+    public mutating func submit(_ request: KeyRequest, number: UInt64, by origin: ChangeOrigin, now: ClockTime) {
+        begin(request, number: number, from: nil, by: origin, now: now)
+    }
+
+    /// Takes an embedded client's request about keys, whose token allows it.
+    public mutating func receive(
+        _ request: KeyRequest, number: UInt64, from client: ClientID, by origin: ChangeOrigin, now: ClockTime
+    ) {
+        begin(request, number: number, from: client, by: origin, now: now)
+    }
+
+    private mutating func begin(
+        _ request: KeyRequest, number: UInt64, from client: ClientID?, by origin: ChangeOrigin, now: ClockTime
+    ) {
+        let open = KeyRequests.Open(
+            request: request, origin: origin, client: client, number: number,
+            deadline: now + AccountBatcher<AccountCaller>.changeTimeout)
+        if let refusal = refusal(of: request) { return tell(refusal, about: open) }
+        let own: UInt64 = keyRequests.nextNumber
+        keyRequests.nextNumber += 1
+        keyRequests.open[own] = open
+        keyRequests.bytes += request.textBytes
+        guard state.format >= .keys else { return continueKeyRequest(own, after: .done(nil), now: now) }
+        guard request.items[0].action == .reset, let rate = anyRate(for: request) else {
+            // A request that only shows a key goes through the log too, so that it sees all earlier changes.
+            return submit(.change(request, by: origin), for: .keyRequest(own), now: now)
+        }
+        let reset = PendingRequest(bucket: rate, key: request.items[0].key, cost: 0, purpose: .reset, number: own)
+        holder.submit(reset, sink: Holder.operatorSink, now: now)
+    }
+
+    private func refusal(of request: KeyRequest) -> KeyAnswer? {
+        if let fault = request.fault { return .refused(fault) }
+        guard Rule.isName(request.rule) else { return .noSuchRule }
+        guard directory != nil else { return .unavailable("the cluster has not been formed yet: try again") }
+        guard state.format >= .keys || request.isReadOnly else {
+            return .unavailable("not all nodes run this version yet, and the older ones cannot change keys: upgrade them")
+        }
+        guard keyRequests.open.count < KeyRequests.maximumCount, keyRequests.bytes < KeyRequests.maximumBytes else {
+            return .unavailable("too many requests about keys are waiting: try again")
+        }
+        let added: Int = request.items.count { item in
+            switch item.action {
+            case .plan(.some), .block(.some), .grant: true
+            case .plan(nil), .block(nil), .show, .reset: false
+            }
+        }
+        // A flood of keys must not keep an operator from blocking one, so single changes may go beyond the budget.
+        guard added > 0, added > state.accounts.free(of: accountBudget) + (added == 1 ? accountBudget / 8 : 0) else {
+            return nil
+        }
+        return .refused("the memory for keys is used up, with \(state.accounts.counts.plans) stored plans: raise --key-memory")
+    }
+
+    /// One of the token buckets of the request's key; nil if it can have none. They all share the owner's record.
+    private func anyRate(for request: KeyRequest) -> RequestedBucket? {
+        guard let directory, let place = directory.rules.place(ofRule: request.rule) else { return nil }
+        let policy: AccountPolicy = directory.policies[place]
+        // A reset must not happen by half, so what the log would refuse does not reach the owner.
+        if let plan = request.plan, policy.index(of: PlanID(name: plan)) == nil { return nil }
+        let hasOverrides: Bool = !directory.rules[place].rule.overrides.isEmpty
+        let tier: Int? = policy.tiers.firstIndex { $0.limit != nil } ?? (hasOverrides ? 0 : nil)
+        return tier.map { directory.rate(ofRule: place, tier: $0, key: request.items[0].key) }
+    }
+
+    /// Takes the decision about a request's reset or look.
+    mutating func continueKeyRequest(after decided: Holder.Decided, now: ClockTime) {
+        // Expected: it may have timed out.
+        guard let open = keyRequests.open[decided.number] else { return }
+        let isKnown: Bool = decided.decision.outcome != .unavailable && !decided.decision.isIsolated
+        if open.isCommitted {
+            let state: KeyState? = isKnown ? keyState(by: decided.decision, for: open.request) : nil
+            let isLost: Bool = state == nil && open.request.isReadOnly
+            answer(decided.number, isLost ? .unavailable("the key's owner cannot be reached: try again") : .done(state))
+        } else if isKnown {
+            submit(.change(open.request, by: open.origin), for: .keyRequest(decided.number), now: now)
+        } else {
+            answer(decided.number, .unknown)
+        }
+    }
+
+    /// Takes the log's word about a request's changes.
+    mutating func continueKeyRequest(_ number: UInt64, after result: KeyAnswer, now: ClockTime) {
+        guard let request = keyRequests.open[number]?.request else { return }
+        guard case .done = result, let key = request.onlyKey else { return answer(number, result) }
+        guard var bucket = bucket(of: request) else { return answer(number, request.isReadOnly ? .noSuchRule : result) }
+        keyRequests.open[number]!.isCommitted = true
+        (bucket.listsLimits, bucket.isShadow) = (true, false)
+        var look = PendingRequest(bucket: bucket, key: key, cost: 0, number: number)
+        look.mayBeBlocked = mayBeBlocked(bucket, key: key)
+        holder.submit(look, sink: Holder.operatorSink, now: now)
+    }
+
+    /// The bucket of a request's first key, with all of its burst.
+    private func bucket(of request: KeyRequest) -> RequestedBucket? {
+        let (name, key) = (Array(request.rule.utf8), request.items[0].key)
+        guard let directory, let bucket = directory.bucket(rule: name.span.bytes, key: key.span.bytes) else { return nil }
+        return (request.plan.flatMap { directory.bucket(bucket, plan: $0) } ?? bucket).with(.critical)
+    }
+
+    private func keyState(by decision: Decision, for request: KeyRequest) -> KeyState? {
+        if let account = decision.account {
+            return KeyState(
+                plan: account.plan, isPlanStored: account.isPlanStored, blockedUntil: account.blockedUntil,
+                limits: account.limits)
+        }
+        guard let bucket = bucket(of: request), let rule = directory?.rule(of: bucket) else { return nil }
+        return KeyState(limits: rule.limitsRate ? [LimitStanding(rate: bucket, decision)] : [])
+    }
+
+    /// Makes a committed change act at this node, and tells its clients of blocks that no account of theirs would show.
+    mutating func changed(by request: KeyRequest, now: ClockTime) {
+        holder.forget(after: request, store: store, now: now)
+        guard let place = state.rules.place(ofRule: request.rule), !state.rules[place].rule.hasAccounts else { return }
+        let blocks: [KeyRequest.Item] = request.items.filter { if case .block(.some) = $0.action { true } else { false } }
+        if !blocks.isEmpty { outputs.blockedKeys.append(KeyRequest(rule: request.rule, items: blocks)) }
+    }
+
+    mutating func expireKeyRequests(now: ClockTime) {
+        guard !keyRequests.open.isEmpty else { return }
+        for number in keyRequests.open.compactMap({ $0.value.deadline <= now ? $0.key : nil }).sorted() {
+            let open: KeyRequests.Open = keyRequests.open[number]!
+            answer(number, open.isCommitted && !open.request.isReadOnly ? .done(nil) : .unknown)
+        }
+    }
+
+    private mutating func answer(_ number: UInt64, _ answer: KeyAnswer) {
+        let open: KeyRequests.Open = keyRequests.open.removeValue(forKey: number)!
+        keyRequests.bytes -= open.request.textBytes
+        let isLost: Bool = answer == .unknown && open.request.isReadOnly
+        tell(isLost ? .unavailable("no leader has answered in time: try again") : answer, about: open)
+    }
+
+    private mutating func tell(_ answer: KeyAnswer, about open: KeyRequests.Open) {
+        guard let client = open.client else { return outputs.keyAnswers.append((open.number, answer)) }
+        // The client drops what it knows of the key with this answer, so no earlier one may follow it.
+        answerAccountClients()
+        outputs.clientMessages.append((client, .keyAnswer(number: open.number, answer)))
+    }
+}

@@ -1,0 +1,55 @@
+import ClusterState
+import Holders
+import LimiterCore
+
+// A reset makes a key's bucket full. It is confirmed when the log has the lowered bound, so that no crash undoes it.
+
+extension Tenure {
+    /// Forgets what a key has used. Returns how many bounds the log must have applied for that to last.
+    mutating func reset(
+        _ bucket: inout OwnedBucket, named: NamedBucket, log: borrowing RangeState, axis: AxisTime
+    ) -> UInt64 {
+        let old: BucketRecord = bucket.record
+        bucket.record = BucketRecord(tat: axis, proposed: old.proposed, loweredAt: old.loweredAt, tag: old.tag)
+        // Usage from before the upgrade must not be carried over again.
+        (bucket.record.carriedOver, bucket.record.mayFall) = (AxisTime(ns: 0), true)
+        passSlack(of: &bucket, log: log)
+        returned.forget(bucket.id)
+        if let at = activities.find(bucket.id) { activities.remove(at: at) }
+        let legacy: [BucketID] = ([named.id] + named.predecessors.map(\.id)).filter { log.bounds.bound($0) > axis }
+        for id in legacy {
+            pendingBounds.append(Bound(id: id, time: axis))
+            proposedBounds += 1
+        }
+        if !legacy.isEmpty || max(old.proposed, log.bounds.bound(bucket.id)) > axis { lowerBound(of: bucket.id, &bucket.record) }
+        return bucket.record.loweredAt
+    }
+}
+
+extension Owner {
+    mutating func reset(
+        _ waiter: Tenure.Waiter, in range: RangeID, _ bucket: inout OwnedBucket, state: borrowing ReplicatedState,
+        now: ClockTime
+    ) {
+        // Its bounds only rise. It is about to end, and the holder asks again.
+        guard !tenures[range].isLegacy else { return give(Verdict(.notOwner, for: waiter.group), to: waiter.conversation) }
+        let axis: AxisTime = tenures[range].axis(at: now)
+        var waiter: Tenure.Waiter = waiter
+        let used: Int64 = max(0, tenures[range].shownTat(of: bucket, axis: axis) - axis)
+        waiter.reset = (used, tenures[range].reset(&bucket, named: waiter.bucket, log: state[range], axis: axis))
+        if isTracing { resets.append(bucket.id) }
+        confirmReset(waiter, in: range, state: state, now: now)
+    }
+
+    /// Answers a reset with the key's state before it, or lets it wait for the log.
+    mutating func confirmReset(
+        _ waiter: Tenure.Waiter, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime
+    ) {
+        guard let (used, bounds) = waiter.reset, bounds <= state[range].appliedBounds else {
+            enqueue(waiter, in: range, now: now)
+            return
+        }
+        let axis: AxisTime = tenures[range].axis(at: now)
+        give(Verdict(looking: waiter.group, at: axis, tat: axis + used), to: waiter.conversation)
+    }
+}

@@ -1,0 +1,216 @@
+package import Basics
+package import LimiterCore
+
+/// A node's operations on accounts, on their way to the log. `Caller` says who waits for each outcome.
+///
+/// It answers what changes nothing from the node's own replica, and puts the rest into batches. Each operation gets
+/// exactly one outcome, and the log applies it at most once.
+package struct AccountBatcher<Caller: Sendable>: Sendable {
+    /// What the node knows beside its accounts.
+    package struct Context {
+        /// The maximum number of counters, blocks and stored plans.
+        package var budget: Int
+        package var drift: DriftBound
+        /// Whether the node has a leader, and has applied all that it knows to be committed.
+        package var isCurrent: Bool
+
+        package init(budget: Int, drift: DriftBound, isCurrent: Bool) {
+            (self.budget, self.drift, self.isCurrent) = (budget, drift, isCurrent)
+        }
+    }
+
+    private struct Pending {
+        var operation: AccountOperation
+        var caller: Caller
+        var since: ClockTime
+        /// Whether it may take a place in the budget.
+        var isNew: Bool = false
+    }
+
+    private struct Batch {
+        var number: UInt64
+        var pending: [Pending]
+        var since: ClockTime
+        /// Nil if it is due at once.
+        var proposedAt: ClockTime?
+    }
+
+    private let process: Tenant
+    private var queue: [Pending] = []
+    private var inFlight: [Batch] = []
+    private var nextBatch: UInt64 = 1
+    /// The number of pending operations of each account. A later one must not overtake them.
+    private var pendingByAccount: [BucketID: Int] = [:]
+    private var pendingNewKeys: Int = 0
+    /// The cluster's clock at this process's last batch, with the time that the batch took.
+    private var anchor: (clock: ClusterClock, appliedAt: ClockTime, delay: Int64)?
+    /// Requests for new keys that were refused for lack of memory.
+    package private(set) var refusedKeys: UInt64 = 0
+
+    /// The maximum number of operations that wait for a batch. Beyond that, requests are answered `overloaded`.
+    package static var maximumQueued: Int { 65_536 }
+    private static var maximumBatches: Int { 2 }
+    /// A batch must stay below Raft's limit for a proposal, which is a mebibyte.
+    private static var maximumBytes: Int { 1_000_000 }
+    /// How long a batch waits before it is repeated, in nanoseconds.
+    private static var proposalTimeout: Int64 { 150_000_000 }
+    /// How long the node's estimate of the cluster's time holds. Wall clocks may jump, and the node may be cut off.
+    private static var anchorLife: Int64 { 1_000_000_000 }
+    /// Operations that have waited so long for a batch are dropped, since nobody waits for them any more.
+    private static var requestTimeout: Int64 { 1_250_000_000 }
+    package static var changeTimeout: Int64 { 5_000_000_000 }
+
+    package init(process: Tenant) { self.process = process }
+
+    /// The number of operations without an outcome.
+    package var pendingCount: Int { inFlight.reduce(queue.count) { $0 + $1.pending.count } }
+
+    /// Takes an operation. Returns its outcome if that is known at once.
+    package mutating func submit(
+        _ operation: AccountOperation, for caller: Caller, table: borrowing AccountTable, context: Context,
+        now: ClockTime
+    ) -> AccountOutcome? {
+        var pending: Pending = Pending(operation: operation, caller: caller, since: now)
+        if case .request(var request) = operation {
+            request.mayOpen = table.hasRoom(for: request.limits, pending: pendingNewKeys, budget: context.budget)
+            let estimate: ClusterClock? = clock(of: table, now: now)
+            let ruling = table.ruling(on: request, at: estimate ?? table.clock, drift: context.drift)
+            if context.isCurrent, pendingByAccount[request.account] == nil,
+                let answer = answer(by: ruling, knowsTime: estimate != nil)
+            {
+                return counted(.answer(answer), of: operation)
+            }
+            (pending.operation, pending.isNew) = (.request(request), ruling.isNew && request.mayOpen)
+        }
+        // Tokens that come back have room of their own.
+        let isReturn: Bool = if case .putBack = operation { true } else { false }
+        guard queue.count < Self.maximumQueued * (isReturn ? 2 : 1) else { return Self.failure(.overloaded, of: operation) }
+        if let account = operation.account { pendingByAccount[account, default: 0] += 1 }
+        if pending.isNew { pendingNewKeys += 1 }
+        queue.append(pending)
+        return nil
+    }
+
+    /// The cluster's clock now at the earliest; nil if this node has not seen it lately.
+    package func clock(of table: borrowing AccountTable, now: ClockTime) -> ClusterClock? {
+        guard let anchor, now - anchor.appliedAt < Self.anchorLife else { return nil }
+        let passed: Int64 = now - anchor.appliedAt
+        return ClusterClock(
+            time: max(table.clock.time, anchor.clock.time + passed),
+            steady: max(table.clock.steady, anchor.clock.steady + passed))
+    }
+
+    /// The answer, if the log would give the same one.
+    private func answer(by ruling: AccountTable.Ruling, knowsTime: Bool) -> AccountAnswer? {
+        var answer: AccountAnswer = ruling.answer
+        guard ruling.isReadOnly, answer.refusal != .notYet, answer.refusal != .noRule else { return nil }
+        guard ruling.dependsOnTime else { return answer }
+        guard knowsTime, let delay = anchor?.delay else { return nil }
+        if answer.refusal == .noRoom { return answer }
+        // The time may be later by as much as the last batch took.
+        answer.life -= delay
+        return answer.life > 0 ? answer : nil
+    }
+
+    /// The batches to propose: new ones, and repeats of those that may be lost. `applied` is the last applied entry.
+    package mutating func flush(applied: LogIndex, now: ClockTime) -> [AccountBatch] {
+        while !queue.isEmpty, inFlight.count < Self.maximumBatches {
+            var (count, bytes): (Int, Int) = (0, 0)
+            for pending in queue.prefix(AccountOperation.maximumPerBatch) {
+                bytes += pending.operation.maximumBytes
+                guard count == 0 || bytes <= Self.maximumBytes else { break }
+                count += 1
+            }
+            inFlight.append(Batch(number: nextBatch, pending: Array(queue.prefix(count)), since: now))
+            queue.removeFirst(count)
+            nextBatch += 1
+        }
+        var due: [AccountBatch] = []
+        for i in inFlight.indices where inFlight[i].proposedAt.map({ now - $0 > Self.proposalTimeout }) ?? true {
+            inFlight[i].proposedAt = now
+            let operations: [AccountOperation] = inFlight[i].pending.map(\.operation)
+            due.append(AccountBatch(proposer: process, number: inFlight[i].number, after: applied, operations: operations))
+        }
+        return due
+    }
+
+    /// Repeats the batches in flight with the next flush, because they may have been lost with a leader.
+    package mutating func repeatBatches() {
+        for i in inFlight.indices { inFlight[i].proposedAt = nil }
+    }
+
+    /// Takes a batch of this process that has counted, and returns who waits for each of its outcomes.
+    package mutating func applied(
+        _ number: UInt64, outcomes: [AccountOutcome], clock: ClusterClock, now: ClockTime
+    ) -> [Caller] {
+        guard let at = inFlight.firstIndex(where: { $0.number == number }),
+            inFlight[at].pending.count == outcomes.count
+        else { return [] }
+        let batch: Batch = inFlight[at]
+        anchor = (clock, now, now - batch.since)
+        // It has overtaken the earlier batches, so the log will never take those.
+        queue.insert(contentsOf: inFlight[..<at].flatMap(\.pending), at: 0)
+        inFlight.removeSubrange(...at)
+        for (pending, outcome) in zip(batch.pending, outcomes) {
+            end(pending)
+            _ = counted(outcome, of: pending.operation)
+        }
+        return batch.pending.map(\.caller)
+    }
+
+    /// Handles a snapshot, which does not say what became of the batches that it contains.
+    package mutating func restored(_ table: borrowing AccountTable) -> [(caller: Caller, outcome: AccountOutcome)] {
+        let last: UInt64 = table.lastBatch(of: process)
+        let lost: [Pending] = inFlight.filter { $0.number <= last }.flatMap(\.pending)
+        inFlight.removeAll { $0.number <= last }
+        return fail(lost)
+    }
+
+    /// Drops what has waited too long for a batch. Returned tokens stay, since they are never too late.
+    package mutating func expire(now: ClockTime) -> [(caller: Caller, outcome: AccountOutcome)] {
+        func isLate(_ pending: Pending) -> Bool {
+            switch pending.operation {
+            case .request: now - pending.since > Self.requestTimeout
+            case .change: now - pending.since > Self.changeTimeout
+            case .putBack, .lockOut: false
+            }
+        }
+        guard let first = queue.first, now - first.since > Self.requestTimeout else { return [] }
+        let late: [Pending] = queue.filter(isLate)
+        queue.removeAll(where: isLate)
+        return fail(late)
+    }
+
+    /// The clock may have stopped or jumped.
+    package mutating func distrustClock() { anchor = nil }
+
+    private mutating func fail(_ lost: [Pending]) -> [(caller: Caller, outcome: AccountOutcome)] {
+        for pending in lost { end(pending) }
+        return lost.map { ($0.caller, Self.failure(.timeout, of: $0.operation)) }
+    }
+
+    private static func failure(_ refusal: AccountAnswer.Refusal, of operation: AccountOperation) -> AccountOutcome {
+        guard case .change = operation else { return .answer(AccountAnswer(refusal)) }
+        return .changed(refusal == .timeout ? .unknown : .unavailable("too many requests are waiting: try again"))
+    }
+
+    private mutating func end(_ pending: Pending) {
+        if pending.isNew { pendingNewKeys -= 1 }
+        guard let account = pending.operation.account, let count = pendingByAccount[account] else { return }
+        pendingByAccount[account] = count > 1 ? count - 1 : nil
+    }
+
+    private mutating func counted(_ outcome: AccountOutcome, of operation: AccountOperation) -> AccountOutcome {
+        if case .answer(let answer) = outcome, answer.refusal == .noRoom, case .request(let request) = operation {
+            refusedKeys += UInt64(request.count)
+        }
+        return outcome
+    }
+}
+
+extension AccountOperation {
+    /// Its size in a log entry at most.
+    fileprivate var maximumBytes: Int {
+        if case .change(let request, _) = self { 256 + 12 * request.items.count + request.textBytes } else { 64 }
+    }
+}

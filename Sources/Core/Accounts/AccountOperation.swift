@@ -1,0 +1,85 @@
+public import LimiterCore
+
+/// A group of equal requests to one account.
+public struct AccountRequest: Hashable, Sendable {
+    package var account: BucketID
+    package var limits: AccountLimits
+    package var purpose: Purpose = .take
+    /// The tokens of each request; 0 for a look.
+    package var cost: Int64
+    /// The number of requests; 0 if the holder only wants an allowance.
+    package var count: UInt32
+    /// The tokens that the holder would like to spend without asking.
+    package var want: Int64 = 0
+    /// Whether there is memory for a new key. The proposing node decides that: replicas remove the counters of past
+    /// windows at different times, so their number must not change what an entry does.
+    package var mayOpen: Bool = true
+
+    /// The maximum number of requests in a group.
+    package static let maximumCount: UInt32 = 65_536
+
+    package init(account: BucketID, limits: AccountLimits, purpose: Purpose = .take, cost: Int64, count: UInt32) {
+        (self.account, self.limits, self.purpose, self.cost, self.count) = (account, limits, purpose, cost, count)
+    }
+}
+
+/// Tokens that were counted and not used.
+public struct AccountReturn: Hashable, Sendable {
+    package var account: BucketID
+    package var limits: AccountLimits
+    package var tokens: Int64
+    /// The ``AccountAnswer/time`` at which they were counted.
+    package var time: Int64
+
+    package init(account: BucketID, limits: AccountLimits, tokens: Int64, time: Int64) {
+        (self.account, self.limits, self.tokens, self.time) = (account, limits, tokens, time)
+    }
+}
+
+/// What the log does to accounts (design, section 10).
+public enum AccountOperation: Hashable, Sendable {
+    case request(AccountRequest)
+    case putBack(AccountReturn)
+    /// The key's rate has refused a request, and its rule says `blockFor`. The rule is named by its hash.
+    case lockOut(BucketID, rule: UInt64)
+    case change(KeyRequest, by: ChangeOrigin)
+
+    /// The maximum number of operations in a log entry or a message.
+    public static let maximumPerBatch: Int = 4_096
+
+    /// The account, unless it is an operator's change.
+    package var account: BucketID? {
+        switch self {
+        case .request(let request): request.account
+        case .putBack(let returned): returned.account
+        case .lockOut(let account, _): account
+        case .change: nil
+        }
+    }
+
+    /// The hash of the rule that a holder's operation is about; nil for a window that a caller has brought.
+    public var rule: UInt64? {
+        let limits: AccountLimits
+        switch self {
+        case .request(let request): limits = request.limits
+        case .putBack(let returned): limits = returned.limits
+        case .lockOut(_, let rule): return rule
+        case .change: return nil
+        }
+        return if case .rule(let rule, _) = limits { rule } else { nil }
+    }
+
+    /// Whether an embedded client may send it.
+    package var isOfClient: Bool {
+        if case .request(let request) = self, request.purpose != .take, request.purpose != .charge { return false }
+        return rule != nil
+    }
+}
+
+/// What an operation has come to.
+public enum AccountOutcome: Hashable, Sendable {
+    /// To all operations of holders.
+    case answer(AccountAnswer)
+    /// To a change. If it is done, it has no state yet.
+    case changed(KeyAnswer)
+}

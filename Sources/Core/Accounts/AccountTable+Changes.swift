@@ -1,0 +1,100 @@
+import Basics
+package import LimiterCore
+
+// What operators do to keys.
+
+extension AccountTable {
+    /// The last changes of keys, newest first.
+    package var pastChanges: [PastKeyChange] { changes.suffix(PastKeyChange.maximumCount).reversed() }
+
+    /// A request with more changes has only its first one in the history, so that it does not push all others out.
+    private static let fewChanges: Int = 16
+
+    /// The account of a key of the rule with this hash.
+    private func account(of key: [UInt8], rule: UInt64) -> BucketID {
+        hash.bucket(rule: rule, key: key.span.bytes, identity: (0, 0), tau: 0).1
+    }
+
+    /// Makes all changes of a request, or none.
+    mutating func change(_ request: KeyRequest, by origin: ChangeOrigin, at index: LogIndex) -> KeyAnswer {
+        let rule: UInt64 = hash(ofRule: request.rule)
+        guard let policy = policies[rule] else { return .noSuchRule }
+        if let refusal = refusal(of: request, rule: rule, policy) { return .refused(refusal) }
+        let limits: AccountLimits = .rule(rule, plan: .none)
+        for item in request.items {
+            let account: BucketID = account(of: item.key, rule: rule)
+            switch item.action {
+            case .show: continue
+            case .reset: reset(account, by: limits)
+            case .plan(let name): plans.set(account, to: name.map(PlanID.init(name:)))
+            case .block(let time):
+                store(time.map { Block(until: clock.time + $0, limit: LimitNumber(limits)) }, as: account)
+            case .grant(let tokens):
+                for terms in quotas(of: account, for: request, rule: rule, policy) { grant(tokens, to: terms) }
+            }
+        }
+        remember(request, by: origin, at: index)
+        return .done(nil)
+    }
+
+    private func refusal(of request: KeyRequest, rule: UInt64, _ policy: AccountPolicy) -> String? {
+        func refusal(ofPlan name: String?) -> String? {
+            guard let name, policy.index(of: PlanID(name: name)) == nil else { return nil }
+            let known: [String] = policy.tiers.compactMap(\.name)
+            return "rule '\(request.rule)' has no plan '\(name)': "
+                + (known.isEmpty ? "add it to the rule first" : "its plans are \(known.joined(separator: ", "))")
+        }
+        if let reason = refusal(ofPlan: request.plan) { return reason }
+        var granted: Amount = .zero
+        for item in request.items {
+            if case .plan(let name) = item.action, let reason = refusal(ofPlan: name) { return reason }
+            guard case .grant(let tokens) = item.action else { continue }
+            granted += tokens
+            let quotas: [CounterTerms] = quotas(of: account(of: item.key, rule: rule), for: request, rule: rule, policy)
+            if quotas.isEmpty { return "the key has no quota to add tokens to: reset it, or give it another plan" }
+            for terms in quotas {
+                let known: Int64 = terms.current(counter(terms.id, at: clock), at: clock.time).counter.granted
+                guard (granted + known).value > Quota.maximumTokens else { continue }
+                return "a window can be granted \(Quota.maximumTokens) tokens in all: grant fewer"
+            }
+        }
+        return nil
+    }
+
+    /// The counters that limit a key under its plan.
+    private func quotas(
+        of account: BucketID, for request: KeyRequest, rule: UInt64, _ policy: AccountPolicy
+    ) -> [CounterTerms] {
+        let byAddress: PlanID = request.onlyKey.map(policy.plan(ofAddress:)) ?? .none
+        let tier = tier(of: account, in: policy, requested: request.plan.map(PlanID.init(name:)) ?? byAddress).tier
+        return policy.counters(of: account, in: tier, limit: LimitNumber(.rule(rule, plan: .none)))
+            .filter { $0.tokens != nil }
+    }
+
+    private mutating func grant(_ tokens: Int64, to terms: CounterTerms) {
+        var counter: Counter = terms.current(counter(terms.id, at: clock), at: clock.time).counter
+        counter.granted = min(Quota.maximumTokens, counter.granted + tokens)
+        store(terms.stored(counter), as: terms.id)
+    }
+
+    private mutating func reset(_ account: BucketID, by limits: AccountLimits) {
+        store(nil as Block?, as: account)
+        for terms in allCounters(of: account, by: limits) {
+            guard let known = counter(terms.id, at: clock) else { continue }
+            var counter: Counter = terms.current(known, at: clock.time).counter
+            (counter.used, counter.granted, counter.start) = (0, 0, clock.time)
+            // Any other window begins anew with the next request.
+            store(terms.isFixed && counter.previousUsed > 0 ? terms.stored(counter) : nil, as: terms.id)
+        }
+    }
+
+    private mutating func remember(_ request: KeyRequest, by origin: ChangeOrigin, at index: LogIndex) {
+        let items: [KeyRequest.Item] = request.items.filter { $0.action != .show }
+        let isLong: Bool = items.count > AccountTable.fewChanges
+        for item in items.prefix(isLong ? 1 : items.count) {
+            let others: Int = isLong ? items.count - 1 : 0
+            changes.append(PastKeyChange(version: index, rule: request.rule, item: item, others: others, origin: origin))
+        }
+        if changes.count > 2 * PastKeyChange.maximumCount { changes.removeFirst(changes.count - PastKeyChange.maximumCount) }
+    }
+}

@@ -1,0 +1,189 @@
+package import Basics
+package import LimiterCore
+
+/// The accounts of all keys: their counters, stored plans and blocks. It is part of the replicated state, so all nodes
+/// come to the same decisions, and a crash loses none (design, section 10).
+package struct AccountTable: ~Copyable {
+    /// The last batch of a node that has counted.
+    struct Proposer: Hashable, Sendable {
+        var process: Tenant
+        var number: UInt64
+        /// The entry with this process's first batch.
+        var since: LogIndex
+    }
+
+    package internal(set) var clock: ClusterClock = ClusterClock()
+    var counters: ShardedTable<Counter> = ShardedTable()
+    var blocks: ShardedTable<Block> = ShardedTable()
+    var plans: ShardedTable<PlanID> = ShardedTable()
+    /// The last changes of keys, oldest first. There may be up to twice as many as are remembered.
+    var changes: [PastKeyChange] = []
+    /// The most recent one comes last.
+    var proposers: [Proposer] = []
+    /// The rules in force, by their hashes.
+    private(set) var policies: [UInt64: AccountPolicy] = [:]
+    private(set) var hash: KeyedHash = KeyedHash(secret: (0, 0))
+    /// The number of counters and blocks of each limit.
+    private var keysByLimit: [LimitNumber: Int] = [:]
+
+    /// The maximum number of nodes whose last batch is remembered.
+    static let maximumProposers: Int = 256
+
+    package init() {}
+
+    /// Takes the rules in force.
+    package mutating func follow(_ rules: [VersionedRule], hash: KeyedHash) {
+        self.hash = hash
+        policies = Dictionary(rules.map { (self.hash(ofRule: $0.rule.name), AccountPolicy($0.rule)) }) { first, _ in first }
+    }
+
+    func hash(ofRule name: String) -> UInt64 {
+        let bytes: [UInt8] = Array(name.utf8)
+        return hash.seed(ofRule: bytes.span.bytes)
+    }
+
+    // MARK: Applying
+
+    /// Applies a batch, and returns the outcome of each operation; nil if the batch does not count.
+    package mutating func apply(_ batch: AccountBatch, at index: LogIndex, drift: DriftBound) -> [AccountOutcome]? {
+        let before: Int64 = clock.time
+        clock.advance(by: batch.clock)
+        // About 250,000 cells a second, and more than new keys can fill.
+        sweep(4 * batch.operations.count + Int(min(1 << 18, (clock.time - before) >> 12)))
+        guard accept(batch, at: index) else { return nil }
+        return batch.operations.map { operation in
+            // Each operation has a time of its own, so a time tells whether tokens were counted before a reset.
+            clock.time += 1
+            return apply(operation, at: index, drift: drift)
+        }
+    }
+
+    /// Whether a batch is newer than all of its node that have counted. Tokens would come back twice otherwise.
+    private mutating func accept(_ batch: AccountBatch, at index: LogIndex) -> Bool {
+        var since: LogIndex = index
+        if let at = proposers.firstIndex(where: { $0.process.node == batch.proposer.node }) {
+            let known: Proposer = proposers[at]
+            // An earlier process cannot have applied an entry that a later one has proposed.
+            guard known.process == batch.proposer ? batch.number > known.number : batch.after >= known.since else {
+                return false
+            }
+            if known.process == batch.proposer { since = known.since }
+            proposers.remove(at: at)
+        }
+        proposers.append(Proposer(process: batch.proposer, number: batch.number, since: since))
+        if proposers.count > AccountTable.maximumProposers { proposers.removeFirst() }
+        return true
+    }
+
+    private mutating func apply(_ operation: AccountOperation, at index: LogIndex, drift: DriftBound) -> AccountOutcome {
+        switch operation {
+        case .request(let request):
+            let ruling: Ruling = ruling(on: request, at: clock, drift: drift)
+            for (id, counter) in ruling.counters { store(counter, as: id) }
+            if let block = ruling.block { store(block, as: request.account) }
+            return .answer(ruling.answer)
+        case .putBack(let returned): putBack(returned)
+        case .lockOut(let account, let rule):
+            guard let time = policies[rule]?.blockFor, blockedUntil(account, at: clock) == nil else { break }
+            store(Block(until: clock.time + time, limit: LimitNumber(.rule(rule, plan: .none))), as: account)
+        case .change(let request, let origin): return .changed(change(request, by: origin, at: index))
+        }
+        return .answer(AccountAnswer())
+    }
+
+    /// Takes tokens off the window in which they were counted, if that is the latest one or the one before.
+    private mutating func putBack(_ returned: AccountReturn) {
+        for terms in allCounters(of: returned.account, by: returned.limits) {
+            guard var counter = counter(terms.id, at: clock) else { continue }
+            if returned.time >= counter.start {
+                counter.used = max(0, counter.used - returned.tokens)
+            } else {
+                let end: Int64 = terms.end(ofWindowAt: returned.time)
+                let isPrevious: Bool =
+                    terms.isFixed ? terms.end(ofWindowAt: end) == counter.end : terms.end(ofWindowAt: end) > counter.start
+                if isPrevious { counter.previousUsed = max(0, counter.previousUsed - returned.tokens) }
+            }
+            store(counter, as: terms.id)
+        }
+    }
+
+    /// The counters of a key under any plan.
+    func allCounters(of account: BucketID, by limits: AccountLimits) -> [CounterTerms] {
+        switch limits {
+        case .window(let window): [CounterTerms(window, of: account)]
+        case .rule(let rule, let plan):
+            policies[rule].map { policy in
+                let tier: AccountPolicy.Tier = policy.tiers[policy.index(of: plan) ?? 0]
+                let limit: LimitNumber = LimitNumber(limits)
+                guard tier.quotas.isEmpty else { return policy.counters(of: account, in: tier, limit: limit) }
+                return policy.periods.map { CounterTerms($0, quota: nil, of: account, limit: limit) }
+            } ?? []
+        }
+    }
+
+    // MARK: The tables
+
+    func counter(_ id: BucketID, at clock: ClusterClock) -> Counter? {
+        counters[id].flatMap { $0.isOver(at: clock) ? nil : $0 }
+    }
+
+    func blockedUntil(_ account: BucketID, at clock: ClusterClock) -> Int64? {
+        blocks[account].flatMap { $0.until > clock.time ? $0.until : nil }
+    }
+
+    /// Whether any key may be blocked.
+    package var hasBlocks: Bool { blocks.count > 0 }
+
+    /// Whether a key was blocked at the time of the last batch.
+    package func mayBeBlocked(_ account: BucketID) -> Bool { blockedUntil(account, at: clock) != nil }
+
+    /// The number of the last batch of a process that has counted; 0 if there is none.
+    package func lastBatch(of process: Tenant) -> UInt64 { proposers.first { $0.process == process }?.number ?? 0 }
+
+    /// Forgets the nodes' batches, because the accounts go to a new cluster.
+    package mutating func forgetProposers() { proposers = [] }
+
+    mutating func store(_ counter: Counter?, as id: BucketID) {
+        recount(from: counters.set(id, to: counter)?.limit, to: counter?.limit)
+    }
+
+    mutating func store(_ block: Block?, as account: BucketID) {
+        recount(from: blocks.set(account, to: block)?.limit, to: block?.limit)
+    }
+
+    private mutating func recount(from old: LimitNumber?, to new: LimitNumber?) {
+        guard old != new else { return }
+        if let new { keysByLimit[new, default: 0] += 1 }
+        if let old, let keys = keysByLimit[old] { keysByLimit[old] = keys > 1 ? keys - 1 : nil }
+    }
+
+    private mutating func sweep(_ steps: Int) {
+        let clock: ClusterClock = clock
+        var freed: [LimitNumber] = []
+        counters.sweep(steps) { counter in
+            if counter.isOver(at: clock) { freed.append(counter.limit) }
+            return counter.isOver(at: clock)
+        }
+        blocks.sweep(steps) { block in
+            if block.until <= clock.time { freed.append(block.limit) }
+            return block.until <= clock.time
+        }
+        for limit in freed { recount(from: limit, to: nil) }
+    }
+
+    // MARK: The budget
+
+    /// The number of counters, blocks and stored plans that this replica has.
+    package var counts: (counters: Int, blocks: Int, plans: Int) { (counters.count, blocks.count, plans.count) }
+
+    /// The places that are left of `budget`.
+    package func free(of budget: Int) -> Int { budget - counters.count - blocks.count - plans.count }
+
+    /// Whether a limit may have a new key, beside `pending` ones that are on their way to the log. As at the owners, a
+    /// limit may have eight keys for each free place, and the last 64th is only for rules (design, section 3).
+    package func hasRoom(for limits: AccountLimits, pending: Int, budget: Int) -> Bool {
+        let (limit, free) = (LimitNumber(limits), free(of: budget) - pending)
+        guard free < budget / 2 else { return free > 0 }
+        return keysByLimit[limit, default: 0] < 8 * free && (!limit.isOfCaller || free > budget / 64)
+    }
+}

@@ -1,0 +1,44 @@
+import LimiterCore
+
+/// What one key has used in its latest window of one period. Times are those of the ``ClusterClock``.
+struct Counter: Hashable, Sendable, BitwiseCopyable {
+    /// It includes the allowances that have not come back.
+    var used: Int64 = 0
+    var granted: Int64 = 0
+    var previousUsed: Int64 = 0
+    /// When the window was opened or reset. Tokens that were counted before do not come back to it.
+    var start: Int64
+    var end: Int64
+    /// The steady time at which its last allowance has certainly ended. The next window does not open before.
+    var lentUntil: Int64 = 0
+    /// When its usage is of no more interest, in units of 2^31 ns.
+    var keptUntil: UInt32 = 0
+    var limit: LimitNumber
+
+    /// Whether it can no longer change any decision. Then it does not matter whether a replica still has it.
+    func isOver(at clock: ClusterClock) -> Bool { clock.time >> 31 > Int64(keptUntil) && clock.steady >= lentUntil }
+}
+
+/// The time until which a key is blocked.
+struct Block: Hashable, Sendable, BitwiseCopyable {
+    var until: Int64
+    var limit: LimitNumber
+}
+
+/// The limit whose part of the memory a key uses: a rule, or one of 4,096 groups of the numbers that callers bring.
+struct LimitNumber: Hashable, Sendable, BitwiseCopyable {
+    var rawValue: UInt32
+
+    var isOfCaller: Bool { rawValue >> 31 == 0 }
+}
+
+extension LimitNumber {
+    init(_ limits: AccountLimits) {
+        switch limits {
+        case .rule(let rule, _): self.init(rawValue: UInt32(truncatingIfNeeded: rule) | 1 << 31)
+        case .window(let window):
+            let numbers: UInt64 = UInt64(window.tokens) &* 0x9e37_79b9_7f4a_7c15 &+ UInt64(window.period?.length ?? 0)
+            self.init(rawValue: UInt32((numbers &* 0xd6e8_feb8_6659_fd93) >> 52))
+        }
+    }
+}
