@@ -19,7 +19,8 @@ package enum IneffectiveRules {
                 return "rule '\(rule.name)': slots are always enforced, so a shadow rule can limit only the rate: "
                     + "omit 'shadow' or 'concurrency'"
             }
-            if let tried = rule.tries, rules[tried]?.limitsTokens == false, !changed.isDisjoint(with: [rule.name, tried])
+            if let tried = rule.tries, rules[tried]?.limitsTokens == false,
+                !changed.isDisjoint(with: [rule.name, tried])
             {
                 return "rule '\(rule.name)' cannot be tried beside '\(tried)', which has no rate: "
                     + "a trial sees requests for tokens, but none for slots"

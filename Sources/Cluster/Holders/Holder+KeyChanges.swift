@@ -39,6 +39,8 @@ extension Holder {
         }
         store.withTable(for: id) { $0.forget(id, isReset: isReset, now: now) }
         // The answer to a report in flight may have been made before the change.
-        for i in conversations.indices where conversations[i].outstanding != nil { conversations[i].outdated.insert(id) }
+        for i in conversations.indices where conversations[i].outstanding != nil {
+            conversations[i].outdated.insert(id)
+        }
     }
 }

@@ -108,7 +108,8 @@ extension Holder {
             decide(waiting, .unavailable(cause, limit: bucket.burst))
         case .share:
             // Only the rate is shared, by the plan that the request names.
-            let rate = bucket.isAccount ? directory?.rate(of: bucket, key: waiting.request.key, plan: bucket.plan) : bucket
+            let rate =
+                bucket.isAccount ? directory?.rate(of: bucket, key: waiting.request.key, plan: bucket.plan) : bucket
             let decision = rate.map { shares.decide($0.with(bucket.priority), cost: waiting.request.cost, now: now) }
             decide(waiting, decision ?? .unavailable(cause, limit: bucket.burst))
         case .allow:

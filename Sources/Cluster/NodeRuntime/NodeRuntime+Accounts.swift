@@ -87,6 +87,7 @@ extension NodeRuntime {
 
     /// A report that asks for no allowance of a blocked key. The table would spend it without asking the account.
     func withoutBlockedLoans(_ report: Report) -> Report {
+        guard state.accounts.hasBlocks else { return report }
         var report: Report = report
         for i in report.items.indices where report.items[i].want > 0 {
             guard let key = report.items[i].key, state.accounts.mayBeBlocked(key.id) else { continue }
@@ -115,7 +116,9 @@ extension NodeRuntime {
         let context = AccountBatcher<AccountCaller>.Context(
             budget: accountBudget, drift: state.parameters.drift,
             isCurrent: raft.leader != nil && state.applied >= raft.commitIndex)
-        if let outcome = accountBatcher.submit(operation, for: caller, table: state.accounts, context: context, now: now) {
+        if let outcome = accountBatcher.submit(
+            operation, for: caller, table: state.accounts, context: context, now: now)
+        {
             deliver(outcome, to: caller, now: now)
         }
     }
@@ -125,7 +128,9 @@ extension NodeRuntime {
         holder.serveAccounts(store: store, now: now)
         let own = holder.takeAccountOperations()
         if let own {
-            for (number, operation) in zip(own.first..., own.operations) { submit(operation, for: .holder(number), now: now) }
+            for (number, operation) in zip(own.first..., own.operations) {
+                submit(operation, for: .holder(number), now: now)
+            }
         }
         var batches: [AccountBatch] = accountBatcher.flush(applied: state.applied, now: now)
         // A batch that is not appended is lost. The batcher repeats it later.

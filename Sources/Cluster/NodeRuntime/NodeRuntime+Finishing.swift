@@ -218,7 +218,7 @@ extension NodeRuntime {
     private mutating func exchangeReports(now: ClockTime) -> Bool {
         let due = holder.reportsDue(store: store, now: now)
         for (target, asked) in due {
-            let report = state.accounts.hasBlocks ? withoutBlockedLoans(asked) : asked
+            let report = withoutBlockedLoans(asked)
             guard target == configuration.node else {
                 send(.report(report), to: target)
                 continue

@@ -63,7 +63,6 @@ extension NodeRuntime {
     package var served: UInt64 { owner.served }
 
     package func epoch(of range: RangeID) -> UInt64 { state.epoch(of: range) }
-    package func coveredEpoch(of range: RangeID) -> UInt64? { owner.coveredEpoch(of: range) }
     package func stamp(of range: RangeID) -> AxisTime { state.stamp(of: range) }
 
     /// The axis of a range that this process serves.

@@ -67,7 +67,8 @@ extension NodeRuntime {
         guard Rule.isName(request.rule) else { return .noSuchRule }
         guard directory != nil else { return .unavailable("the cluster has not been formed yet: try again") }
         guard state.format >= .keys || request.isReadOnly else {
-            return .unavailable("not all nodes run this version yet, and the older ones cannot change keys: upgrade them")
+            return .unavailable(
+                "not all nodes run this version yet, and the older ones cannot change keys: upgrade them")
         }
         guard keyRequests.open.count < KeyRequests.maximumCount, keyRequests.bytes < KeyRequests.maximumBytes else {
             return .unavailable("too many requests about keys are waiting: try again")
@@ -82,7 +83,8 @@ extension NodeRuntime {
         guard added > 0, added > state.accounts.free(of: accountBudget) + (added == 1 ? accountBudget / 8 : 0) else {
             return nil
         }
-        return .refused("the memory for keys is used up, with \(state.accounts.counts.plans) stored plans: raise --key-memory")
+        return .refused(
+            "the memory for keys is used up, with \(state.accounts.counts.plans) stored plans: raise --key-memory")
     }
 
     /// One of the token buckets of the request's key; nil if it can have none. They all share the owner's record.
@@ -127,7 +129,9 @@ extension NodeRuntime {
     /// The bucket of a request's first key, with all of its burst.
     private func bucket(of request: KeyRequest) -> RequestedBucket? {
         let (name, key) = (Array(request.rule.utf8), request.items[0].key)
-        guard let directory, let bucket = directory.bucket(rule: name.span.bytes, key: key.span.bytes) else { return nil }
+        guard let directory, let bucket = directory.bucket(rule: name.span.bytes, key: key.span.bytes) else {
+            return nil
+        }
         return (request.plan.flatMap { directory.bucket(bucket, plan: $0) } ?? bucket).with(.critical)
     }
 
@@ -145,7 +149,9 @@ extension NodeRuntime {
     mutating func changed(by request: KeyRequest, now: ClockTime) {
         holder.forget(after: request, store: store, now: now)
         guard let place = state.rules.place(ofRule: request.rule), !state.rules[place].rule.hasAccounts else { return }
-        let blocks: [KeyRequest.Item] = request.items.filter { if case .block(.some) = $0.action { true } else { false } }
+        let blocks: [KeyRequest.Item] = request.items.filter {
+            if case .block(.some) = $0.action { true } else { false }
+        }
         if !blocks.isEmpty { outputs.blockedKeys.append(KeyRequest(rule: request.rule, items: blocks)) }
     }
 

@@ -81,10 +81,12 @@ extension NodeRuntime {
         let (name, bytes) = (Array(rule.utf8), KeyText.key(of: key))
         guard var bucket = directory?.bucket(rule: name.span.bytes, key: bytes.span.bytes) else { return nil }
         if bucket.isAccount {
-            bucket = directory?.rate(of: bucket, key: bytes, plan: look(at: bucket, key: bytes, now: now).plan) ?? bucket
+            bucket =
+                directory?.rate(of: bucket, key: bytes, plan: look(at: bucket, key: bytes, now: now).plan) ?? bucket
         }
         let rates = holder.rates(of: bucket.id, now: now)
-        let (tokens, limit, holders) = nearestLimit(of: bucket, key: bytes, known: bucket.with(.critical).burst, now: now)
+        let (tokens, limit, holders) = nearestLimit(
+            of: bucket, key: bytes, known: bucket.with(.critical).burst, now: now)
         let found = HotKey(
             key: key, rule: rule, tokens: tokens, limit: limit, holders: holders,
             perSecond: (admitted: rates.admitted, refused: rates.refused))

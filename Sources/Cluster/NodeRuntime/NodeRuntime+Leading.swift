@@ -83,7 +83,9 @@ extension NodeRuntime {
             if state.format >= .keys { status.wallClock = wallClock(at: now) }
             raft.heartbeatContext = status.encoded()
         case .heartbeatResponse(_, let context):
-            if let wall = NodeStatus(decoding: context)?.wallClock { wallClocks.heard(wall, from: message.from, now: now) }
+            if let wall = NodeStatus(decoding: context)?.wallClock {
+                wallClocks.heard(wall, from: message.from, now: now)
+            }
         case .append, .snapshotChunk: wallClocks.receivedEntries(now: now)
         default: break
         }

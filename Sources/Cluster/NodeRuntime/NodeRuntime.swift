@@ -119,7 +119,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             seed: seeds.next() ^ configuration.incarnation,
             requestTimeout: configuration.timing.requestTimeout, isolationAfter: configuration.timing.isolation)
         slotBatcher = SlotBatcher(incarnation: configuration.incarnation)
-        accountBatcher = AccountBatcher(process: Tenant(node: configuration.node, incarnation: configuration.incarnation))
+        accountBatcher = AccountBatcher(
+            process: Tenant(node: configuration.node, incarnation: configuration.incarnation))
         wallClocks = WallClocks(now: now)
         assigner = Assigner(
             node: configuration.node, detectionTicks: Int(configuration.timing.ticks(configuration.timing.detection)),
@@ -167,7 +168,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             do { try message.validate() } catch { throw PeerViolation(.malformed, error.description) }
             switch message {
             case .report(let report):
-                if let answer = owner.receive(report, from: peer, state: state, now: now) {
+                if let answer = owner.receive(withoutBlockedLoans(report), from: peer, state: state, now: now) {
                     send(.answer(answer), to: peer)
                 }
             case .answer(let answer):
@@ -205,7 +206,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         var message = message
         if case .accounts(var batch)? = proposal, raft.role == .leader {
             guard stamp(&batch, now: now) else { return }
-            message.body = .forward(Command.accounts(batch).encoded(as: state.format))
+            message.body = .forward(payload: Command.accounts(batch).encoded(as: state.format))
         }
         noteClocks(in: message, now: now)
         let lastIndex = raft.lastIndex
@@ -372,7 +373,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         holder.distrustClock(store: store)
         slotBatcher.distrustClock(now: now)
         accountBatcher.distrustClock()
-        wallClocks = WallClocks(now: now)
+        (wallClocks, ownWallClock) = (WallClocks(now: now), nil)
     }
 
     /// Records each admission in the outputs from now on, for a decision log.

@@ -34,6 +34,7 @@ extension ClientRules {
     /// The approximate size of a rule in a message, in bytes.
     private static func size(of rule: VersionedRule) -> Int {
         func size(_ overrides: [Rule.Override]) -> Int { overrides.reduce(0) { $0 + $1.key.utf8.count + 28 } }
-        return 128 + rule.rule.accountBytes + size(rule.rule.overrides) + rule.recent.reduce(0) { $0 + 64 + size($1.overrides) }
+        return 128 + rule.rule.accountBytes + size(rule.rule.overrides)
+            + rule.recent.reduce(0) { $0 + 64 + size($1.overrides) }
     }
 }

@@ -21,7 +21,9 @@ extension Tenure {
             pendingBounds.append(Bound(id: id, time: axis))
             proposedBounds += 1
         }
-        if !legacy.isEmpty || max(old.proposed, log.bounds.bound(bucket.id)) > axis { lowerBound(of: bucket.id, &bucket.record) }
+        if !legacy.isEmpty || max(old.proposed, log.bounds.bound(bucket.id)) > axis {
+            lowerBound(of: bucket.id, &bucket.record)
+        }
         return bucket.record.loweredAt
     }
 }
@@ -32,7 +34,9 @@ extension Owner {
         now: ClockTime
     ) {
         // Its bounds only rise. It is about to end, and the holder asks again.
-        guard !tenures[range].isLegacy else { return give(Verdict(.notOwner, for: waiter.group), to: waiter.conversation) }
+        guard !tenures[range].isLegacy else {
+            return give(Verdict(.notOwner, for: waiter.group), to: waiter.conversation)
+        }
         let axis: AxisTime = tenures[range].axis(at: now)
         var waiter: Tenure.Waiter = waiter
         let used: Int64 = max(0, tenures[range].shownTat(of: bucket, axis: axis) - axis)

@@ -16,7 +16,9 @@ struct RulesInForce: Sendable {
     init(_ directory: RuleDirectory) {
         for (index, (versioned, hash)) in zip(directory.rules, directory.ruleHashes).enumerated() {
             rules[LimitTag.limit(ofRule: hash)] = (versioned.version, directory.terms(ofRule: index))
-            if versioned.rule.plans.contains(where: { $0.limit != nil }) { withPlans.insert(LimitTag.limit(ofRule: hash)) }
+            if versioned.rule.plans.contains(where: { $0.limit != nil }) {
+                withPlans.insert(LimitTag.limit(ofRule: hash))
+            }
             for override in versioned.rule.overrides {
                 let key = Array(override.key.utf8)
                 let bucket = directory.rate(ofRule: index, tier: 0, key: key)

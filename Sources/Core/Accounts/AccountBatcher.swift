@@ -82,9 +82,17 @@ package struct AccountBatcher<Caller: Sendable>: Sendable {
             }
             (pending.operation, pending.isNew) = (.request(request), ruling.isNew && request.mayOpen)
         }
+        if case .lockOut(_, let rule) = operation {
+            guard table.hasRoom(for: .rule(rule, plan: .none), pending: pendingNewKeys, budget: context.budget) else {
+                return .answer(AccountAnswer(.noRoom))
+            }
+            pending.isNew = true
+        }
         // Tokens that come back have room of their own.
         let isReturn: Bool = if case .putBack = operation { true } else { false }
-        guard queue.count < Self.maximumQueued * (isReturn ? 2 : 1) else { return Self.failure(.overloaded, of: operation) }
+        guard queue.count < Self.maximumQueued * (isReturn ? 2 : 1) else {
+            return Self.failure(.overloaded, of: operation)
+        }
         if let account = operation.account { pendingByAccount[account, default: 0] += 1 }
         if pending.isNew { pendingNewKeys += 1 }
         queue.append(pending)
@@ -129,7 +137,8 @@ package struct AccountBatcher<Caller: Sendable>: Sendable {
         for i in inFlight.indices where inFlight[i].proposedAt.map({ now - $0 > Self.proposalTimeout }) ?? true {
             inFlight[i].proposedAt = now
             let operations: [AccountOperation] = inFlight[i].pending.map(\.operation)
-            due.append(AccountBatch(proposer: process, number: inFlight[i].number, after: applied, operations: operations))
+            due.append(
+                AccountBatch(proposer: process, number: inFlight[i].number, after: applied, operations: operations))
         }
         return due
     }

@@ -54,7 +54,8 @@ extension AccountTable {
     package func image() -> AccountImage {
         let clock: ClusterClock = clock
         return AccountImage(
-            clock: clock, counters: counters.all { !$0.isOver(at: clock) }, blocks: blocks.all { $0.until > clock.time },
+            clock: clock, counters: counters.all { !$0.isOver(at: clock) },
+            blocks: blocks.all { $0.until > clock.time },
             plans: plans.all(), changes: changes.suffix(PastKeyChange.maximumCount), proposers: proposers)
     }
 
@@ -65,7 +66,9 @@ extension AccountTable {
             let (id, start, end) = (try reader.readBucketID(), try reader.readTime(), try reader.readTime())
             var counter: Counter = Counter(
                 start: start, end: end, keptUntil: try reader.read(), limit: LimitNumber(rawValue: try reader.read()))
-            (counter.used, counter.granted) = (try reader.readVarying(), try reader.readVarying(upTo: Quota.maximumTokens))
+            (counter.used, counter.granted) = (
+                try reader.readVarying(), try reader.readVarying(upTo: Quota.maximumTokens)
+            )
             counter.previousUsed = try reader.readVarying()
             counter.lentUntil = try reader.readVarying(upTo: ByteReader.latestEnd)
             store(counter, as: id)
@@ -81,7 +84,8 @@ extension AccountTable {
             (reader: inout ByteReader) throws(DecodingFailure) -> PastKeyChange in
             PastKeyChange(
                 version: try reader.read(), rule: try reader.readString(limit: Rule.maximumNameLength),
-                item: try reader.readKeyItem(), others: Int(try reader.read(UInt32.self)), origin: try reader.readOrigin())
+                item: try reader.readKeyItem(), others: Int(try reader.read(UInt32.self)),
+                origin: try reader.readOrigin())
         }
         proposers = try reader.readEach(limit: AccountTable.maximumProposers, bytesEach: 28) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Proposer in

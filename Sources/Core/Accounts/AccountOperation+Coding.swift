@@ -25,6 +25,7 @@ extension ByteWriter {
             write(request.account)
             write(request.limits)
             write(request.purpose.rawValue)
+            write(request.mayDrain)
             write(varying: request.cost)
             write(varying: Int64(request.count))
             write(varying: request.want)
@@ -116,10 +117,11 @@ extension ByteReader {
         case let kind where kind <= 1:
             let (account, limits) = (try readBucketID(), try readAccountLimits())
             guard let purpose = Purpose(rawValue: try read()) else { throw DecodingFailure("an unknown purpose") }
+            let mayDrain: Bool = try readBool()
             var request: AccountRequest = AccountRequest(
                 account: account, limits: limits, purpose: purpose, cost: try readVarying(upTo: Quota.maximumTokens),
                 count: UInt32(try readVarying(upTo: Int64(AccountRequest.maximumCount))))
-            (request.want, request.mayOpen) = (try readVarying(), kind == 0)
+            (request.want, request.mayDrain, request.mayOpen) = (try readVarying(), mayDrain, kind == 0)
             return .request(request)
         case 2:
             return .putBack(
@@ -158,12 +160,14 @@ extension ByteReader {
     }
 
     package mutating func readAccountAnswer() throws(DecodingFailure) -> AccountAnswer {
-        guard let refusal = AccountAnswer.Refusal(rawValue: try read()) else { throw DecodingFailure("an unknown refusal") }
+        guard let refusal = AccountAnswer.Refusal(rawValue: try read()) else {
+            throw DecodingFailure("an unknown refusal")
+        }
         var answer: AccountAnswer = AccountAnswer(refusal)
         answer.plan = PlanID(rawValue: try read())
         (answer.isPlanStored, answer.mayFall, answer.allowsRefusals) = (try readBool(), try readBool(), try readBool())
         (answer.time, answer.admitted, answer.counted) = (try readTime(), try read(), try read())
-        guard (-Quota.maximumTokens...2 * Quota.maximumTokens).contains(answer.counted) else {
+        guard (-2 * Quota.maximumTokens...2 * Quota.maximumTokens).contains(answer.counted) else {
             throw DecodingFailure("\(answer.counted) tokens were counted")
         }
         answer.lent = try readVarying(upTo: Quota.maximumTokens)

@@ -11,6 +11,8 @@ public struct AccountRequest: Hashable, Sendable {
     package var count: UInt32
     /// The tokens that the holder would like to spend without asking.
     package var want: Int64 = 0
+    /// Whether a refusal counts where the quota says so. That of a reservation, whose cost is a guess, does not.
+    package var mayDrain: Bool = true
     /// Whether there is memory for a new key. The proposing node decides that: replicas remove the counters of past
     /// windows at different times, so their number must not change what an entry does.
     package var mayOpen: Bool = true

@@ -93,8 +93,11 @@ extension AccountTable {
         let isLong: Bool = items.count > AccountTable.fewChanges
         for item in items.prefix(isLong ? 1 : items.count) {
             let others: Int = isLong ? items.count - 1 : 0
-            changes.append(PastKeyChange(version: index, rule: request.rule, item: item, others: others, origin: origin))
+            changes.append(
+                PastKeyChange(version: index, rule: request.rule, item: item, others: others, origin: origin))
         }
-        if changes.count > 2 * PastKeyChange.maximumCount { changes.removeFirst(changes.count - PastKeyChange.maximumCount) }
+        if changes.count > 2 * PastKeyChange.maximumCount {
+            changes.removeFirst(changes.count - PastKeyChange.maximumCount)
+        }
     }
 }

@@ -64,15 +64,14 @@ extension AccountTable {
             $0.isOpen && $0.counter.lentUntil > 0 && clock.steady < $0.counter.lentUntil + AccountAnswer.returningTime
         }
         answer.life = AccountTable.life(of: windows, blockedUntil: answer.blockedUntil, at: clock.time)
-        AccountTable.count(request, room: room, used: windows.first?.counter.used, options: options, in: &answer)
+        AccountTable.count(request, room: room, first: windows.first, options: options, in: &answer)
         let isRefused: Bool = answer.admitted < request.count
         if !isRefused, answer.blockedUntil == 0, !windows.isEmpty, !options.contains(.extends),
             answer.life >= AccountTable.minimumLife
         {
             answer.lent = min(request.want, max(0, room - max(0, answer.counted)) / AccountTable.lendingDivisor)
         }
-        let isLook: Bool = request.count > 0 && request.cost == 0 && request.purpose == .take
-        let opens: Bool = answer.counted > 0 || answer.lent > 0 || isLook && options.contains(.opensOnLook)
+        let opens: Bool = AccountTable.opens(request, with: answer, options: options)
         let isNew: Bool = opens && windows.contains { $0.stored == nil }
         if opens, windows.contains(where: { !$0.isOpen && clock.steady < $0.stored?.lentUntil ?? 0 }) {
             return Ruling(answer: AccountAnswer(.notYet))
@@ -81,18 +80,19 @@ extension AccountTable {
         if isNew, !request.mayOpen {
             (ruling.answer.refusal, ruling.answer.admitted, ruling.answer.counted) = (.noRoom, 0, 0)
             (ruling.answer.lent, ruling.answer.life) = (0, 0)
-        } else if opens {
-            for i in windows.indices {
+        } else {
+            let extends: Bool = options.contains(.extends) && answer.admitted > 0 && request.purpose != .reset
+            for i in windows.indices where opens || windows[i].isOpen {
                 windows[i].isOpen = true
-                if options.contains(.extends), answer.admitted > 0 {
-                    windows[i].counter.end = windows[i].terms.end(ofWindowAt: clock.time)
-                }
+                if extends { windows[i].counter.end = windows[i].terms.end(ofWindowAt: clock.time) }
             }
         }
         ruling.answer.windows = windows.compactMap(AccountTable.figures)
         AccountTable.record(request, in: windows, at: clock, drift: drift, ruling: &ruling)
         // While allowances are out, a refusal may be wrong, and must not lock the key out.
-        if let blockFor, isRefused, ruling.answer.refusal == .quota, !answer.mayFall {
+        if let blockFor, isRefused, ruling.answer.refusal == .quota, !answer.mayFall,
+            request.mayOpen || windows.contains(where: { $0.stored != nil })
+        {
             ruling.block = Block(until: clock.time + blockFor, limit: LimitNumber(request.limits))
             ruling.answer.blockedUntil = clock.time + blockFor
             ruling.answer.life = min(answer.life, blockFor)
@@ -112,15 +112,25 @@ extension AccountTable {
 
     /// Decides how many of the requests pass, and how many tokens count.
     private static func count(
-        _ request: AccountRequest, room: Int64, used: Int64?, options: CallerWindow.Options,
+        _ request: AccountRequest, room: Int64, first: Window?, options: CallerWindow.Options,
         in answer: inout AccountAnswer
     ) {
         let all: Int64 = min(Quota.maximumTokens, (Amount(request.cost) * Int64(request.count)).value)
         answer.admitted = request.count
+        if options.contains(.isBounded), request.count == 1, request.purpose != .reset, let limit = first?.limit {
+            let used: Int64 = min(first!.counter.used, 2 * Quota.maximumTokens)
+            let wanted: Int64 = used + (request.purpose == .giveBack ? -all : all)
+            guard (0...limit).contains(wanted) || options.contains(.saturates) else {
+                answer.admitted = 0
+                return
+            }
+            answer.counted = min(max(0, wanted), limit) - used
+            return
+        }
         switch request.purpose {
         case .reset: break
         case .charge: answer.counted = all
-        case .giveBack: answer.counted = -min(all, used ?? all)
+        case .giveBack: answer.counted = -min(all, first?.counter.used ?? all)
         case .take where request.cost == 0: break
         case .take where answer.blockedUntil > 0: (answer.refusal, answer.admitted) = (.blocked, 0)
         case .take where options.contains(.saturates): answer.counted = min(all, room)
@@ -128,8 +138,19 @@ extension AccountTable {
             answer.admitted = UInt32(min(Int64(request.count), room / request.cost))
             let admitted: Int64 = Int64(answer.admitted) * request.cost
             // Once a window is used up, counting refusals would cost a log entry each, and change no decision.
-            answer.counted = options.contains(.countsRefused) && room > 0 ? max(all, admitted) : admitted
+            let countsAll: Bool = options.contains(.countsRefused) && request.mayDrain && room > 0
+            answer.counted = countsAll ? max(all, admitted) : admitted
         }
+    }
+
+    /// Whether the requests open their windows, if those are not open.
+    private static func opens(
+        _ request: AccountRequest, with answer: AccountAnswer, options: CallerWindow.Options
+    ) -> Bool {
+        guard answer.counted <= 0, answer.lent == 0 else { return true }
+        guard request.count > 0, request.purpose == .take else { return false }
+        guard options.contains(.isBounded) else { return options.contains(.opensOnLook) }
+        return answer.admitted > 0 && (request.cost > 0 || options.contains(.opensOnLook))
     }
 
     /// How long an answer holds: not beyond any window or block.
@@ -161,7 +182,8 @@ extension AccountTable {
             counter.used = max(0, (Amount(counter.used) + answer.counted + answer.lent).value)
             if answer.lent > 0 { counter.lentUntil = max(counter.lentUntil, clock.steady + drift.longest(answer.life)) }
             guard counter != window.stored else { continue }
-            ruling.counters.append((window.terms.id, counter.end == window.stored?.end ? counter : window.terms.stored(counter)))
+            ruling.counters.append(
+                (window.terms.id, counter.end == window.stored?.end ? counter : window.terms.stored(counter)))
         }
     }
 }

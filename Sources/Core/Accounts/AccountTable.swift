@@ -34,7 +34,9 @@ package struct AccountTable: ~Copyable {
     /// Takes the rules in force.
     package mutating func follow(_ rules: [VersionedRule], hash: KeyedHash) {
         self.hash = hash
-        policies = Dictionary(rules.map { (self.hash(ofRule: $0.rule.name), AccountPolicy($0.rule)) }) { first, _ in first }
+        policies = Dictionary(rules.map { (self.hash(ofRule: $0.rule.name), AccountPolicy($0.rule)) }) { first, _ in
+            first
+        }
     }
 
     func hash(ofRule name: String) -> UInt64 {
@@ -75,7 +77,8 @@ package struct AccountTable: ~Copyable {
         return true
     }
 
-    private mutating func apply(_ operation: AccountOperation, at index: LogIndex, drift: DriftBound) -> AccountOutcome {
+    private mutating func apply(_ operation: AccountOperation, at index: LogIndex, drift: DriftBound) -> AccountOutcome
+    {
         switch operation {
         case .request(let request):
             let ruling: Ruling = ruling(on: request, at: clock, drift: drift)
@@ -100,7 +103,8 @@ package struct AccountTable: ~Copyable {
             } else {
                 let end: Int64 = terms.end(ofWindowAt: returned.time)
                 let isPrevious: Bool =
-                    terms.isFixed ? terms.end(ofWindowAt: end) == counter.end : terms.end(ofWindowAt: end) > counter.start
+                    terms.isFixed
+                    ? terms.end(ofWindowAt: end) == counter.end : terms.end(ofWindowAt: end) > counter.start
                 if isPrevious { counter.previousUsed = max(0, counter.previousUsed - returned.tokens) }
             }
             store(counter, as: terms.id)

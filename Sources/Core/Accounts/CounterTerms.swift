@@ -48,7 +48,9 @@ struct CounterTerms {
     /// The counter of the window that `time` lies in, and whether that is open already.
     func current(_ known: Counter?, at time: Int64) -> (counter: Counter, isOpen: Bool) {
         var known: Counter? = known
-        if options.contains(.followsEnd), let start = known?.start, time < known!.end { known!.end = end(ofWindowAt: start) }
+        if options.contains(.followsEnd), let start = known?.start, time < known!.end {
+            known!.end = end(ofWindowAt: start)
+        }
         if let known, time < known.end { return (known, true) }
         var new: Counter = Counter(start: time, end: end(ofWindowAt: time), limit: limit)
         if let known, !limit.isOfCaller, time < end(ofWindowAt: known.end) { new.previousUsed = known.used }

@@ -11,11 +11,14 @@ extension Holder {
     private static let idleTime: Int64 = 250_000_000
 
     func hasRoomForLoan(of id: BucketID, _ bucket: RequestedBucket) -> Bool {
-        borrows && bucket.isAccount && (accounts.loanCount < OpenAccounts.maximumLoans || accounts.open[id]?.loan != nil)
+        borrows && bucket.isAccount
+            && (accounts.loanCount < OpenAccounts.maximumLoans || accounts.open[id]?.loan != nil)
     }
 
     /// Puts an answer into the table if its account is busy, in place of the last one.
-    mutating func beginLoan(_ view: AccountView, _ asked: OpenAccounts.Asked, store: some AllowanceStore, now: ClockTime) {
+    mutating func beginLoan(
+        _ view: AccountView, _ asked: OpenAccounts.Asked, store: some AllowanceStore, now: ClockTime
+    ) {
         let (id, answer) = (view.account.id, view.answer)
         // The log has counted from a moment after this process asked.
         let until: ClockTime = asked.since + answer.life
@@ -69,7 +72,8 @@ extension Holder {
             var limits: AccountLimits = view.account.accountLimits
             if case .rule(let rule, _) = limits { limits = .rule(rule, plan: view.answer.plan) }
             accounts.send(
-                .putBack(AccountReturn(account: view.account.id, limits: limits, tokens: tokens, time: view.answer.time)),
+                .putBack(
+                    AccountReturn(account: view.account.id, limits: limits, tokens: tokens, time: view.answer.time)),
                 OpenAccounts.Asked(concernsLoan: true, since: now))
         }
     }
@@ -104,7 +108,8 @@ extension Holder {
         accounts.nextReview = now + Holder.reviewInterval
         expireAsked(store: store, now: now)
         let active: [BucketID] = accounts.open.compactMap { id, account in
-            account.loan != nil || !account.repeated.isEmpty || account.queue.first?.deadline ?? now + 1 <= now ? id : nil
+            account.loan != nil || !account.repeated.isEmpty || account.queue.first?.deadline ?? now + 1 <= now
+                ? id : nil
         }
         for id in active.sorted() {
             if accounts.open[id]!.operations == 0 {
@@ -123,14 +128,18 @@ extension Holder {
     private mutating func reviewLoan(of id: BucketID, store: some AllowanceStore, now: ClockTime) {
         let allowance: AccountAllowances.Allowance = store.withTable(for: id) { table in
             let at = table.accounts.byAccount.index(forKey: id)!
-            defer { (table.accounts.byAccount.values[at].admitted, table.accounts.byAccount.values[at].refused) = (0, 0) }
+            defer {
+                (table.accounts.byAccount.values[at].admitted, table.accounts.byAccount.values[at].refused) = (0, 0)
+            }
             return table.accounts.byAccount.values[at]
         }
         note(allowance, now: now)
         let loan: OpenAccounts.Loan = accounts.open[id]!.loan!
         if !borrows { return endLoan(of: id, store: store, now: now) }
         guard accounts.open[id]!.operations == 0 else { return }
-        if now >= allowance.until || now - loan.usedAt > Holder.idleTime { return endLoan(of: id, store: store, now: now) }
+        if now >= allowance.until || now - loan.usedAt > Holder.idleTime {
+            return endLoan(of: id, store: store, now: now)
+        }
         guard now >= loan.renewAt || allowance.tokens < loan.view.answer.lent / 2 else { return }
         ask(id, about: loan.view.account, [], borrows: true, now: now)
     }

@@ -5,7 +5,7 @@ import LimiterCore
 /// What an account has decided about a request, while the request goes on to the rate of its plan.
 final class AccountStep: Sendable {
     enum Result {
-        /// So many tokens were counted or given back. `isLent` if they came from an allowance.
+        /// So many tokens were counted; fewer than 0 if they were given back. `isLent` if they came from an allowance.
         case taken(Int64, isLent: Bool)
         /// `isNoted` if an allowance has counted the refusal for the list of busy keys.
         case refused(counted: Int64, isNoted: Bool)

@@ -27,7 +27,9 @@ extension Holder {
     }
 
     /// Whether ``serveAccounts(store:now:)`` has something to do.
-    package var hasAccountWork: Bool { !accounts.due.isEmpty || !accounts.unused.isEmpty || !accounts.lockedOut.isEmpty }
+    package var hasAccountWork: Bool {
+        !accounts.due.isEmpty || !accounts.unused.isEmpty || !accounts.lockedOut.isEmpty
+    }
 
     /// Does what has become due for accounts. Then ``takeAccountOperations()`` may have new operations.
     package mutating func serveAccounts(store: some AllowanceStore, now: ClockTime) {
@@ -53,13 +55,17 @@ extension Holder {
             queue.removeFirst()
             accounts.waitingCount -= 1
         }
-        guard accounts.open[id]!.operations == 0 else { return accounts.open[id]!.queue = Array(queue) }
+        guard accounts.open[id]!.operations == 0 else {
+            accounts.open[id]!.queue = Array(queue)
+            return
+        }
         guard !queue.isEmpty else { return }
         // The log must have all that is left here, or it might refuse requests that fit.
         endLoan(of: id, store: store, now: now)
         sendReturned(store.withTable(for: id) { $0.accounts.returned.takeAll() }, now: now)
         while let first = queue.first {
-            let isGrouped: Bool = first.request.purpose == .take && !first.request.bucket.saturates
+            let isGrouped: Bool =
+                first.request.purpose == .take && first.request.cost > 0 && !first.request.bucket.saturates
             let count: Int = isGrouped ? queue.prefix { $0.request.isLike(first.request) }.count : 1
             ask(id, about: first.request.bucket, Array(queue.prefix(count)), borrows: count == queue.count, now: now)
             queue.removeFirst(count)
@@ -70,7 +76,8 @@ extension Holder {
     private mutating func serve(_ waiting: Waiting, from store: some AllowanceStore, now: ClockTime) -> Bool {
         let request: PendingRequest = waiting.request
         guard request.purpose == .take, request.cost > 0, request.bucket.isAccount else { return false }
-        switch store.withTable(for: request.bucket.id, { $0.accounts.take(request.cost, of: request.bucket, now: now) }) {
+        switch store.withTable(for: request.bucket.id, { $0.accounts.take(request.cost, of: request.bucket, now: now) })
+        {
         case .taken(let view, let spent):
             proceed(waiting, AccountStep(request, view, spent: spent, .taken(request.cost, isLent: true), at: now))
         case .refused(let view, let spent):
@@ -81,7 +88,9 @@ extension Holder {
     }
 
     /// Sends a group of equal requests to the log; with none, it only renews the allowance.
-    mutating func ask(_ id: BucketID, about bucket: RequestedBucket, _ requests: [Waiting], borrows: Bool, now: ClockTime) {
+    mutating func ask(
+        _ id: BucketID, about bucket: RequestedBucket, _ requests: [Waiting], borrows: Bool, now: ClockTime
+    ) {
         var limits: AccountLimits = bucket.accountLimits
         if case .rule(let rule, .none) = limits, let policy = directory?.policy(of: bucket) {
             limits = .rule(rule, plan: policy.plan(ofAddress: accounts.open[id]!.key))
@@ -90,6 +99,7 @@ extension Holder {
         var request: AccountRequest = AccountRequest(
             account: id, limits: limits, purpose: first?.purpose ?? .take, cost: first?.cost ?? 0,
             count: UInt32(requests.count))
+        request.mayDrain = first?.isDemand ?? true
         // A look has numbers of its own, and a reset must leave the key unused.
         let mayBorrow: Bool = first.map { $0.cost > 0 && $0.purpose != .giveBack } ?? true
         if borrows, mayBorrow, hasRoomForLoan(of: id, bucket) { request.want = accounts.open[id]!.demand.want }
@@ -101,7 +111,9 @@ extension Holder {
     }
 
     /// Takes the answer to an operation. Those to operations that were given up are ignored, which only loses tokens.
-    package mutating func receive(_ answer: AccountAnswer, to number: UInt64, store: some AllowanceStore, now: ClockTime) {
+    package mutating func receive(
+        _ answer: AccountAnswer, to number: UInt64, store: some AllowanceStore, now: ClockTime
+    ) {
         guard let asked = accounts.takeAsked(number) else { return }
         accounts.heardAt = now
         guard let bucket = asked.account, let directory else { return }
@@ -111,7 +123,10 @@ extension Holder {
         if !asked.requests.isEmpty { accounts.open[account.id]!.operationsWithRequests -= 1 }
         accounts.due.append(account.id)
         let waiting: ArraySlice<Waiting> = asked.requests.dropFirst(asked.timedOut)
-        guard answer.refusal != .notYet else { return accounts.open[account.id]!.repeated += waiting }
+        guard answer.refusal != .notYet else {
+            accounts.open[account.id]!.repeated += waiting
+            return
+        }
         accounts.waitingCount -= waiting.count
         let policy: AccountPolicy? = directory.policy(of: account)
         if let cause = answer.refusal.failure ?? (policy == nil && account.ruleHash != 0 ? .starting : nil) {
@@ -135,15 +150,16 @@ extension Holder {
         var spent: Int64 = 0
         for (k, waiting) in asked.requests.enumerated() {
             let request: PendingRequest = waiting.request
-            let tokens: Int64 = min(request.cost, abs(view.answer.counted - spent))
+            let tokens: Int64 =
+                asked.requests.count == 1 ? view.answer.counted : min(request.cost, view.answer.counted - spent)
             let isAdmitted: Bool = k < view.answer.admitted
             let before: Int64 = spent
-            spent += request.purpose == .giveBack ? -tokens : tokens
+            spent += tokens
             if k >= asked.timedOut {
                 let result: AccountStep.Result =
                     isAdmitted ? .taken(tokens, isLent: false) : .refused(counted: tokens, isNoted: false)
                 proceed(waiting, AccountStep(request, view, spent: isAdmitted ? spent : before, result, at: now))
-            } else if isAdmitted, request.purpose == .take, request.bucket.onIsolation == .deny {
+            } else if isAdmitted, tokens > 0, request.purpose == .take, request.bucket.onIsolation == .deny {
                 // Its caller was told that nobody could decide.
                 accounts.unused.append((view, tokens))
             }
@@ -180,6 +196,7 @@ extension RequestedBucket {
 extension PendingRequest {
     /// Whether the log can decide both as one group.
     fileprivate func isLike(_ other: PendingRequest) -> Bool {
-        purpose == other.purpose && cost == other.cost && bucket.hasSameAccountLimits(as: other.bucket)
+        purpose == other.purpose && cost == other.cost && isDemand == other.isDemand
+            && bucket.hasSameAccountLimits(as: other.bucket)
     }
 }

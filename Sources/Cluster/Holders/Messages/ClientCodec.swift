@@ -161,7 +161,8 @@ public enum ClientCodec {
         case .recorded: message = .recorded(Array(try reader.readCounted()))
         case .slotRequest: message = .slotRequest(number: try reader.read(), try reader.readSlotRequest())
         case .slotAnswer: message = .slotAnswer(number: try reader.read(), try reader.readSlotAnswer())
-        case .accountOperations: message = .accountOperations(first: try reader.read(), try reader.readAccountOperations())
+        case .accountOperations:
+            message = .accountOperations(first: try reader.read(), try reader.readAccountOperations())
         case .accountAnswers:
             message = .accountAnswers(
                 try reader.readEach(limit: AccountOperation.maximumPerBatch, bytesEach: 40) {

@@ -8,8 +8,8 @@ public final class AccountDetails: Equatable, Sendable {
     public let limits: [LimitStanding]
     /// When the key's block ends by the cluster's clock, in nanoseconds since 1970; nil if it is not blocked.
     public let blockedUntil: Int64?
-    /// The tokens that the request has taken or given back. That is less than its cost only if it saturates, or if it
-    /// gives back more than was used.
+    /// The tokens that the request has taken from its quotas; fewer than 0 if it has given some back. That differs from
+    /// its cost only if it saturates, or if it gives back more than was used.
     public let tokens: Int64
     /// Where the tokens came from, so that they can go back.
     let view: AccountView?

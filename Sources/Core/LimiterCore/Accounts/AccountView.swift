@@ -44,11 +44,12 @@ package final class AccountView: Sendable {
     }
 
     /// The decision about a request for `cost` tokens that the account has refused. `counted` of them count anyway.
-    package func refusal(of cost: Int64, after spent: Int64, counted: Int64, rate: Decision?, now: ClockTime)
-        -> Decision
-    {
+    package func refusal(
+        of cost: Int64, after spent: Int64, counted: Int64, rate: Decision?, listsLimits: Bool = true, now: ClockTime
+    ) -> Decision {
         let after: Int64 = (Amount(spent) + counted).value
-        var decision: Decision = decision(after: after, tokens: 0, rate: rate?.isAllowed == true ? rate : nil, now: now)
+        var decision: Decision = decision(
+            after: after, tokens: 0, rate: rate?.isAllowed == true ? rate : nil, listsLimits: listsLimits, now: now)
         (decision.outcome, decision.retryAfter, decision.dueIn) = (.limited, 0, 0)
         // The request must wait for the last of the windows that have too little left.
         for window in answer.windows where standing(of: window, after: spent, now: now).remaining < cost {

@@ -60,7 +60,11 @@ extension AllowanceStore {
         var decision: Decision
         switch finding {
         case .refused(let view, let spent):
-            decision = view.refusal(of: cost, after: spent, counted: 0, rate: nil, now: now)
+            // The limit and what remains say all about a bounded counter, unless it is above its limit.
+            let isPlain: Bool =
+                account.windowOptions.contains(.isBounded) && !account.listsLimits
+                && view.answer.windows.allSatisfy { $0.used <= $0.limit - spent }
+            decision = view.refusal(of: cost, after: spent, counted: 0, rate: nil, listsLimits: !isPlain, now: now)
         case .short(let view, let spent):
             guard view.answer.allowsRefusals, let rate = view.rate(for: account), rate.maximumWait == 0,
                 let decided = knownRefusal(of: cost, by: rate, drift: drift, now: now)

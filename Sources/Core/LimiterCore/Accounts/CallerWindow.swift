@@ -24,10 +24,13 @@ public struct CallerWindow: Hashable, Sendable, BitwiseCopyable {
         public static let saturates: Options = Options(rawValue: 2)
         /// Each admitted request sets the end anew. Such requests get no allowances.
         public static let extends: Options = Options(rawValue: 4)
-        /// A request with a cost of 0 opens the window too.
+        /// A request opens the window even if it takes nothing.
         public static let opensOnLook: Options = Options(rawValue: 8)
         /// An open window ends as if it had been opened with this request's numbers.
         public static let followsEnd: Options = Options(rawValue: 16)
+        /// A request of any sign that would leave the counter below 0 or above the tokens is refused. With
+        /// ``saturates``, the counter moves to the nearer bound instead, also downwards.
+        public static let isBounded: Options = Options(rawValue: 32)
     }
 
     public let tokens: Int64

@@ -51,7 +51,11 @@ public struct KeyRequest: Hashable, Sendable {
     /// The size of all keys and their plans' names, in bytes.
     public var textBytes: Int {
         items.reduce(0) { sum, item in
-            if case .plan(let name?) = item.action { sum + item.key.count + name.utf8.count } else { sum + item.key.count }
+            if case .plan(let name?) = item.action {
+                sum + item.key.count + name.utf8.count
+            } else {
+                sum + item.key.count
+            }
         }
     }
 
