@@ -17,7 +17,7 @@ struct Increment {
     @inline(__always)
     init(_ options: IncrementOptions) throws(IncrementOptions.Fault) {
         try Increment.checkThatItLimits(options)
-        var flags: CallerWindow.Options = CallerWindow.Options(rawValue: 32)
+        var flags: CallerWindow.Options = .isBounded
         if options.saturates { flags.insert(.saturates) }
         // Without an expiry, a request can only look or give back. It opens no window, so any end will do.
         var end: CallerWindow.End = .after(1_000_000_000)
