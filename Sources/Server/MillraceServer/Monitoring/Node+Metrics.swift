@@ -14,7 +14,9 @@ import WriteAheadLog
 
 extension Node {
     public func metricsText() async -> String {
-        guard let view = try? await driver.withRuntime({ runtime, _ in runtime.view }),
+        guard
+            let (view, accounts) = try? await driver.withRuntime({ runtime, _ in (runtime.view, runtime.accountFigures)
+                }),
             let (transport, connected) = try? await driver.transportStatistics(),
             let traffic = try? await driver.trafficFigures()
         else { return "" }
@@ -22,6 +24,7 @@ extension Node {
         metrics.gauge("millrace_ready", "1 if this node is able to decide.", notReadyReason == nil ? 1 : 0)
         addMachine(to: &metrics)
         metrics.add(view)
+        metrics.add(accounts)
         metrics.add(view.ownerCounters)
         metrics.add(view.holderCounters)
         metrics.add(view.lenderCounters, transport)
@@ -76,6 +79,22 @@ extension MetricsText {
         gauge("millrace_requests_waiting", "Requests that wait for an owner's decision.", view.waitingAtHolder)
         gauge(
             "millrace_requests_waiting_for_log", "Groups of requests that wait here for the log.", view.waitingAtOwner)
+    }
+
+    fileprivate mutating func add(_ accounts: AccountFigures) {
+        gauge("millrace_account_counters", "Counters of quotas: one for each key and period.", accounts.counters)
+        gauge("millrace_account_blocks", "Blocks of keys.", accounts.blocks)
+        gauge("millrace_account_plans", "Stored plans.", accounts.plans)
+        gauge("millrace_account_budget", "The maximum number of counters, blocks and plans together.", accounts.budget)
+        gauge(
+            "millrace_account_budget_used_ratio", "How much of that budget is used.",
+            Double(accounts.counters + accounts.blocks + accounts.plans) / Double(max(1, accounts.budget)))
+        counter(
+            "millrace_account_no_room_total", "Requests refused because their key was new and that budget had no room.",
+            accounts.refusedKeys)
+        gauge(
+            "millrace_cluster_clock_ahead_seconds", "How far the cluster's clock is ahead of this node's wall clock.",
+            Double(accounts.clockAhead) / 1e9)
     }
 
     fileprivate mutating func add(_ owner: Owner.Counters) {
