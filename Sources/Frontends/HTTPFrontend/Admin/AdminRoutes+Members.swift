@@ -70,7 +70,9 @@ extension AdminRoutes {
     }
 
     private func changeMembers(add: [NodeID: Address], remove: [NodeID]) async throws(Problem) -> Response {
-        do { try await control.changeMembers(add: add, remove: remove) } catch { throw AdminRoutes.problem(error) }
+        do { try await control.changeMembers(add: add, remove: remove) } catch {
+            throw AdminRoutes.problem(error, shownBy: Route.members.rawValue)
+        }
         return await members()
     }
 
@@ -82,7 +84,9 @@ extension AdminRoutes {
             target = try AdminRoutes.node(value, "the parameter 'node'")
         }
         let leader: NodeID
-        do { leader = try await control.transferLeadership(to: target) } catch { throw AdminRoutes.problem(error) }
+        do { leader = try await control.transferLeadership(to: target) } catch {
+            throw AdminRoutes.problem(error, shownBy: Route.members.rawValue)
+        }
         return AdminRoutes.ok(encoding: ["leader": leader.rawValue])
     }
 
