@@ -25,10 +25,10 @@ extension Node: NodeControl {
     public func withdraw(_ slot: SlotID) { driver.withdraw(slot) }
 
     public func submit(_ request: KeyRequest, by author: String, reply: @escaping @Sendable (KeyAnswer) -> Void) {
-        reply(.unavailable("this node keeps no accounts yet"))
+        driver.submit(request, by: author, reply: reply)
     }
 
-    public func keyChanges() async -> [PastKeyChange] { [] }
+    public func keyChanges() async -> [PastKeyChange] { await driver.keyChanges() }
 
     public func clusterStatus() async -> ClusterStatus {
         guard let view = try? await driver.withRuntime({ runtime, _ in runtime.view }),

@@ -49,9 +49,10 @@ import Testing
     @Test func eachBatchFitsIntoARequest() throws {
         let short: PlanTable = try PlanTable((0...PlanTable.batchSize).map { "\($0),\n" }.joined())
         #expect(short.batches.map(\.count) == [PlanTable.batchSize, 1])
-        let padding: String = String(repeating: "k", count: Rule.maximumKeyBytes - 3)
-        let long: PlanTable = try PlanTable((100...356).map { "\(padding)\($0),\n" }.joined())
-        #expect(long.batches.map(\.count) == [KeyRequest.maximumKeyBytes / Rule.maximumKeyBytes, 1])
+        let most: Int = KeyRequest.maximumKeyBytes / Rule.maximumKeyBytes
+        let padding: String = String(repeating: "k", count: Rule.maximumKeyBytes - 6)
+        let long: PlanTable = try PlanTable((100...100 + most).map { "\(padding)\($0),pro\n" }.joined())
+        #expect(long.batches.map(\.count) == [most, 1])
     }
 
     @Test func aKeysStateIsWrittenForPeople() {

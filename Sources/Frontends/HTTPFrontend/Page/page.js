@@ -671,7 +671,8 @@ function takeTraffic(value) {
   placeKeys();
   if (followed) {
     followed.points = [...followed.points.slice(-60), {at: Date.now(), tokens: followedTokens()?.tokens}];
-    loadKeyStatus();
+    // Each of these is an entry in the cluster's log.
+    if (!document.hidden) loadKeyStatus();
   }
   // The newest change is not the last one if a node's clock is wrong.
   const changes = traffic.timeline.filter(entry => entry.kind === 'rules').map(entry => entry.text).join();

@@ -77,11 +77,12 @@ struct PlanTable {
     var batches: [ArraySlice<Row>] {
         var (batches, start, bytes): ([ArraySlice<Row>], Int, Int) = ([], 0, 0)
         for (i, row) in rows.enumerated() {
-            if i - start == PlanTable.batchSize || bytes + row.key.count > KeyRequest.maximumKeyBytes {
+            let size: Int = row.key.count + (row.plan?.utf8.count ?? 0)
+            if i - start == PlanTable.batchSize || bytes + size > KeyRequest.maximumKeyBytes {
                 batches.append(rows[start..<i])
                 (start, bytes) = (i, 0)
             }
-            bytes += row.key.count
+            bytes += size
         }
         return rows.isEmpty ? [] : batches + [rows[start...]]
     }
