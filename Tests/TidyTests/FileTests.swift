@@ -21,6 +21,13 @@ import Testing
         }
     }
 
+    @Test func theLogsFormatsAreReadInOnePlace() {
+        for file in SourceFile.ofProduct where file.target == "ClusterState" && !file.path.contains("/Formats/") {
+            let hasBytes = file.lines.contains { $0.has("ByteReader") || $0.has("ByteWriter") }
+            #expect(!hasBytes, "the code in \(file.path) that reads or writes bytes belongs in the folder Formats")
+        }
+    }
+
     /// All tests share one process. `ChildProcess` says why the two ways to start a program do not mix.
     @Test func testsStartProgramsInOneWay() {
         let starts = [" ", "("].map { $0 + "Process()" }

@@ -15,7 +15,7 @@ extension Mutant {
     private static let reports = "Sources/Cluster/Holders/Holder+Reports.swift"
     private static let runtime = "Sources/Cluster/NodeRuntime/NodeRuntime.swift"
     private static let serving = "Sources/Cluster/Owners/Owner+Serving.swift"
-    private static let image = "Sources/Cluster/ClusterState/StateImage.swift"
+    private static let image = "Sources/Cluster/ClusterState/Formats/StateImage.swift"
     private static let tenure = "Sources/Cluster/Owners/Tenure.swift"
     private static let granting = "Sources/Cluster/Owners/Tenure+Granting.swift"
 

@@ -22,11 +22,11 @@ struct Domains: Hashable, Sendable {
     static let maximumHistoryBytes = 16 << 20
 
     /// Sorted by name.
-    private(set) var current: [Domain] = []
+    var current: [Domain] = []
     /// Oldest first.
-    private(set) var changes: [Change] = []
+    var changes: [Change] = []
     /// The version of the newest change that is forgotten; 0 if none is.
-    private(set) var forgotten: UInt64 = 0
+    var forgotten: UInt64 = 0
 
     subscript(name: String) -> Domain? { current.first { $0.hasName(name) } }
 
@@ -96,38 +96,6 @@ extension Domain {
             let limit = descriptor.limit
             let names = limit.map { $0.replaces.reduce($0.name.utf8.count) { $0 + 16 + $1.utf8.count } } ?? 0
             return bytes + 128 + descriptor.key.utf8.count + descriptor.value.utf8.count + names
-        }
-    }
-}
-
-// MARK: Bytes
-
-extension ByteWriter {
-    mutating func write(_ domains: Domains, as format: Format) {
-        write(each: domains.current) { $0.write($1) }
-        write(domains.forgotten)
-        write(each: domains.changes) { writer, change in
-            writer.write(change.version)
-            writer.write(change.name)
-            if format >= .keys { writer.write(change.origin) }
-            writer.write(change.before != nil)
-            if let before = change.before { writer.write(before) }
-        }
-    }
-}
-
-extension Domains {
-    init(from reader: inout ByteReader, format: Format) throws(DecodingFailure) {
-        current = try reader.readEach(limit: Domain.maximumDomains, bytesEach: 8) {
-            (reader: inout ByteReader) throws(DecodingFailure) -> Domain in try reader.readDomain()
-        }
-        forgotten = try reader.read()
-        changes = try reader.readEach(limit: Domains.maximumChanges, bytesEach: 13) {
-            (reader: inout ByteReader) throws(DecodingFailure) -> Change in
-            Change(
-                version: try reader.read(), name: try reader.readString(limit: Domain.maximumNameBytes),
-                origin: format >= .keys ? try reader.readOrigin() : .unknown,
-                before: try reader.readBool() ? try reader.readDomain() : nil)
         }
     }
 }

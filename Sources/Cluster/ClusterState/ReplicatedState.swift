@@ -33,23 +33,23 @@ public enum Effect: Equatable, Sendable {
 /// the same order, and so has the same state. Nothing else changes it (design, section 3).
 public struct ReplicatedState: ~Copyable {
     /// The last entry applied.
-    public private(set) var applied: LogIndex = 0
-    public private(set) var genesis: Genesis?
+    public internal(set) var applied: LogIndex = 0
+    public internal(set) var genesis: Genesis?
     /// The format of the entries after ``applied``.
-    public private(set) var format = Format.fixedMembers
-    public private(set) var members = ClusterMembers()
+    public internal(set) var format = Format.fixedMembers
+    public internal(set) var members = ClusterMembers()
     /// Sorted by name.
-    public private(set) var rules: [VersionedRule] = []
-    private(set) var deletedRules = DeletedRules()
-    private(set) var history = RuleHistory()
-    private var domainHistory = Domains()
-    private var ranges: RangeMap<RangeState>
-    public private(set) var slots = SlotTable()
-    package private(set) var accounts = AccountTable()
+    public internal(set) var rules: [VersionedRule] = []
+    var deletedRules = DeletedRules()
+    var history = RuleHistory()
+    var domainHistory = Domains()
+    var ranges: RangeMap<RangeState>
+    public internal(set) var slots = SlotTable()
+    package internal(set) var accounts = AccountTable()
     /// The budget for live keys. Owners take no new keys beyond it (design, section 3).
-    public private(set) var maximumKeys = ClusterParameters().initialKeys
+    public internal(set) var maximumKeys = ClusterParameters().initialKeys
     /// The last entry before ``Format/keys``. Versions of rules up to here may have records of their own.
-    private var lastLegacyEntry = LogIndex.max
+    var lastLegacyEntry = LogIndex.max
     private let inPlace = InPlace()
 
     public init() {
@@ -200,7 +200,7 @@ public struct ReplicatedState: ~Copyable {
         accounts.forgetProposers()
     }
 
-    private mutating func followRules() {
+    mutating func followRules() {
         guard let genesis else { return }
         accounts.follow(rules, hash: KeyedHash(secret: (genesis.secretHigh, genesis.secretLow)))
     }
@@ -271,17 +271,6 @@ public struct ReplicatedState: ~Copyable {
         return (changed ? [.rulesChanged] : []) + [.done(request, refusal: nil)]
     }
 
-    private mutating func apply(format3 changes: [RuleChange], _ request: RequestID, at index: LogIndex) -> [Effect] {
-        // Such an entry knows nothing of slots, trials and domains.
-        guard format == .fixedMembers else { return [.done(request, refusal: "the log has left format 3")] }
-        let before = rules
-        do { rules = try Format3.rules(before, after: changes, at: index) } catch {
-            return [.done(request, refusal: error.description)]
-        }
-        history = Format3.history(of: rules)
-        return (rules != before ? [.rulesChanged] : []) + [.done(request, refusal: nil)]
-    }
-
     /// The changes that put `new` rules in the place of those that a domain had.
     private static func replace(_ old: Domain?, by new: [Rule], among rules: [VersionedRule]) -> [RuleChange] {
         let kept = Set(new.map(\.name))
@@ -306,68 +295,6 @@ public struct ReplicatedState: ~Copyable {
         guard !deleted.makeRoom(axis: axis) else { return nil }
         return "there would be \(deleted.entries.count) deleted rules whose buckets have not refilled yet, and the "
             + "maximum is \(DeletedRules.maximumCount): delete fewer at a time, or change rules instead of deleting them"
-    }
-
-    // MARK: Snapshots
-
-    /// A copy of the whole state, to be encoded.
-    public func image() -> StateImage {
-        StateImage(
-            applied: applied, genesis: genesis, format: format, members: members, rules: rules,
-            deletedRules: deletedRules, history: history, domains: domainHistory, slots: slots,
-            accounts: accounts.image(),
-            ranges: RangeID.all.map { ranges[$0].image() }, lastLegacyEntry: lastLegacyEntry, maximumKeys: maximumKeys)
-    }
-
-    /// The whole state as bytes. Equal states give equal bytes.
-    public func snapshot() -> [UInt8] { image().encoded() }
-
-    /// Reads a snapshot. It may come from another node, which says that it ends with the entry `last` of the log.
-    public init(snapshot bytes: [UInt8], upTo last: LogIndex = .max) throws(DecodingFailure) {
-        self.init()
-        var reader = ByteReader(bytes.first == Format3.snapshotNumber ? try Format3.convert(snapshot: bytes) : bytes)
-        let number = try reader.read(UInt8.self)
-        guard let format = Format.allCases.first(where: { $0.snapshotNumber == number }) else {
-            throw DecodingFailure(format: number, of: "snapshots", known: Format.newest.snapshotNumber)
-        }
-        self.format = format
-        if format >= .members {
-            members = ClusterMembers(
-                try reader.readEach(limit: ClusterMembers.maximumCount, bytesEach: 10) {
-                    (reader: inout ByteReader) throws(DecodingFailure) -> ClusterMember in try reader.readMember()
-                })
-        }
-        applied = try reader.read()
-        guard applied <= last else { throw DecodingFailure("it says that it ends with entry \(applied)") }
-        let genesis: Genesis? = try reader.readBool() ? try Genesis(from: &reader) : nil
-        self.genesis = genesis
-        rules = try reader.readEach(limit: RuleDirectory.maximumRules, bytesEach: 16) {
-            (reader: inout ByteReader) throws(DecodingFailure) -> VersionedRule in try reader.readVersionedRule(format)
-        }
-        deletedRules = DeletedRules(
-            try reader.readEach(limit: DeletedRules.maximumCount, bytesEach: 24) {
-                (reader: inout ByteReader) throws(DecodingFailure) -> DeletedRules.Entry in
-                DeletedRules.Entry(
-                    rule: try reader.readVersionedRule(format), refilled: AxisTime(ns: try reader.read()))
-            })
-        let forgotten = try reader.read(UInt64.self)
-        history = RuleHistory(
-            try reader.readEach(limit: RuleHistory.maximumChanges, bytesEach: 25) {
-                (reader: inout ByteReader) throws(DecodingFailure) -> RuleHistory.Entry in
-                RuleHistory.Entry(
-                    version: try reader.read(), name: try reader.readString(limit: Rule.maximumNameLength),
-                    origin: try reader.readOrigin(), before: try reader.readBool() ? try reader.readRule() : nil)
-            }, forgotten: forgotten)
-        let capacity = (genesis?.parameters ?? ClusterParameters()).boundsPerRange
-        ranges = RangeMap { _ in RangeState(capacity: capacity) }
-        for range in RangeID.all { try ranges[range].read(from: &reader, format: format) }
-        maximumKeys = parameters.initialKeys
-        if format >= .keys { (lastLegacyEntry, maximumKeys) = (try reader.read(), Int(try reader.read(UInt32.self))) }
-        if format >= .keys { try accounts.read(from: &reader) }
-        followRules()
-        if format >= .slots { slots = try reader.readSlotTable() }
-        if reader.remaining > 0 { domainHistory = try Domains(from: &reader, format: format) }
-        try reader.finish()
     }
 }
 

@@ -67,31 +67,3 @@ extension VersionedRule.Earlier {
         axis + overrides.reduce(limit.tolerance) { max($0, $1.limit.tolerance) } + VersionedRule.spareTime
     }
 }
-
-extension ByteWriter {
-    mutating func write(_ rule: VersionedRule, as format: Format) {
-        guard format >= .members else { return write(rule) }
-        write(rule.version)
-        write(rule.rule)
-        write(each: rule.previous) { writer, earlier in
-            writer.write(earlier)
-            writer.write(earlier.refilled.ns)
-        }
-    }
-}
-
-extension ByteReader {
-    mutating func readVersionedRule(_ format: Format) throws(DecodingFailure) -> VersionedRule {
-        guard format >= .members else { return try readVersionedRule() }
-        let (version, rule) = (try read(UInt64.self), try readRule())
-        // The version that was in force at the upgrade, and the most recent ones.
-        let more = format >= .keys ? 1 + VersionedRule.maximumRecent : 0
-        let previous = try readEach(limit: VersionedRule.maximumPrevious + more, bytesEach: 44) {
-            (reader: inout ByteReader) throws(DecodingFailure) -> VersionedRule.Earlier in
-            var earlier = try reader.readEarlier()
-            earlier.refilled = try reader.readPoint()
-            return earlier
-        }
-        return VersionedRule(rule: rule, version: version, previous: previous)
-    }
-}

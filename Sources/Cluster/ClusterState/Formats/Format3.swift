@@ -103,3 +103,16 @@ enum Format3 {
         return writer.bytes
     }
 }
+
+extension ReplicatedState {
+    mutating func apply(format3 changes: [RuleChange], _ request: RequestID, at index: LogIndex) -> [Effect] {
+        // Such an entry knows nothing of slots, trials and domains.
+        guard format == .fixedMembers else { return [.done(request, refusal: "the log has left format 3")] }
+        let before = rules
+        do { rules = try Format3.rules(before, after: changes, at: index) } catch {
+            return [.done(request, refusal: error.description)]
+        }
+        history = Format3.history(of: rules)
+        return (rules != before ? [.rulesChanged] : []) + [.done(request, refusal: nil)]
+    }
+}

@@ -2,6 +2,8 @@
 ///
 /// Nodes of different versions share one log during a rolling upgrade. So a format is used only after all members have
 /// reported that they support it, and an entry of the log has switched it on (design, section 3).
+///
+/// Only this folder reads and writes their bytes, in every format. Other code gets values of today's types.
 public enum Format: UInt8, CaseIterable, Comparable, Sendable {
     /// The format of version 0.1, in which members never change.
     case fixedMembers = 4
