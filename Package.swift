@@ -157,6 +157,7 @@ let testTargets: [Target] = [
     library("Tests/Support/FrontendTestSupport", "Slots"),
     tests("Core/BasicsTests"),
     tests("Core/LimiterCoreTests", "LimiterCore"),
+    tests("Core/AccountsTests", "Accounts"),
     tests("Core/RaftTests", "Raft", exclude: ["Transcripts"]),
     tests("Core/SlotsTests", "Slots"),
     tests("Cluster/DescriptorsTests", "Descriptors"),

@@ -11,7 +11,9 @@ struct RuleHistory: Hashable, Sendable {
         var before: Rule?
 
         /// Its approximate size in memory.
-        var bytes: Int { 256 + (before?.overrides.reduce(0) { $0 + 64 + $1.key.utf8.count } ?? 0) }
+        var bytes: Int {
+            256 + (before.map { $0.overrides.reduce($0.accountBytes) { $0 + 64 + $1.key.utf8.count } } ?? 0)
+        }
     }
 
     /// The maximum number of changes. It is enough for a log entry that changes every rule.

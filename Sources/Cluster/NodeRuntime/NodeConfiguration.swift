@@ -73,5 +73,7 @@ public struct NodeConfiguration: Sendable {
         self.timing = timing
         raft = RaftNode.Configuration(
             electionTicks: timing.ticks(timing.election), heartbeatTicks: timing.ticks(timing.heartbeat))
+        // The most keys take 840 MB, and the most counters of accounts as much again.
+        raft.maximumSnapshotBytes = 2 << 30
     }
 }

@@ -23,7 +23,8 @@ public enum Format: UInt8, CaseIterable, Comparable, Sendable {
     /// Nodes tell the leader how many misses they have. The entries are the same as before.
     case misses = 10
     /// A key has one record, whatever its limit. Bounds can fall and are never forgotten, and slack is short. The log
-    /// has a budget for keys, and learns how long an outage lasted. It has the keys' accounts: quotas, plans and blocks.
+    /// has a budget for keys, and learns how long an outage lasted. It has the keys' accounts: quotas, plans and
+    /// blocks.
     case keys = 11
 
     /// The newest format that this program knows.

@@ -1,0 +1,121 @@
+import Basics
+import LimiterCore
+import Testing
+
+@testable import Accounts
+
+struct AccountBatcherTests {
+    /// A node with its batcher. Callers are numbers.
+    private struct Node: ~Copyable {
+        var ledger = Ledger(rule(quota(2)))
+        var batcher = AccountBatcher<Int>(process: Ledger.process)
+        var now = ClockTime(ns: 0)
+
+        /// Returns how many requests were admitted, if that is known at once.
+        mutating func ask(_ caller: Int, key: String = "k", isCurrent: Bool = true) -> UInt32? {
+            let context = AccountBatcher<Int>.Context(budget: 1_000, drift: .standard, isCurrent: isCurrent)
+            let outcome = batcher.submit(
+                .request(ledger.request(key: key)), for: caller, table: ledger.table, context: context, now: now)
+            return if case .answer(let answer)? = outcome { answer.admitted } else { nil }
+        }
+
+        mutating func flush() -> [AccountBatch] { batcher.flush(applied: ledger.index, now: now) }
+
+        /// Returns the callers that the batch has answered.
+        mutating func commit(_ batch: AccountBatch) -> [Int] {
+            guard let outcomes = ledger.apply(batch) else { return [] }
+            return batcher.applied(batch.number, outcomes: outcomes, clock: ledger.table.clock, now: now)
+        }
+    }
+
+    @Test func aBatchThatWasOvertakenCountsOnceUnderANewNumber() {
+        var node = Node()
+        _ = node.ask(1)
+        let first = node.flush()[0]
+        _ = node.ask(2)
+        let second = node.flush()[0]
+        let early = [node.commit(second), node.commit(first), node.commit(second)]
+        #expect(early == [[2], [], []])
+        let third = node.flush()[0]
+        #expect(node.commit(third) == [1])
+        #expect(node.ledger.table.counters.all().map(\.value.used) as [Int64] == [2])
+    }
+
+    @Test func aLateCopyFromAnEarlierProcessDoesNotCount() {
+        var ledger = Ledger(rule(quota(10)))
+        let operations: [AccountOperation] = [.request(ledger.request())]
+        let old = AccountBatch(proposer: Ledger.process, number: 5, after: 0, operations: operations)
+        var new = AccountBatch(
+            proposer: Tenant(node: NodeID(1), incarnation: 8), number: 1, after: 0, operations: operations)
+        #expect(ledger.apply(old) != nil)
+        #expect(ledger.apply(new) == nil)
+        new.after = ledger.index
+        #expect(ledger.apply(new) != nil)
+        #expect(ledger.apply(old) == nil)
+        #expect(ledger.apply(new) == nil)
+    }
+
+    @Test func onlyANodeThatKnowsTheTimeRefusesWithoutTheLog() {
+        var node = Node()
+        for caller in 0..<3 { #expect(node.ask(caller) == nil) }
+        let batch = node.flush()[0]
+        #expect(node.commit(batch) == [0, 1, 2])
+        #expect(node.ask(3) == 0)
+        node.now = node.now + 2 * second
+        #expect(node.ask(4) == nil)
+        let next = node.flush()[0]
+        _ = node.commit(next)
+        #expect(node.ask(5, isCurrent: false) == nil)
+    }
+
+    @Test func aSnapshotEndsTheBatchesThatItContains() {
+        var node = Node()
+        _ = node.ask(1)
+        let batch = node.flush()[0]
+        _ = node.ledger.apply(batch)
+        let lost = node.batcher.restored(node.ledger.table)
+        #expect(lost.map(\.outcome) == [.answer(AccountAnswer(.timeout))])
+        node.batcher.repeatBatches()
+        #expect(node.flush().isEmpty)
+    }
+
+    @Test func theLeaderStampsWhatAMajorityHasReached() {
+        let (voters, now) = ([1, 2, 3].map { NodeID($0) }, ClockTime(ns: 5 * second))
+        var clocks = WallClocks(now: now)
+        clocks.heard(newYear + 3_650 * day, from: voters[0], now: now)
+        #expect(clocks.stamp(voters: voters, drift: .standard, now: now) == nil)
+        clocks.heard(newYear, from: voters[1], now: now)
+        clocks.heard(newYear - day, from: voters[2], now: now)
+        clocks.receivedEntries(now: now + second / 2)
+        let reading = clocks.stamp(voters: voters, drift: .standard, now: now + second)
+        #expect(reading == ClockReading(wall: newYear + second, passed: DriftBound.standard.shortest(second / 2)))
+        #expect(clocks.stamp(voters: voters, drift: .standard, now: now + 3 * second) == nil)
+    }
+
+    @Test func noDamagedBatchReachesATrap() throws {
+        var (ledger, random) = (Ledger(rule(quota(50, .calendar(.week)), blockFor: hour)), SplitMix64(seed: 3))
+        let window = try CallerWindow(tokens: 9, end: .after(hour), options: [.isBounded, .saturates, .followsEnd])
+        let operations: [AccountOperation] = [
+            .request(ledger.request(3, cost: 1 << 59, want: 1 << 59, purpose: .charge)),
+            .request(ledger.request(want: 5, window: window)), .lockOut(ledger.account("k"), rule: 1),
+            .putBack(
+                AccountReturn(account: ledger.account("k"), limits: ledger.limits(), tokens: 1 << 62, time: newYear)),
+            .change(KeyRequest(rule: "api", key: [1], action: .grant(1 << 59)), by: .unknown),
+        ]
+        var applied = 0
+        for number in 1...3_000 as ClosedRange<UInt64> {
+            var writer = ByteWriter()
+            writer.write(AccountBatch(proposer: Ledger.process, number: number, after: .max, operations: operations))
+            var bytes = writer.bytes
+            // The proposer and the number stay, so that later batches count.
+            for _ in 0..<2 {
+                bytes[28 + Int(random.next(below: UInt64(bytes.count - 28)))] = UInt8(random.next() >> 56)
+            }
+            var reader = ByteReader(bytes)
+            guard let batch = try? reader.readAccountBatch() else { continue }
+            if ledger.table.apply(batch, at: number, drift: .standard) != nil { applied += 1 }
+        }
+        #expect(applied > 500)
+        try ledger.restart()
+    }
+}
