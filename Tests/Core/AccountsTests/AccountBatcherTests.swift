@@ -93,7 +93,8 @@ struct AccountBatcherTests {
     }
 
     @Test func noDamagedBatchReachesATrap() throws {
-        var (ledger, random) = (Ledger(rule(quota(50, .calendar(.week)), blockFor: hour)), SplitMix64(seed: 3))
+        var ledger = Ledger(rule(quota(50, .calendar(.week)), blockFor: hour))
+        var random = SplitMix64(seed: 3)
         let window = try CallerWindow(tokens: 9, end: .after(hour), options: [.isBounded, .saturates, .followsEnd])
         let operations: [AccountOperation] = [
             .request(ledger.request(3, cost: 1 << 59, want: 1 << 59, purpose: .charge)),

@@ -125,7 +125,9 @@ struct WindowTests {
         let rules = rule(
             quota(20, .aligned(3 * second)), quota(60, .duration(20 * second)),
             plans: [try Plan(name: "pro", quotas: [quota(40, .calendar(.minute))])], blockFor: 2 * second)
-        var (one, other, random) = (Ledger(rules), Ledger(rules), SplitMix64(seed: 1))
+        var one = Ledger(rules)
+        var other = Ledger(rules)
+        var random = SplitMix64(seed: 1)
         var admitted: UInt32 = 0
         for step in 0..<2_000 {
             let (key, pause) = (
