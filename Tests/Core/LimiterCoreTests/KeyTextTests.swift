@@ -1,6 +1,6 @@
 import Testing
 
-@testable import NodeRuntime
+@testable import LimiterCore
 
 @Suite struct KeyTextTests {
     @Test func textStaysAndOtherBytesAreEscaped() {
