@@ -28,7 +28,7 @@ struct DeadlinesTests {
     }
 
     /// After a failover, the oldest requests get the newest tickets. A sorted list would take minutes here.
-    @Test("As many requests as may wait can be asked again at once", .timeLimit(.minutes(1)))
+    @Test("As many requests as may wait can be asked again at once", .timeLimit(.minutes(1)), .long)
     func atTheLimit() {
         var deadlines = Deadlines()
         for ticket in 0..<UInt64(Holder.maximumWaiting) {

@@ -51,7 +51,7 @@ import Testing
         #expect(normal <= 8 * 240 + 40, "\(normal) normal")
     }
 
-    @Test("Critical requests for more than the limit get the whole limit and no more")
+    @Test("Critical requests for more than the limit get the whole limit and no more", .long)
     func criticalOnesAlone() throws {
         let cluster = judged(4, try Rule(name: "r", limit: limit(200, burst: 100)).reserving(percentForCritical: 50))
         let start = cluster.time + second

@@ -10,7 +10,7 @@ import Testing
 struct RollingRestartTests {
     @Test(
         "No key pauses for more than 100 ms beyond its interval while all nodes restart in turn",
-        arguments: [(20, 20), (2, 120)] as [(Int64, Int64)])
+        arguments: Tier.sample([(20, 20), (2, 120)] as [(Int64, Int64)]))
     func pauses(rate: Int64, burst: Int64) throws {
         let cluster = cluster(seed: UInt64(rate + burst), [try Rule(name: "r", limit: limit(rate, burst: burst))])
         let keys = (0..<3).map { cluster.key("k", rule: "r", ownedBy: $0) }

@@ -2,6 +2,7 @@ import Holders
 import LimiterCore
 import NodeRuntime
 import Simulator
+import TestSupport
 import Testing
 
 /// A node that has nearly all misses gets all ranges.
@@ -15,7 +16,7 @@ import Testing
         return cluster(seed: seed, rules) { $0.conditions.minimumMissesOfSoleOwner = 100 }
     }
 
-    @Test(arguments: [false, true])
+    @Test(arguments: Tier.sample([false, true]))
     func theDrivenNodeGetsAllRangesAndNoTokenIsLost(isLeader: Bool) throws {
         let cluster = try threeNodes(seed: 1)
         let driven = (cluster.leader! + (isLeader ? 0 : 1)) % 3
@@ -41,7 +42,7 @@ import Testing
         #expect(!cluster.run(atMost: 4 * second) { $0.servedCounts != before })
     }
 
-    @Test func allNodesStayReadyWhileRangesMove() throws {
+    @Test(.long) func allNodesStayReadyWhileRangesMove() throws {
         let cluster = try threeNodes(seed: 5)
         cluster.drive(0, perSecond: 200, for: 5 * second)
         var unready: Set<String> = []
@@ -55,7 +56,7 @@ import Testing
         #expect(unready.isEmpty)
     }
 
-    @Test func rangesSpreadAgainTenSecondsAfterTheLoad() throws {
+    @Test(.long) func rangesSpreadAgainTenSecondsAfterTheLoad() throws {
         let cluster = try threeNodes(seed: 3)
         cluster.drive(0, perSecond: 200, for: 5 * second)
         cluster.run(for: 5 * second)

@@ -1,6 +1,7 @@
 import Basics
 import Holders
 import LimiterCore
+import TestSupport
 import Testing
 
 @testable import ClusterState
@@ -196,7 +197,7 @@ struct KeyRecordOwnerTests {
         #expect(bench.admitted(of: 100..<200) { _ in once(every: 6) } == 80)
     }
 
-    @Test(arguments: [(100, 100), (8_200, 0)])
+    @Test(arguments: Tier.sample([(100, 100), (8_200, 0)] as [(UInt64, Int)]))
     func onlyASmallTableListsQuietKeysInItsRelease(keys: UInt64, listed: Int) throws {
         let bench = try Bench(.keys)
         for first in stride(from: 0, to: keys, by: 4_000) {

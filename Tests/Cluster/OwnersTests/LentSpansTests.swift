@@ -1,5 +1,6 @@
 import Holders
 import LimiterCore
+import TestSupport
 import Testing
 
 @testable import Owners
@@ -28,7 +29,7 @@ import Testing
         #expect(answers == [false, false, false, true, false, false, true, true, true, false])
     }
 
-    @Test("A node remembers 4,096 spans of a client, and forgets those that the axis has passed")
+    @Test("A node remembers 4,096 spans of a client, and forgets those that the axis has passed", .long)
     func limit() {
         var lent = LentSpans()
         let most = Int64(LentSpans.maximumCount)

@@ -90,7 +90,9 @@ struct WeightTests {
         for part in parts.dropFirst() { #expect(abs(part - 200) < 20, "\(parts)") }
     }
 
-    @Test("The same as a simple weighted max-min division", arguments: 1...12 as ClosedRange<UInt64>)
+    @Test(
+        "The same as a simple weighted max-min division",
+        arguments: Tier.sample(1...12 as ClosedRange<UInt64>, first: 3))
     func agreesWithTheTwin(seed: UInt64) throws {
         var generator = SplitMix64(seed: seed)
         let askers = (0..<2 + generator.below(4)).map { _ in

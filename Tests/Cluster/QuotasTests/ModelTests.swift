@@ -69,7 +69,7 @@ import Testing
         }
     }
 
-    @Test(arguments: [(1000, 1), (20, 1), (600, 60), (20, 60), (1, 60)] as [(Int64, Int64)], [1, 3])
+    @Test(arguments: [(1000, 1), (20, 1), (600, 60), (20, 60), (1, 60)] as [(Int64, Int64)], Tier.sample([3, 1]))
     func mostOfTheLimitIsUsed(limit: (Int64, Int64), nodes: Int) throws {
         let (tokens, seconds) = limit
         var model = Model(try Self.limit(tokens, per: seconds), planes: 3, nodes: nodes, seed: 2)

@@ -72,7 +72,7 @@ struct HeldSpanTests {
     }
 
     /// Compares the table with a simple twin, which is a set of instants.
-    @Test(arguments: 0..<16 as Range<UInt64>)
+    @Test(arguments: Tier.sample(0..<16 as Range<UInt64>, first: 4))
     func noInstantIsInTwoPlaces(seed: UInt64) {
         var generator = SplitMix64(seed: seed)
         func below(_ bound: Int64) -> Int64 { Int64(truncatingIfNeeded: generator.next() % UInt64(bound)) }

@@ -120,7 +120,7 @@ struct LimitTests {
     @Test("no combination of extreme numbers causes a trap: each gives a valid limit or an error")
     func extremes() {
         var edges: [Int64] = [.min, .min + 1, -1, 0, 1, 2, 3, 7, 60, 99, 100, 101, 199, 200, 255, 1000, second, year]
-        for shift in stride(from: 30, through: 62, by: 2) {
+        for shift in stride(from: 30, through: 62, by: Tier.isLong ? 2 : 8) {
             edges += [(1 << Int64(shift)) - 1, 1 << Int64(shift), (1 << Int64(shift)) + 1]
         }
         edges += [.max - 1, .max, .max / 100, .max / 100 + 1, .max / 3]

@@ -17,7 +17,9 @@ import Testing
         #expect(accepted(.max, size + 3, .max, .max - size + 1, .max - size) == [true, false, false, true, false])
     }
 
-    @Test("Random numbers are accepted as a simple list would accept them", arguments: 0..<10 as Range<UInt64>)
+    @Test(
+        "Random numbers are accepted as a simple list would accept them",
+        arguments: Tier.sample(0..<10 as Range<UInt64>, first: 2))
     func randomNumbers(seed: UInt64) {
         var random = SplitMix64(seed: seed)
         var window = DatagramWindow()

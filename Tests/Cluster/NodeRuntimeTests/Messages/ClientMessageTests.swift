@@ -76,7 +76,7 @@ struct ClientMessageTests {
     @Test("A message that is too short or too long is refused", arguments: 0..<kinds)
     func truncation(kind: Int) throws {
         var generator = SplitMix64(seed: UInt64(kind))
-        for _ in 0..<20 {
+        for _ in 0..<(Tier.isLong ? 20 : 3) {
             let bytes = ClientCodec.encode(try message(kind, &generator))
             for count in 0..<bytes.count {
                 #expect(throws: (any Error).self) { try ClientCodec.decode(bytes[..<count]) }

@@ -82,7 +82,7 @@ struct RoundTripTests {
     @Test("An incomplete message is refused", arguments: 0..<SplitMix64.kinds)
     func truncation(kind: Int) {
         var generator = SplitMix64(seed: UInt64(kind))
-        for _ in 0..<20 {
+        for _ in 0..<(Tier.isLong ? 20 : 3) {
             let bytes = PeerCodec.encode(generator.message(ofKind: kind))
             for count in 0..<bytes.count {
                 #expect(throws: (any Error).self, "kind \(kind), \(count) of \(bytes.count) bytes") {

@@ -137,7 +137,7 @@ import TestSupport
         #expect(member.phase == 1)
     }
 
-    @Test(arguments: 1...64)
+    @Test(arguments: Tier.sample(1...64, first: 24))
     func neverMoreThanItsBound(n: Int) {
         var chance = SplitMix64(seed: UInt64(n))
         var phases = 0
