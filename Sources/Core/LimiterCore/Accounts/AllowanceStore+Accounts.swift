@@ -3,17 +3,24 @@
 
 extension AllowanceStore {
     /// Decides a request from the account's allowance and the rate's; nil if the holder has to ask.
+    ///
+    /// `onAdmission` gets what the decision was made from, if it admits the request.
     @inline(never)
-    func decide(account: RequestedBucket, cost: Int64, drift: DriftBound, now: ClockTime) -> Decision? {
+    func decide(
+        account: RequestedBucket, cost: Int64, drift: DriftBound, now: ClockTime,
+        onAdmission: (AccountView, _ spent: Int64, _ rate: Decision?) -> Void = { _, _, _ in }
+    ) -> Decision? {
         guard cost > 0, account.time(of: cost) != nil else { return nil }
         let finding: AccountAllowances.Finding = take(cost, of: account, now: now)
         guard case .taken(let view, let spent) = finding else {
             return refusal(finding, of: cost, by: account, drift: drift, now: now)
         }
         guard let rate = view.rate(for: account) else {
+            onAdmission(view, spent, nil)
             return view.decision(after: spent, tokens: cost, rate: nil, listsLimits: account.listsLimits, now: now)
         }
         if let decided = decideFromAllowance(rate, cost: cost, drift: drift, now: now) {
+            onAdmission(view, spent, decided)
             return view.decision(after: spent, tokens: cost, rate: decided, listsLimits: account.listsLimits, now: now)
         }
         withTable(for: account.id) { $0.accounts.putBack(cost, of: view) }

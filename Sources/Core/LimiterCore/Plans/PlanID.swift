@@ -10,5 +10,10 @@ public struct PlanID: Hashable, Sendable, BitwiseCopyable {
     package init(rawValue: UInt64) { self.rawValue = rawValue }
 
     /// The plan with this name.
-    public init(name: String) { rawValue = FNV1a.hash(Array(name.utf8)) | 1 << 63 }
+    public init(name: String) {
+        // Requests name plans, so this must not allocate.
+        var hash: FNV1a = FNV1a()
+        for byte in name.utf8 { hash.combine(UInt64(byte)) }
+        rawValue = hash.value | 1 << 63
+    }
 }
