@@ -116,7 +116,8 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         }
         cluster = whole.cluster.id
         // A node that lags behind the last one sends older rules. Keep the newer ones.
-        if directory == nil || whole.version > version {
+        // With the same version, they differ if one connection has had an older protocol.
+        if directory == nil || whole.version > version || whole.version == version && whole.rules != directory?.rules {
             version = whole.version
             let drift = DriftBound(partsPerBillion: whole.cluster.rho)
             holder.setDrift(drift)
@@ -181,6 +182,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             outputs.slotAnswers += slots.takeOverdue(now: now).map { ($0, nil, .unavailable(.isolated)) }
             slots.probe(now: now)
             outputs.keyAnswers += keyRequests.giveUp(now: now)
+            holder.probesNode = !keyRequests.isEmpty || holder.accounts.unansweredSince != nil
             // Usage costs a message, so it is not reported with every tick.
             holder.tick(
                 store: store, collectsUsage: isLeaving || goesAt != nil || ticks % configuration.usageTicks == 0,

@@ -112,7 +112,12 @@ extension Holder {
                             sent: waiting.sent, store: store, now: now)
                     }
                     if waiting.request.purpose == .reset { forget(reset: waiting.request, store: store, now: now) }
-                    let decision = decision(waiting.request, verdict, number: k, now: now)
+                    var decision = decision(waiting.request, verdict, number: k, now: now)
+                    if verdict.isBlocked, role.isClient {
+                        // A client is told how long to wait, and not the cluster's time.
+                        let rate: LimitStanding = LimitStanding(rate: waiting.request.bucket, decision)
+                        decision.account = AccountDetails(limits: [rate], blockedUntil: .max)
+                    }
                     if !decision.isAllowed, waiting.sink != Holder.clientSink {
                         keys.update(waiting.request.bucket.id) { $0.hunger.noteRefusal(now: now) }
                     }

@@ -45,7 +45,7 @@ extension Holder {
     /// Whether an empty report is due. An owner pushes a verdict once and repeats it only in answers, so the holder
     /// must poll for lost verdicts. It must also retry a silent owner.
     private func isOverdue(_ i: Int, now: ClockTime) -> Bool {
-        (conversations[i].waiting > 0 || conversations[i].unansweredSince != nil)
+        (conversations[i].waiting > 0 || conversations[i].unansweredSince != nil || probesNode)
             && now - max(conversations[i].lastSent, conversations[i].lastHeard) > Holder.repeatAfter
     }
 

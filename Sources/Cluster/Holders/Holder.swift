@@ -89,6 +89,8 @@ public struct Holder: ~Copyable {
         didSet { if let directory { keys.follow(directory) } }
     }
     var accounts = OpenAccounts()
+    /// Whether a client sends empty reports, to tell a node that waits for the log from one that has stopped.
+    var probesNode: Bool = false
     var conversations: [Conversation] = []
     /// Requests that have been sent and wait for a verdict, by ticket.
     var tickets: [UInt64: Waiting] = [:]

@@ -118,6 +118,8 @@ extension NodeRuntime {
     mutating func continueKeyRequest(_ number: UInt64, after result: KeyAnswer, now: ClockTime) {
         guard let request = keyRequests.open[number]?.request else { return }
         guard case .done = result, let key = request.onlyKey else { return answer(number, result) }
+        // Clients change keys after each login, and do not read the state afterwards.
+        guard request.isReadOnly || keyRequests.open[number]!.client == nil else { return answer(number, result) }
         guard var bucket = bucket(of: request) else { return answer(number, request.isReadOnly ? .noSuchRule : result) }
         keyRequests.open[number]!.isCommitted = true
         (bucket.listsLimits, bucket.isShadow) = (true, false)

@@ -48,6 +48,7 @@ extension Lender {
             }
         }
         if decision.isIsolated { verdict.outcome = .isolated }
+        if decision.account?.blockedUntil != nil { verdict.markBlocked() }
         conversations.give(verdict, to: request.conversation)
     }
 

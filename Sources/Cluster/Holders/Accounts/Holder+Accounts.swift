@@ -45,7 +45,9 @@ extension Holder {
     /// The operations for the log, with the number of the first one. Each must get one answer.
     package mutating func takeAccountOperations() -> (first: UInt64, operations: [AccountOperation])? {
         guard !accounts.unsent.isEmpty else { return nil }
-        return (accounts.nextNumber - UInt64(accounts.unsent.count), accounts.unsent.takeAll())
+        let first: UInt64 = accounts.nextNumber - UInt64(accounts.unsent.count)
+        if role.isClient { accounts.refreshUnsent(first: first) }
+        return (first, accounts.unsent.takeAll())
     }
 
     private mutating func serve(_ id: BucketID, store: some AllowanceStore, now: ClockTime) {

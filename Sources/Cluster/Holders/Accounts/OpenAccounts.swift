@@ -95,6 +95,23 @@ struct OpenAccounts {
         nextNumber += 1
     }
 
+    /// Takes out the requests that have timed out while a client had no node. They must not use up a quota, or lock
+    /// their key out, long after their callers were answered.
+    mutating func refreshUnsent(first: UInt64) {
+        for i in unsent.indices {
+            let number: UInt64 = first + UInt64(i)
+            guard case .request(var request) = unsent[i], let late: Int = asked[number]?.timedOut, late > 0 else {
+                continue
+            }
+            (request.count, request.want) = (request.count - UInt32(late), 0)
+            unsent[i] = .request(request)
+            asked[number]!.requests.removeFirst(late)
+            asked[number]!.timedOut = 0
+            guard asked[number]!.requests.isEmpty else { continue }
+            open[request.account]!.operationsWithRequests -= 1
+        }
+    }
+
     mutating func takeAsked(_ number: UInt64) -> Asked? {
         defer { while oldestNumber < nextNumber, asked.index(forKey: oldestNumber) == nil { oldestNumber += 1 } }
         return asked.removeValue(forKey: number)

@@ -15,6 +15,8 @@ struct PendingKeyRequests {
     /// How long a request waits, in nanoseconds: a little longer than at the node.
     private static let timeout: Int64 = 6_000_000_000
 
+    var isEmpty: Bool { pending.isEmpty }
+
     /// Returns false if there are too many.
     mutating func add(_ request: KeyRequest, number: UInt64, now: ClockTime) -> Bool {
         guard pending.count < PendingKeyRequests.maximumCount else { return false }

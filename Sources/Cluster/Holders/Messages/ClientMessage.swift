@@ -110,6 +110,16 @@ public enum ClientMessage: Hashable, Sendable {
 }
 
 extension ClientMessage {
+    /// Whether only clients and nodes that know accounts can read it.
+    package var needsAccounts: Bool {
+        switch self {
+        case .accountOperations, .accountAnswers, .keyRequest, .keyAnswer, .keyBlocked: true
+        case .rules, .report, .answer, .verdicts, .slotRequest, .slotAnswer, .slotWanted, .record, .recorded, .figures,
+            .goodbye:
+            false
+        }
+    }
+
     /// Throws if no correct client could have sent this to a node.
     public func validateFromClient() throws(InvalidValue) {
         if case .slotRequest(_, let request) = self { return try request.validate() }

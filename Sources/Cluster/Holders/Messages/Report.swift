@@ -278,6 +278,16 @@ extension Verdict {
     /// Whether it was made by ``init(noRoomFor:room:)``.
     package var hasNoRoom: Bool { outcome == .decided && admitted == 0 && tat == .never && refusalTat != .never }
 
+    /// Whether a node tells its client that the key is blocked.
+    package var isBlocked: Bool { outcome == .decided && epoch == 0 && axis.ns == 1 }
+
+    /// Says so in a verdict whose axis is 0. Only the differences of its times matter, so clients of earlier releases
+    /// notice nothing.
+    package mutating func markBlocked() {
+        guard outcome == .decided, axis.ns == 0, tat != .never else { return }
+        (axis, tat, refusalTat) = (axis + 1, tat + 1, refusalTat + 1)
+    }
+
     /// When a key without room should try again, in nanoseconds.
     private static let noRoomPause: Int64 = 10_000_000_000
 
