@@ -17,7 +17,7 @@ extension MillraceClient {
         private struct Found {
             /// The generation of the rules with which the bucket was found.
             var generation: Int
-            /// Nil while there is no such rule.
+            /// Nil while there is no such rule or plan.
             var bucket: (RequestedBucket, DriftBound)?
         }
 
@@ -25,6 +25,8 @@ extension MillraceClient {
         public let rule: String
         /// The key.
         public let key: String
+        /// The plan that its requests name, if any.
+        public let plan: String?
         private let client: MillraceClient
         /// The bucket under the rules at the time of creation. Reading it needs no lock, and no copy.
         private let first: RequestedBucket
@@ -39,11 +41,12 @@ extension MillraceClient {
             id: BucketID(high: 1, low: 0), range: RangeID(0),
             terms: BucketTerms(emissionInterval: 1, tolerance: 1, unit: 1, isExact: false))
 
-        init(client: MillraceClient, rule: String, key: String) {
+        init(client: MillraceClient, rule: String, key: String, plan: String?) {
             self.client = client
             self.rule = rule
             self.key = key
-            let found = Bucket.look(client, rule, key, client.lookup.generation)
+            self.plan = plan
+            let found = Bucket.look(client, rule, key, plan, client.lookup.generation)
             (first, firstDrift) = found.bucket ?? (Bucket.placeholder, .standard)
             firstGeneration = found.bucket?.0.isWatched == false ? found.generation : nil
             latest = Mutex(found)
@@ -62,7 +65,7 @@ extension MillraceClient {
         @inline(never)
         private func decide(cost: Int, priority: Priority) throws(MillraceClientError) -> Decision? {
             guard let (bucket, drift) = find() else {
-                try client.validate(rule, key: key)
+                try client.validate(rule, key: key, plan: plan)
                 return nil
             }
             let decision = try client.decide(bucket, drift, rule, key: key, cost: Int64(cost), priority: priority)
@@ -75,29 +78,31 @@ extension MillraceClient {
         /// Does the same as ``MillraceClient/tryAcquire(_:key:cost:priority:)``.
         public func tryAcquire(cost: Int = 1, priority: Priority = .normal) async throws -> Decision {
             if let decision = try tryAcquireNow(cost: cost, priority: priority) { return decision }
-            return try await client.tryAcquire(rule, key: key, cost: cost, priority: priority)
+            return try await client.tryAcquire(rule, key: key, plan: plan, cost: cost, priority: priority)
         }
 
         /// Does the same as ``MillraceClient/acquire(_:key:cost:priority:within:)``.
         public func acquire(
             cost: Int = 1, priority: Priority = .normal, within time: Duration
         ) async throws -> Decision {
-            try await client.acquire(rule, key: key, cost: cost, priority: priority, within: time)
+            try await client.acquire(rule, key: key, plan: plan, cost: cost, priority: priority, within: time)
         }
 
         /// Does the same as ``MillraceClient/peek(_:key:)``.
-        public func peek() async throws -> Decision { try await client.peek(rule, key: key) }
+        public func peek() async throws -> Decision { try await client.peek(rule, key: key, plan: plan) }
 
         private func find() -> (RequestedBucket, DriftBound)? {
             let generation = client.lookup.generation
             return latest.withLock { found in
-                if found.generation != generation { found = Bucket.look(client, rule, key, generation) }
+                if found.generation != generation { found = Bucket.look(client, rule, key, plan, generation) }
                 return found.bucket
             }
         }
 
-        private static func look(_ client: MillraceClient, _ rule: String, _ key: String, _ generation: Int) -> Found {
-            guard let (bucket, drift) = client.lookup.bucket(rule: rule, key: key) else {
+        private static func look(
+            _ client: MillraceClient, _ rule: String, _ key: String, _ plan: String?, _ generation: Int
+        ) -> Found {
+            guard let (bucket, drift) = client.lookup.bucket(rule: rule, key: key, plan: plan) else {
                 return Found(generation: generation, bucket: nil)
             }
             return Found(generation: generation, bucket: (bucket, drift))
@@ -105,5 +110,10 @@ extension MillraceClient {
     }
 
     /// A handle for a key that is asked for again and again.
-    public func bucket(_ rule: String, key: String) -> Bucket { Bucket(client: self, rule: rule, key: key) }
+    public func bucket(_ rule: String, key: String) -> Bucket { bucket(rule, key: key, plan: nil) }
+
+    /// A handle whose requests name a plan.
+    public func bucket(_ rule: String, key: String, plan: String?) -> Bucket {
+        Bucket(client: self, rule: rule, key: key, plan: plan)
+    }
 }

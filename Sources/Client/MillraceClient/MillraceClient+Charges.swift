@@ -3,7 +3,7 @@ import LimiterCore
 extension MillraceClient {
     /// The answer of ``charge(_:key:cost:)``.
     public enum ChargeResult: Sendable {
-        /// The bucket was charged. If it is in debt, it refuses requests for this long.
+        /// The key was charged. If it is in debt, or above a quota, it refuses requests for this long.
         case charged(debt: Duration)
         /// Nothing was charged: the bucket's debt would be too large, there is no room for a new key, or the cluster
         /// could not be asked.
@@ -13,7 +13,8 @@ extension MillraceClient {
     /// Charges a bucket for tokens that were used without asking.
     ///
     /// Use it when a cost is known only afterwards and nothing was reserved, or when more was used than reserved. The
-    /// bucket may go into debt: for an hour, or for as long as it takes to fill if that is longer.
+    /// bucket may go into debt: for an hour, or for as long as it takes to fill if that is longer. A quota may be
+    /// exceeded, and then refuses requests until its window ends.
     ///
     /// ```swift
     /// let answer = try await model.complete(prompt)
@@ -22,7 +23,12 @@ extension MillraceClient {
     ///
     /// Throws as ``tryAcquire(_:key:cost:priority:)`` does.
     public func charge(_ rule: String, key: String, cost: Int) async throws -> ChargeResult {
-        let (permit, drift) = try await permit(rule, key: key, cost: 0, priority: .critical)
+        try await charge(rule, key: key, plan: nil, cost: cost)
+    }
+
+    /// Does the same as ``charge(_:key:cost:)``, by the limits of a plan.
+    public func charge(_ rule: String, key: String, plan: String?, cost: Int) async throws -> ChargeResult {
+        let (permit, drift) = try await permit(rule, key: key, plan: plan, cost: 0, priority: .critical)
         if cost < 0 { throw MillraceClientError.invalidCost(Int64(cost)) }
         if cost == 0 { return .charged(debt: .zero) }
         switch path.charge(Int64(cost), to: permit.bucket, key: permit.key, drift: drift, now: path.clock()) {
@@ -30,7 +36,9 @@ extension MillraceClient {
         case .owed(let request):
             let decision = try await ask(request).decision
             guard decision.isAllowed else { return .refused(Decision(rule: rule, core: decision)) }
-            return .charged(debt: .nanoseconds(decision.dueIn))
+            let exceeded: [LimitStanding] =
+                decision.account?.limits.filter { $0.kind == .quota && $0.used > $0.limit } ?? []
+            return .charged(debt: .nanoseconds(exceeded.reduce(decision.dueIn) { max($0, $1.resetAfter) }))
         }
     }
 }

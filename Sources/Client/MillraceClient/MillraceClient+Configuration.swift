@@ -31,6 +31,9 @@ extension MillraceClient {
         public var prepareConnection: (@Sendable (any Channel) throws -> Void)?
         /// The client does its own work on one event loop of this group.
         public var eventLoopGroup: any EventLoopGroup = MultiThreadedEventLoopGroup.singleton
+        /// How long a node may be silent before the client leaves it; nil for the usual time. Tests that count exactly
+        /// raise it, because a request that is repeated at another node may count twice.
+        package var silence: Duration?
 
         /// A configuration for a cluster.
         ///

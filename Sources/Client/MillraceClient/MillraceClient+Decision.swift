@@ -12,7 +12,7 @@ extension MillraceClient {
         public enum Outcome: Sendable, Equatable {
             /// The tokens were spent, so the request may proceed.
             case allowed
-            /// The bucket does not hold enough tokens now, or there is no room for a new key.
+            /// The rate or a quota has too few tokens now, the key is blocked, or there is no room for a new key.
             case limited
             /// The cluster did not decide in time, so nobody knows whether the request is over its limit. The caller
             /// has to choose.
@@ -36,11 +36,15 @@ extension MillraceClient {
         /// left.
         public let rule: String
         let core: LimiterCore.Decision
+        private let admission: AccountAdmission?
 
-        init(rule: String, core: LimiterCore.Decision) {
+        init(rule: String, core: LimiterCore.Decision, admission: AccountAdmission? = nil) {
             self.rule = rule
             self.core = core
+            self.admission = admission
         }
+
+        private var account: AccountDetails? { core.account ?? admission?.details }
 
         /// What was decided.
         public var outcome: Outcome {
@@ -58,15 +62,17 @@ extension MillraceClient {
 
         /// Whether the tokens were spent.
         public var isAllowed: Bool { core.isAllowed }
-        /// The number of tokens in a full bucket.
+        /// The number of tokens in a full bucket or in a whole window. Like ``remaining`` and ``resetAfter``, it
+        /// describes the limit that is nearest. It is 2^60 for an unlimited plan.
         public var limit: Int { Int(core.limit) }
         /// The number of whole tokens left, as far as this process knows.
         public var remaining: Int { Int(core.remaining) }
-        /// How long until the same request could pass. Nil if it was allowed, or if the time is unknown.
+        /// How long until the same request could pass. Nil if it was allowed, if the time is unknown, or if it costs
+        /// more than the key's plan ever admits.
         public var retryAfter: Duration? {
             core.outcome == .limited && core.retryAfter >= 0 ? .nanoseconds(core.retryAfter) : nil
         }
-        /// How long until the bucket is full again.
+        /// How long until the bucket is full again, or until the window ends.
         public var resetAfter: Duration { .nanoseconds(core.resetAfter) }
         /// How long the request waited for its turn. Zero if it did not have to.
         public var waited: Duration { .nanoseconds(core.dueIn) }
@@ -78,11 +84,30 @@ extension MillraceClient {
         /// Whether the key was refused because it is new, and its limit has used up its part of the cluster's memory
         /// for keys. The outcome is then ``Outcome/limited``, unless the rule has `shadow: true`.
         public var hasNoRoom: Bool { core.hasNoRoom }
+        /// The plan that has decided; nil for the rule's own limits.
+        public var plan: String? { account?.plan }
+        /// Whether the key is blocked, by its rule's `blockFor` or by an operator.
+        public var isBlocked: Bool { core.account?.blockedUntil != nil }
+        /// All limits of the key after the decision: the rate, then the quotas.
+        ///
+        /// An unlimited plan has none. Nil if the rule has only a rate, which the other properties describe, unless
+        /// the key is blocked. Nil, too, if the cluster did not decide. Reading it allocates memory.
+        public var limits: [LimitState]? { account?.limits.map(LimitState.init) }
+
+        public static func == (a: Decision, b: Decision) -> Bool {
+            var (first, second): (LimiterCore.Decision, LimiterCore.Decision) = (a.core, b.core)
+            (first.account, second.account) = (nil, nil)
+            return a.rule == b.rule && first == second && a.plan == b.plan && a.isBlocked == b.isBlocked
+                && a.limits == b.limits
+        }
 
         public var description: String {
             switch outcome {
+            case .allowed where core.limit == Quota.maximumTokens: "allowed by '\(rule)', without a limit"
             case .allowed: "allowed by '\(rule)', \(remaining) of \(limit) left"
             case .limited where hasNoRoom: "'\(rule)' has no room for new keys, retry after \(retryAfter ?? .zero)"
+            case .limited where retryAfter == nil: "limited by '\(rule)': the cost is above the key's limit"
+            case .limited where isBlocked: "blocked by '\(rule)', retry after \(retryAfter ?? .zero)"
             case .limited: "limited by '\(rule)', retry after \(retryAfter ?? .zero)"
             case .unavailable(let reason): "'\(rule)' could not be checked: \(reason)"
             }

@@ -9,12 +9,20 @@ extension MillraceClient {
         public var key: String
         /// The number of tokens; not negative.
         public var cost: Int
+        /// The plan that the request names, if any.
+        public var plan: String?
 
         /// Makes a permit for `cost` tokens of a key under a rule.
         public init(_ rule: String, key: String, cost: Int = 1) {
             self.rule = rule
             self.key = key
             self.cost = cost
+        }
+
+        /// Makes a permit that names a plan.
+        public init(_ rule: String, key: String, plan: String?, cost: Int = 1) {
+            self.init(rule, key: key, cost: cost)
+            self.plan = plan
         }
     }
 
@@ -42,7 +50,8 @@ extension MillraceClient {
         var wanted: [(permit: Gathering.Permit, drift: DriftBound)] = []
         for permit in permits {
             wanted.append(
-                try await self.permit(permit.rule, key: permit.key, cost: Int64(permit.cost), priority: priority))
+                try await self.permit(
+                    permit.rule, key: permit.key, plan: permit.plan, cost: Int64(permit.cost), priority: priority))
         }
         let gathering = try await gather(wanted.map(\.permit), drift: wanted[0].drift)
         let (index, decision) = gathering.finish(on: path, now: path.clock())

@@ -8,8 +8,33 @@ extension MillraceClient {
     }
 
     /// Gives a key an allowance that never ends; false if there is no room for it.
-    package func preload(_ rule: String, key: String) -> Bool {
-        guard let (bucket, drift) = lookup.bucket(rule: rule, key: key) else { return false }
+    package func preload(_ rule: String, key: String, plan: String? = nil) -> Bool {
+        guard let (bucket, drift) = lookup.bucket(rule: rule, key: key, plan: plan) else { return false }
+        return bucket.isAccount ? preload(account: bucket, key: Array(key.utf8), drift) : preload(bucket, drift)
+    }
+
+    private func preload(account: RequestedBucket, key: [UInt8], _ drift: DriftBound) -> Bool {
+        guard let directory: RuleDirectory = lookup.directory,
+            let tier: AccountPolicy.Tier = directory.policy(of: account)?.tiers.first(where: { $0.id == account.plan })
+        else { return false }
+        var answer: AccountAnswer = AccountAnswer()
+        (answer.plan, answer.lent) = (tier.id, Quota.maximumTokens)
+        answer.windows = tier.quotas.map { quota in
+            AccountAnswer.Window(
+                limit: quota.tokens, used: 0, previousUsed: 0, end: quota.period.length, length: quota.period.length,
+                unit: quota.period.unit)
+        }
+        let rate: RequestedBucket? = directory.rate(of: account, key: key, plan: tier.id)
+        let view: AccountView = AccountView(
+            of: account, rate: rate, plan: tier.name, answer: answer, heardAt: path.clock())
+        path.withTable(for: account.id) { table in
+            table.accounts.byAccount[account.id] = AccountAllowances.Allowance(
+                view: view, until: ClockTime(ns: .max), tokens: answer.lent, spent: 0)
+        }
+        return rate.map { preload($0, drift) } ?? true
+    }
+
+    private func preload(_ bucket: RequestedBucket, _ drift: DriftBound) -> Bool {
         let scaled = drift.longest(path.clock().ns)
         return path.withTable(for: bucket.id) { table in
             table.install(

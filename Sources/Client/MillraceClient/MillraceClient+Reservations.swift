@@ -97,6 +97,13 @@ extension MillraceClient {
     public func reserve(
         _ rule: String, key: String, cost: Int, priority: Priority = .normal, for time: Duration
     ) async throws -> ReserveResult {
+        try await reserve(rule, key: key, plan: nil, cost: cost, priority: priority, for: time)
+    }
+
+    /// Does the same as ``reserve(_:key:cost:priority:for:)``, by the limits of a plan.
+    public func reserve(
+        _ rule: String, key: String, plan: String?, cost: Int, priority: Priority = .normal, for time: Duration
+    ) async throws -> ReserveResult {
         guard openReservations.add(1, ordering: .relaxed).newValue <= configuration.maximumReservations else {
             openReservations.subtract(1, ordering: .relaxed)
             throw MillraceClientError(
@@ -107,7 +114,7 @@ extension MillraceClient {
         var isMade = false
         // A successful reservation frees its own place.
         defer { if !isMade { openReservations.subtract(1, ordering: .relaxed) } }
-        let (permit, drift) = try await permit(rule, key: key, cost: Int64(cost), priority: priority)
+        let (permit, drift) = try await permit(rule, key: key, plan: plan, cost: Int64(cost), priority: priority)
         if cost == 0 {
             throw MillraceClientError(.invalidCost, "a reservation needs at least 1 token, not 0")
         }

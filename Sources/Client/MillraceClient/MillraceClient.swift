@@ -11,7 +11,7 @@ import SystemTime
 /// The client holds *allowances*: parts of each key's limit that it may spend without asking anybody. It renews them in
 /// the background. While a key has one, a decision takes well under a microsecond. Otherwise it takes one round trip to
 /// a node. Whatever happens to this process, to the nodes or to the network, all clients and nodes together never admit
-/// more than `burst + rate * time`.
+/// more than `burst + rate * time`, nor more than a quota in any of its windows.
 ///
 /// ```swift
 /// let client = try MillraceClient(.init(nodes: .list(["127.0.0.1:7201", "127.0.0.1:7202", "127.0.0.1:7203"])))
@@ -119,16 +119,16 @@ public final class MillraceClient: Service {
     public func tryAcquireNow(
         _ rule: String, key: String, cost: Int = 1, priority: Priority = .normal
     ) throws(MillraceClientError) -> Decision? {
-        try acquireNow(rule, key: key, cost: cost, priority: priority, within: nil)
+        try acquireNow(rule, key: key, plan: nil, cost: cost, priority: priority, within: nil)
     }
 
     /// `time` says how long the caller would wait; nil if it takes a refusal as the answer.
     @inline(__always)
-    private func acquireNow(
-        _ rule: String, key: String, cost: Int, priority: Priority, within time: Int64?
+    func acquireNow(
+        _ rule: String, key: String, plan: String?, cost: Int, priority: Priority, within time: Int64?
     ) throws(MillraceClientError) -> Decision? {
-        guard let (bucket, drift) = lookup.bucket(rule: rule, key: key) else {
-            try validate(rule, key: key)
+        guard let (bucket, drift) = lookup.bucket(rule: rule, key: key, plan: plan) else {
+            try validate(rule, key: key, plan: plan)
             return nil
         }
         let decision = try decide(bucket, drift, rule, key: key, cost: Int64(cost), priority: priority)
@@ -175,7 +175,17 @@ public final class MillraceClient: Service {
             try validate(bucket, rule, key: key, cost: cost)
             return nil
         }
+        if bucket.isAccount { return decide(account: bucket, drift, rule, cost: cost) }
         return path.decide(bucket, cost: cost, drift: drift, now: path.clock()).map { Decision(rule: rule, core: $0) }
+    }
+
+    @inline(never)
+    private func decide(account: RequestedBucket, _ drift: DriftBound, _ rule: String, cost: Int64) -> Decision? {
+        var account: RequestedBucket = account
+        // A trial rule follows the plan that has decided.
+        account.listsLimits = account.isWatched
+        return path.decide(keepingAdmissionOf: account, cost: cost, drift: drift, now: path.clock())
+            .map { Decision(rule: rule, core: $0.decision, admission: $0.admission) }
     }
 
     /// Asks for `cost` tokens and answers without waiting for a turn.
@@ -198,7 +208,7 @@ public final class MillraceClient: Service {
         _ rule: String, key: String, cost: Int = 1, priority: Priority = .normal
     ) async throws -> Decision {
         if let decision = try tryAcquireNow(rule, key: key, cost: cost, priority: priority) { return decision }
-        return try await ask(rule, key: key, cost: Int64(cost), priority: priority, maximumWait: nil)
+        return try await ask(rule, key: key, plan: nil, cost: Int64(cost), priority: priority, maximumWait: nil)
     }
 
     /// Asks for `cost` tokens and waits for its turn, for at most `time`.
@@ -211,38 +221,35 @@ public final class MillraceClient: Service {
     /// let decision = try await client.acquire("partner-api", key: "global", within: .seconds(2))
     /// ```
     ///
+    /// Quotas and blocks have no turns. If the window or the block ends in time, the call sleeps and asks again.
+    ///
     /// In a rule with `reserveForCritical` only critical requests can wait. A normal one gets its answer at once.
     ///
     /// Throws `CancellationError` if the task is cancelled while it waits. Its tokens are lost then.
     public func acquire(
         _ rule: String, key: String, cost: Int = 1, priority: Priority = .normal, within time: Duration
     ) async throws -> Decision {
-        let wait = min(max(0, time.nanoseconds), Rule.maximumDelay)
-        let now = try acquireNow(rule, key: key, cost: cost, priority: priority, within: wait)
-        if let now, now.isAllowed { return now }
-        let decision = try await ask(rule, key: key, cost: Int64(cost), priority: priority, maximumWait: wait)
-        if decision.isAllowed, decision.core.dueIn > 0 { try await Task.sleep(for: decision.waited) }
-        return decision
+        try await acquire(rule, key: key, plan: nil, cost: cost, priority: priority, within: time)
     }
 
-    /// Says what the bucket of a key holds now, and spends nothing.
+    /// Says how many tokens a key has now, and spends nothing.
     ///
     /// ```swift
     /// let left = try await client.peek("api", key: "user:42").remaining
     /// ```
     public func peek(_ rule: String, key: String) async throws -> Decision {
-        try await ask(rule, key: key, cost: 0, maximumWait: 0)
+        try await peek(rule, key: key, plan: nil)
     }
 
     // MARK: Requests to the cluster
 
     /// Finds the bucket of a request. Throws if the request can never pass.
     func permit(
-        _ rule: String, key: String, cost: Int64, priority: Priority
+        _ rule: String, key: String, plan: String?, cost: Int64, priority: Priority
     ) async throws -> (permit: Gathering.Permit, drift: DriftBound) {
         if lookup.directory == nil { try await waitUntilReady() }
-        guard let (found, drift) = lookup.bucket(rule: rule, key: key) else {
-            try validate(rule, key: key)
+        guard let (found, drift) = lookup.bucket(rule: rule, key: key, plan: plan) else {
+            try validate(rule, key: key, plan: plan)
             throw MillraceClientError.stopped
         }
         let bucket = found.with(priority.core)
@@ -252,10 +259,10 @@ public final class MillraceClient: Service {
 
     /// Asks the cluster for a decision. `maximumWait` replaces that of the rule.
     func ask(
-        _ rule: String, key: String, cost: Int64, priority: Priority = .normal, maximumWait: Int64?
+        _ rule: String, key: String, plan: String?, cost: Int64, priority: Priority = .normal, maximumWait: Int64?
     ) async throws -> Decision {
         try Task.checkCancellation()
-        let (permit, _) = try await permit(rule, key: key, cost: cost, priority: priority)
+        let (permit, _) = try await permit(rule, key: key, plan: plan, cost: cost, priority: priority)
         let question = Question(of: cost, from: permit.bucket)
         let request = question.request(
             for: cost, from: permit.bucket, key: permit.key, maximumWait: maximumWait ?? permit.bucket.maximumWait,
@@ -291,15 +298,17 @@ public final class MillraceClient: Service {
         return answer
     }
 
-    /// Throws if there is no such rule, or if the key cannot be valid. Returns if the rules are not known.
+    /// Throws if there is no such rule or plan, or if the key cannot be valid. Returns if the rules are not known.
     @inline(never)
-    func validate(_ rule: String, key: String) throws(MillraceClientError) {
+    func validate(_ rule: String, key: String, plan: String? = nil) throws(MillraceClientError) {
         try validate(key)
         if life.withLock({ $0 == .stopped }) { throw .stopped }
         guard let directory = lookup.directory else { return }
-        if !directory.rules.contains(where: { $0.rule.name == rule }) {
+        guard let place: Int = directory.rules.place(ofRule: rule) else {
             throw .unknownRule(rule, known: directory.rules.map(\.rule.name))
         }
+        let found: Rule = directory.rules[place].rule
+        if let plan, !found.plans.contains(where: { $0.name == plan }) { throw .unknownPlan(plan, of: found) }
     }
 
     /// Throws if the request can never pass.

@@ -11,7 +11,7 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
             case invalidConfiguration, notRunning, notConnected, stopped, unknownRule, invalidKey, invalidCost,
                 costAboveBurst
             case tooManyPermits, alreadySettled, reservationExpired, actualAboveReserved, tooManyReservations, queueFull
-            case noFreeSlot, slotLost, notAvailable
+            case noFreeSlot, slotLost, notAvailable, unknownPlan, refused, outcomeUnknown
         }
 
         private let kind: Kind
@@ -26,11 +26,13 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
         public static let stopped = Code(kind: .stopped)
         /// There is no rule of this name.
         public static let unknownRule = Code(kind: .unknownRule)
+        /// The rule has no plan of this name.
+        public static let unknownPlan = Code(kind: .unknownPlan)
         /// A key must have 1 to 4,096 bytes of UTF-8, and the name of a slot's client at most 256.
         public static let invalidKey = Code(kind: .invalidKey)
         /// A cost must not be negative.
         public static let invalidCost = Code(kind: .invalidCost)
-        /// The bucket can never hold that many tokens, so trying again is useless.
+        /// No limit of the rule can ever admit that many tokens, so trying again is useless.
         public static let costAboveBurst = Code(kind: .costAboveBurst)
         /// There were no permits, or more than ``MillraceClient/maximumPermits``.
         public static let tooManyPermits = Code(kind: .tooManyPermits)
@@ -49,8 +51,13 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
         public static let noFreeSlot = Code(kind: .noFreeSlot)
         /// The lease of a slot ended before the work did, because no node could renew it. The work was cancelled.
         public static let slotLost = Code(kind: .slotLost)
-        /// The cluster could not decide in time.
+        /// The cluster could not decide in time, or not all of its nodes are upgraded.
         public static let notAvailable = Code(kind: .notAvailable)
+        /// A request about a key's state was refused, and nothing has changed: a number is out of range, the key has
+        /// no quota to add to, or the token lacks the scope.
+        public static let refused = Code(kind: .refused)
+        /// No answer came to a change of a key. It may still take effect.
+        public static let outcomeUnknown = Code(kind: .outcomeUnknown)
 
         public var description: String { kind.rawValue }
     }
@@ -80,8 +87,22 @@ extension MillraceClientError {
                     : "the cluster knows \(some)\(known.count > 8 ? " and \(known.count - 8) more" : "")"))
     }
 
+    static func unknownPlan(_ name: String, of rule: Rule) -> MillraceClientError {
+        let known: String = rule.plans.map(\.name).joined(separator: ", ")
+        return MillraceClientError(
+            .unknownPlan,
+            "rule '\(rule.name)' has no plan '\(name.prefix(80))': "
+                + (known.isEmpty ? "give the rule a field 'plans', or name no plan" : "use one of \(known)"))
+    }
+
     static func costAboveBurst(_ cost: Int64, _ bucket: RequestedBucket, rule: String) -> MillraceClientError {
-        MillraceClientError(
+        if bucket.isAccount {
+            return MillraceClientError(
+                .costAboveBurst,
+                "a cost of \(cost) can never pass rule '\(rule)', which admits at most \(bucket.burst) tokens at a "
+                    + "time: ask for less, or raise the rule's quota or burst")
+        }
+        return MillraceClientError(
             .costAboveBurst,
             "a cost of \(cost) can never pass rule '\(rule)', whose burst is \(bucket.burst) tokens"
                 + (bucket.isPartlyClosed ? " for requests of normal priority" : "")

@@ -32,9 +32,35 @@ public protocol RateLimiting: Sendable {
 
     /// Waits for its turn, with normal priority. A stand-in need not implement it.
     func acquire(_ rule: String, key: String, cost: Int, within time: Duration) async throws -> MillraceClient.Decision
+
+    /// Answers without waiting for a turn, by the limits of a plan. A stand-in need not implement it.
+    func tryAcquire(
+        _ rule: String, key: String, plan: String?, cost: Int, priority: MillraceClient.Priority
+    ) async throws -> MillraceClient.Decision
+
+    /// Waits for its turn, by the limits of a plan. A stand-in need not implement it.
+    func acquire(
+        _ rule: String, key: String, plan: String?, cost: Int, priority: MillraceClient.Priority, within time: Duration
+    ) async throws -> MillraceClient.Decision
 }
 
 extension RateLimiting {
+    /// Ignores the plan.
+    @_disfavoredOverload
+    public func tryAcquire(
+        _ rule: String, key: String, plan: String?, cost: Int, priority: MillraceClient.Priority
+    ) async throws -> MillraceClient.Decision {
+        try await tryAcquire(rule, key: key, cost: cost, priority: priority)
+    }
+
+    /// Ignores the plan.
+    @_disfavoredOverload
+    public func acquire(
+        _ rule: String, key: String, plan: String?, cost: Int, priority: MillraceClient.Priority, within time: Duration
+    ) async throws -> MillraceClient.Decision {
+        try await acquire(rule, key: key, cost: cost, priority: priority, within: time)
+    }
+
     /// Calls ``tryAcquire(_:key:cost:priority:)`` with normal priority.
     @_disfavoredOverload
     public func tryAcquire(_ rule: String, key: String, cost: Int) async throws -> MillraceClient.Decision {
@@ -88,5 +114,14 @@ extension MillraceClient.Decision {
     /// The answer while the cluster cannot be reached, for stand-ins.
     public static func unavailable(_ rule: String, limit: Int) -> MillraceClient.Decision {
         MillraceClient.Decision(rule: rule, core: .unavailable(.isolated, limit: Int64(limit)))
+    }
+
+    /// The same decision for a key with quotas, a plan or a block, for stand-ins.
+    public func with(
+        limits: [MillraceClient.LimitState], plan: String? = nil, isBlocked: Bool = false
+    ) -> MillraceClient.Decision {
+        var decision: LimiterCore.Decision = core
+        decision.account = AccountDetails(plan: plan, limits: limits.map(\.core), blockedUntil: isBlocked ? .max : nil)
+        return MillraceClient.Decision(rule: rule, core: decision)
     }
 }

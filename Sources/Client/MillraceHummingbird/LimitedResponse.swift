@@ -10,34 +10,84 @@ enum LimitedResponse {
     static let policy = HTTPField.Name("RateLimit-Policy")!
     static let limit = HTTPField.Name("RateLimit")!
     private static let types = "https://iana.org/assignments/http-problem-types#"
+    /// The largest integer of RFC 9651.
+    private static let largestNumber: Int = 999_999_999_999_999
 
     static func addFields(of decision: MillraceClient.Decision, to headers: inout HTTPFields) {
-        let wait = decision.isAllowed ? timeUntilMore(after: decision) : decision.retryAfter ?? .seconds(1)
         // Both fields are lists. Another middleware, nearer to the route, may have put its own rule into them.
         func add(_ item: String, to name: HTTPField.Name) {
             headers[name] = headers[name].map { "\($0), \(item)" } ?? item
         }
-        add("\"\(decision.rule)\";q=\(decision.limit)", to: policy)
-        add("\"\(decision.rule)\";r=\(decision.remaining);t=\(seconds(wait))", to: limit)
+        guard let limits: [MillraceClient.LimitState] = decision.limits else {
+            let wait: Duration =
+                decision.isAllowed
+                ? timeUntilMore(limit: decision.limit, remaining: decision.remaining, fullAfter: decision.resetAfter)
+                : decision.retryAfter ?? .seconds(1)
+            add("\"\(decision.rule)\";q=\(decision.limit)", to: policy)
+            return add("\"\(decision.rule)\";r=\(decision.remaining);t=\(seconds(wait))", to: limit)
+        }
+        let refusing: MillraceClient.LimitState? = refusingLimit(of: decision, among: limits)
+        for state in limits {
+            let name: String = name(of: state, among: limits, rule: decision.rule)
+            let remaining: Int = decision.isBlocked ? 0 : min(state.remaining, largestNumber)
+            let retryAfter: Int64? = decision.isBlocked || state == refusing ? retryAfter(of: decision) : nil
+            let wait: Duration =
+                state.kind == .quota
+                ? state.resetAfter
+                : timeUntilMore(limit: state.limit, remaining: state.remaining, fullAfter: state.resetAfter)
+            add("\"\(name)\";q=\(min(state.limit, largestNumber));w=\(max(1, seconds(state.window)))", to: policy)
+            add("\"\(name)\";r=\(remaining);t=\(retryAfter ?? seconds(wait))", to: limit)
+        }
     }
 
-    /// A time after which the bucket has one token more. The missing tokens come back evenly and the first is already
+    /// The name of a limit in the fields. No rule has a name with a slash.
+    private static func name(
+        of state: MillraceClient.LimitState, among limits: [MillraceClient.LimitState], rule: String
+    ) -> String {
+        guard limits.count > 1, state.kind == .quota else { return rule }
+        return "\(rule)/\(state.calendarUnit ?? "\(max(1, seconds(state.window)))s")"
+    }
+
+    /// The limit that a refusal describes; nil if no limit has refused the request.
+    private static func refusingLimit(
+        of decision: MillraceClient.Decision, among limits: [MillraceClient.LimitState]
+    ) -> MillraceClient.LimitState? {
+        guard !decision.isAllowed, !decision.isBlocked, !decision.hasNoRoom else { return nil }
+        return limits.first {
+            ($0.limit, $0.remaining, $0.resetAfter) == (decision.limit, decision.remaining, decision.resetAfter)
+        }
+    }
+
+    /// At least a second: 0 seconds would invite callers to retry at once.
+    private static func retryAfter(of decision: MillraceClient.Decision) -> Int64? {
+        decision.retryAfter.map { max(1, seconds($0)) }
+    }
+
+    /// A time after which a bucket has one token more. The missing tokens come back evenly and the first is already
     /// on its way, so this is never too short, and at most the time of one token.
-    private static func timeUntilMore(after decision: MillraceClient.Decision) -> Duration {
-        let (missing, isOverflow) = decision.limit.subtractingReportingOverflow(decision.remaining)
-        return decision.resetAfter / (isOverflow ? 1 : max(1, missing))
+    private static func timeUntilMore(limit: Int, remaining: Int, fullAfter: Duration) -> Duration {
+        let (missing, isOverflow) = limit.subtractingReportingOverflow(remaining)
+        return fullAfter / (isOverflow ? 1 : max(1, missing))
     }
 
     static func tooManyRequests(_ decision: MillraceClient.Decision) -> Response {
-        // At least a second: 0 seconds would invite callers to retry at once.
-        let after = max(1, seconds(decision.retryAfter ?? .seconds(1)))
-        let reason = decision.hasNoRoom ? "has no room for new keys" : "is reached"
+        let after: Int64? = retryAfter(of: decision)
+        let limits: [MillraceClient.LimitState] = decision.limits ?? []
+        let violated: String? = refusingLimit(of: decision, among: limits).map {
+            name(of: $0, among: limits, rule: decision.rule)
+        }
+        let reason: String =
+            decision.isBlocked
+            ? "the key is blocked under '\(decision.rule)'"
+            : "the limit of '\(decision.rule)' " + (decision.hasNoRoom ? "has no room for new keys" : "is reached")
+        let remedy: String = after.map { "try again in \($0) s" } ?? "the request costs more than the whole limit"
+        let members: String =
+            (decision.hasNoRoom ? ",\"noRoom\":true" : "") + (decision.isBlocked ? ",\"blocked\":true" : "")
         var response = problem(
-            .tooManyRequests, type: "quota-exceeded", title: "Too many requests",
-            detail: "the limit of '\(decision.rule)' \(reason): try again in \(after) s",
-            members: ",\"violated-policies\":[\"\(decision.rule)\"]" + (decision.hasNoRoom ? ",\"noRoom\":true" : ""))
+            .tooManyRequests, type: "quota-exceeded", title: "Too many requests", detail: "\(reason): \(remedy)",
+            members: ",\"violated-policies\":[\"\(violated ?? decision.rule)\"]" + members)
         addFields(of: decision, to: &response.headers)
-        response.headers[.retryAfter] = "\(after)"
+        response.headers[.retryAfter] = after.map { "\($0)" }
         return response
     }
 

@@ -19,6 +19,7 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
     public struct Key: Sendable {
         let extract: @Sendable (Request, Context) -> String?
         var client: @Sendable (Request, Context) -> String? = { _, _ in nil }
+        var plan: @Sendable (Request, Context) -> String? = { _, _ in nil }
 
         /// Counts by whatever `extract` returns. If it returns nil, the request is not limited.
         public init(_ extract: @escaping @Sendable (Request, Context) -> String?) { self.extract = extract }
@@ -37,6 +38,16 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
         public func withClient(_ name: @escaping @Sendable (Request, Context) -> String?) -> Key {
             var key = self
             key.client = name
+            return key
+        }
+
+        /// Also names the plan of each request; nil or an empty name names none.
+        ///
+        /// Take it from the login, or from a header field that your gateway sets. Never let callers choose it. A plan
+        /// that is stored for the key wins.
+        public func withPlan(_ name: @escaping @Sendable (Request, Context) -> String?) -> Key {
+            var key: Key = self
+            key.plan = name
             return key
         }
     }
@@ -87,14 +98,15 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
 
     /// Passes the request on if there are enough tokens, and otherwise answers with a problem document (RFC 9457).
     ///
-    /// - Throws: `MillraceClientError` for a mistake such as an unknown rule.
+    /// - Throws: `MillraceClientError` for a mistake such as an unknown rule or plan.
     @concurrent
     public func handle(
         _ request: Request, context: Context, next: @concurrent (Request, Context) async throws -> Response
     ) async throws -> Response {
         guard let key = key.extract(request, context), !key.isEmpty else { return try await next(request, context) }
+        let plan: String? = self.key.plan(request, context).flatMap { $0.isEmpty ? nil : $0 }
         let decision = try await limiter.tryAcquire(
-            rule, key: key, cost: cost(request, context), priority: .normal)
+            rule, key: key, plan: plan, cost: cost(request, context), priority: .normal)
         switch decision.outcome {
         case .limited: return LimitedResponse.tooManyRequests(decision)
         case .unavailable:

@@ -19,6 +19,7 @@ public final class OutgoingLimiter: Sendable {
     public struct Key: Sendable {
         let extract: @Sendable (HTTPRequest) -> String
         var client: @Sendable (HTTPRequest) -> String? = { _ in nil }
+        var plan: @Sendable (HTTPRequest) -> String? = { _ in nil }
 
         /// Counts by whatever `extract` returns.
         public init(_ extract: @escaping @Sendable (HTTPRequest) -> String) { self.extract = extract }
@@ -35,6 +36,13 @@ public final class OutgoingLimiter: Sendable {
         public func withClient(_ name: @escaping @Sendable (HTTPRequest) -> String?) -> Key {
             var key = self
             key.client = name
+            return key
+        }
+
+        /// Also names the plan of each call; nil names none.
+        public func withPlan(_ name: @escaping @Sendable (HTTPRequest) -> String?) -> Key {
+            var key: Key = self
+            key.plan = name
             return key
         }
     }
@@ -111,7 +119,8 @@ public final class OutgoingLimiter: Sendable {
         // The slot comes first. Calls that waited for slots with their tokens would bunch up and exceed the rate.
         let (response, body) = try await work(key, for: self.key.client(request) ?? "") {
             () async throws -> (HTTPResponse, Body) in
-            let decision = try await limiter.acquire(rule, key: key, cost: cost, priority: .normal, within: maximumWait)
+            let decision = try await limiter.acquire(
+                rule, key: key, plan: self.key.plan(request), cost: cost, priority: .normal, within: maximumWait)
             guard decision.isAllowed else { throw Refused(decision: decision, retryAfter: decision.retryAfter) }
             return try await call(request)
         }

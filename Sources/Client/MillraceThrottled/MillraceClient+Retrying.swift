@@ -15,8 +15,16 @@ extension MillraceClient {
         _ rule: String, key: String, cost: Int = 1, retrying backoff: Backoff, limits: RetryLimits = RetryLimits(),
         budget: RetryBudget? = nil
     ) async throws -> Decision {
+        try await tryAcquire(rule, key: key, plan: nil, cost: cost, retrying: backoff, limits: limits, budget: budget)
+    }
+
+    /// Asks for `cost` tokens by the limits of a plan, with backoff between the attempts, until it gets them.
+    public func tryAcquire(
+        _ rule: String, key: String, plan: String?, cost: Int = 1, retrying backoff: Backoff,
+        limits: RetryLimits = RetryLimits(), budget: RetryBudget? = nil
+    ) async throws -> Decision {
         try await MillraceThrottled.retrying(backoff, limits: limits, budget: budget) { _ in
-            let decision = try await self.tryAcquire(rule, key: key, cost: cost)
+            let decision = try await self.tryAcquire(rule, key: key, plan: plan, cost: cost)
             return decision.isAllowed ? .done(decision) : .again(after: decision.retryAfter)
         }
     }
@@ -35,7 +43,15 @@ extension MillraceClient {
         _ rule: String, key: String, cost: Int = 1, _ work: () async throws -> Result,
         fallback: (Decision) async throws -> Result
     ) async throws -> Result {
-        let decision = try await tryAcquire(rule, key: key, cost: cost)
+        try await limited(rule, key: key, plan: nil, cost: cost, work, fallback: fallback)
+    }
+
+    /// Does `work` if a plan's limits have enough tokens, and `fallback` otherwise.
+    public func limited<Result>(
+        _ rule: String, key: String, plan: String?, cost: Int = 1, _ work: () async throws -> Result,
+        fallback: (Decision) async throws -> Result
+    ) async throws -> Result {
+        let decision = try await tryAcquire(rule, key: key, plan: plan, cost: cost)
         return decision.isAllowed ? try await work() : try await fallback(decision)
     }
 }

@@ -7,9 +7,12 @@ extension Node {
         PortAccess(tokens: files.tokens?.tokens, password: password, setting: setting)
     }
 
+    /// Who may connect as an embedded client.
+    var clientAccess: PortAccess { access(password: options.token, setting: "--token") }
+
     /// Says why an embedded client with a token is refused. Nil if clients need none.
     var clientRefusal: (@Sendable (String) -> String?)? {
-        let access = access(password: options.token, setting: "--token")
+        let access: PortAccess = clientAccess
         guard !access.isOpen else { return nil }
         return { secret in
             guard let token = access.token(secret.utf8) else {

@@ -165,8 +165,10 @@ public final class Node: Service {
     private func connectToPeers(at addresses: ListeningAddresses) async throws {
         let configuration = peerConfiguration(at: addresses)
         do {
-            try await driver.loop.flatSubmit { self.driver.start(configuration, searches: self.options.source != nil) }
-                .get()
+            try await driver.loop.flatSubmit {
+                self.driver.start(configuration, clientAccess: self.clientAccess, searches: self.options.source != nil)
+            }
+            .get()
         } catch {
             throw StartFailure(.configuration, "\(error)")
         }

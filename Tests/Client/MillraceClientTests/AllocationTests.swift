@@ -8,7 +8,11 @@ import Testing
 struct AllocationTests {
     private func client() throws -> MillraceClient {
         let client = try MillraceClient(.init(nodes: .list(["127.0.0.1:1"])), logger: quiet)
-        let rules = [VersionedRule(rule: try rule("a-rule-with-a-long-name", 1_000, burst: 1_000), version: 1)]
+        let plain: Rule = try rule("a-rule-with-a-long-name", 1_000, burst: 1_000)
+        let both: Rule = try rule("both", quota: 10_000, rate: plain.limit, plans: plans(pro: 50_000))
+        let rules: [VersionedRule] = [plain, both, try rule("quota", quota: 10_000)].map {
+            VersionedRule(rule: $0, version: 1)
+        }
         client.preload(
             RuleDirectory(rules: rules, hash: KeyedHash(secret: (1, 2)), drift: DriftBound(partsPerBillion: 500_000)))
         return client
@@ -40,6 +44,25 @@ struct AllocationTests {
             for _ in 0..<1_000 where try bucket.tryAcquireNow()?.isAllowed == true { allowed += 1 }
         }
         #expect(allowed == 4_000 && prehashed == 0)
+    }
+
+    @Test(
+        arguments: [("quota", nil, 10_000), ("both", nil, 10_000), ("both", "pro", 50_000)] as [(String, String?, Int)])
+    func anAdmissionFromAQuotaAllocatesNothing(name: String, plan: String?, quota: Int) throws {
+        let client: MillraceClient = try client()
+        #expect(client.preload(name, key: "k", plan: plan))
+        let bucket: MillraceClient.Bucket = client.bucket(name, key: "k", plan: plan)
+        var last: MillraceClient.Decision?
+        let count: UInt64 = try allocations {
+            for _ in 0..<100 {
+                last = try client.tryAcquireNow(name, key: "k", plan: plan)
+                last = try bucket.tryAcquireNow()
+            }
+        }
+        #expect(count == 0)
+        // The decision knows its plan and its limits all the same.
+        #expect(last?.isAllowed == true && last?.plan == plan && last?.limits?.count == (name == "both" ? 2 : 1))
+        #expect(last?.limits?.last?.limit == quota && last?.limits?.last?.used == 400)
     }
 
     @Test func aRefusalAllocatesNothing() throws {

@@ -13,7 +13,8 @@ import Wire
 
 @testable import MillraceClient
 
-/// Clients and nodes of version 1 of their protocol, which knew neither rules that are tried nor recordings.
+/// Clients and nodes of earlier versions of their protocol. Version 2 knew no accounts, and version 1 knew neither rules
+/// that are tried nor recordings.
 @Suite(.inRealTime, .timeLimit(.minutes(5))) struct OlderVersionTests {
     @Test("An older client stays connected when a rule is tried and somebody records")
     func olderClient() async throws {
@@ -39,12 +40,31 @@ import Wire
         }
     }
 
-    @Test("A client speaks the older version to a node that knows no other one")
-    func olderNode() async throws {
+    @Test(
+        "An older client stays connected when a rule has a quota and a key is blocked", arguments: [1, 2] as [UInt16])
+    func olderClientAndAccounts(version: UInt16) async throws {
+        try await TestCluster.with(nodes: 1, [try rule("api", quota: 10, plans: plans(pro: 20))]) { cluster in
+            let old: OldClient = try await OldClient.connect(to: cluster.addresses[0], version: version)
+            #expect(try await eventually { try old.rules() == ["api"] })
+            try await cluster.put([try rule("plain", 1, burst: 1)])
+            try await withClient(of: cluster) { client in
+                for name in ["api", "plain"] { try await client.block(name, key: "k", for: .seconds(60)) }
+            }
+            try await cluster.put([try rule("z", 1, burst: 1)])
+            #expect(try await eventually { try old.rules() == ["api", "plain", "z"] })
+            #expect(old.isConnected)
+            try await old.close()
+        }
+    }
+
+    @Test("A client speaks an older version to a node that knows no other one", arguments: [1, 2] as [UInt16])
+    func olderNode(version: UInt16) async throws {
         let group = MultiThreadedEventLoopGroup.singleton
         let node = try await ServerBootstrap(group: group)
             .childChannelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(OldNode()) }
+                channel.eventLoop.makeCompletedFuture {
+                    try channel.pipeline.syncOperations.addHandler(OldNode(version))
+                }
             }
             .bind(host: "127.0.0.1", port: 0).get()
         let address = "127.0.0.1:\(node.localAddress!.port!)"
@@ -52,6 +72,8 @@ import Wire
         let running = Task { try await client.run() }
         let isServed = try await eventually { client.path.directory?.rules.map(\.rule.name) == ["api"] }
         #expect(isServed, "\(client.driver.trouble ?? "")")
+        let error = await #expect(throws: MillraceClientError.self) { try await client.reset("api", key: "k") }
+        #expect(error?.code == .notAvailable && error?.message.contains("upgrade all nodes") == true)
         running.cancel()
         _ = await running.result
         try await node.close()
@@ -66,19 +88,20 @@ private final class OldClient: ChannelInboundHandler, Sendable {
         var decoder = FrameDecoder(maximumFrameBytes: 16 << 20)
         var frames: [Frame] = []
         var channel: (any Channel)?
+        var version: UInt16 = 1
     }
 
     private let state = Mutex(State())
 
-    static func connect(to address: String) async throws -> OldClient {
+    static func connect(to address: String, version: UInt16 = 1) async throws -> OldClient {
         let (client, port) = (OldClient(), Int(address.split(separator: ":").last ?? "") ?? 0)
         let channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .channelInitializer { $0.pipeline.addHandler(client) }
             .connect(host: "127.0.0.1", port: port).get()
-        client.state.withLock { $0.channel = channel }
+        client.state.withLock { ($0.channel, $0.version) = (channel, version) }
         var writer = ByteWriter()
         writer.write(raw: Array("MILLRACE".utf8))
-        writer.write(UInt16(1))
+        writer.write(version)
         writer.write("old")
         writer.write("")
         var hello = ByteBuffer()
@@ -100,9 +123,9 @@ private final class OldClient: ChannelInboundHandler, Sendable {
 
     /// The names of the rules in the last message with rules. Throws if this client could not read everything so far.
     func rules() throws -> [String] {
-        let frames = state.withLock { $0.frames }
+        let (frames, version): ([Frame], UInt16) = state.withLock { ($0.frames, $0.version) }
         guard let welcome = frames.first else { return [] }
-        guard welcome.kind == .clientWelcome, welcome.body.prefix(2) == [1, 0] else {
+        guard welcome.kind == .clientWelcome, welcome.body.prefix(2) == [UInt8(version), 0] else {
             throw DecodingFailure("the node answered with \(welcome)")
         }
         return try frames.dropFirst().compactMap { try OldClient.rules(in: $0) }.last ?? []
@@ -143,12 +166,15 @@ private final class OldClient: ChannelInboundHandler, Sendable {
     }
 }
 
-/// Welcomes clients of version 1, and sends them one rule. It refuses all others, as version 1 did.
+/// Welcomes clients of one earlier version, and sends them one rule. It refuses all others.
 private final class OldNode: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
     private var decoder = FrameDecoder(maximumFrameBytes: 1 << 20)
+    private let version: UInt16
+
+    init(_ version: UInt16) { self.version = version }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         unwrapInboundIn(data).withUnsafeReadableBytes { decoder.append($0) }
@@ -160,13 +186,14 @@ private final class OldNode: ChannelInboundHandler {
 
     private func answer(to hello: ArraySlice<UInt8>) -> ByteBuffer {
         var answer = ByteBuffer()
-        guard hello.dropFirst(8).prefix(2) == [1, 0] else {
-            answer.append(.refusal, body: Refusal(.otherVersion, "this node speaks version 1").encoded())
+        guard hello.dropFirst(8).prefix(2) == [UInt8(version), 0] else {
+            answer.append(.refusal, body: Refusal(.otherVersion, "this node speaks version \(version)").encoded())
             return answer
         }
         let node = Tenant(node: NodeID(1), incarnation: 1)
         answer.append(
-            .clientWelcome, body: ClientWelcome(node: node.node, incarnation: node.incarnation, version: 1).encoded())
+            .clientWelcome,
+            body: ClientWelcome(node: node.node, incarnation: node.incarnation, version: version).encoded())
         let rules = (try? rule("api", 10, burst: 10)).map { [VersionedRule(rule: $0, version: 1)] } ?? []
         let message = ClientRules(
             node: node, cluster: ClientRules.Cluster(id: 1, secretHigh: 2, secretLow: 3, rho: 500_000), version: 4,

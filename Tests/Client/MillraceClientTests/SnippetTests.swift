@@ -147,3 +147,23 @@ private func slots(_ client: MillraceClient, _ renderer: Renderer, _ scene: Stri
     let other = try await held.work { try await renderer.render(scene) }
     _ = (image, other)
 }
+
+private struct LockedOut: Error {}
+private func check(_ password: String, of name: String) async throws {}
+
+private func plans(_ client: MillraceClient, customer: (id: String, plan: String?)) async throws {
+    let decision = try await client.tryAcquire("api", key: customer.id, plan: customer.plan)
+    _ = decision
+}
+
+private func keys(_ client: MillraceClient, name: String, password: String, user: String) async throws {
+    guard try await client.tryAcquire("login", key: name).isAllowed else { throw LockedOut() }
+    try await check(password, of: name)
+    try await client.reset("login", key: name)
+    _ = try await client.keyState("api", key: user)
+    try await client.reset("api", key: user)
+    try await client.block("api", key: user, for: .seconds(3_600))
+    try await client.unblock("api", key: user)
+    try await client.setPlan("api", key: user, to: "pro")
+    try await client.grant("api", key: user, tokens: 500)
+}

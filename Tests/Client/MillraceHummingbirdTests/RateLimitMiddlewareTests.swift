@@ -40,6 +40,57 @@ struct RateLimitMiddlewareTests {
         }
     }
 
+    /// Has a rate of 10 and a quota of 100 a day. The plan says how it answers.
+    private struct Plans: RateLimiting {
+        func tryAcquire(
+            _ rule: String, key: String, plan: String?, cost: Int, priority: MillraceClient.Priority
+        ) async throws -> MillraceClient.Decision {
+            func limits(used: Int) -> [MillraceClient.LimitState] {
+                [
+                    .init(kind: .rate, limit: 10, used: 2, resetAfter: .seconds(4), window: .seconds(20)),
+                    .init(kind: .quota, limit: 100, used: used, resetAfter: .seconds(500), window: .seconds(86_400)),
+                ]
+            }
+            let allowed: MillraceClient.Decision = .allowed(by: rule, limit: 10, remaining: 8)
+            let limited: MillraceClient.Decision = .limited(by: rule, limit: 100, retryAfter: .seconds(500))
+            return switch plan {
+            case nil: allowed.with(limits: limits(used: 30))
+            case "staff": allowed.with(limits: [], plan: plan)
+            case "used-up": limited.with(limits: limits(used: 100), plan: plan)
+            default: limited.with(limits: limits(used: 30), plan: plan, isBlocked: true)
+            }
+        }
+
+        func tryAcquire(
+            _ rule: String, key: String, cost: Int, priority: MillraceClient.Priority
+        ) async throws -> MillraceClient.Decision { .unavailable(rule, limit: 10) }
+
+        func acquire(
+            _ rule: String, key: String, cost: Int, priority: MillraceClient.Priority, within time: Duration
+        ) async throws -> MillraceClient.Decision { .unavailable(rule, limit: 10) }
+    }
+
+    @Test(
+        arguments: [
+            ("", #""api";r=8;t=2, "api/86400s";r=70;t=500"#, nil), ("staff", nil, nil),
+            ("used-up", #""api";r=8;t=2, "api/86400s";r=0;t=500"#, #"["api/86400s"]}"#),
+            ("blocked", #""api";r=0;t=500, "api/86400s";r=0;t=500"#, #"["api"],"blocked":true}"#),
+        ] as [(String, String?, String?)])
+    func theFieldsListAllLimitsOfThePlan(plan: String, field: String?, problem: String?) async throws {
+        let middleware = RateLimitMiddleware<BasicRequestContext>(
+            Plans(), rule: "api", key: .shared("k").withPlan { request, _ in request.headers[.init("x-plan")!] })
+        let context = BasicRequestContext(source: .init(channel: EmbeddedChannel(), logger: Logger(label: "test")))
+        let head: HTTPRequest = HTTPRequest(
+            method: .get, scheme: "http", authority: "test", path: "/", headerFields: [.init("x-plan")!: plan])
+        let request: Request = Request(head: head, body: .init(buffer: ByteBuffer()))
+        let answer: Response = try await middleware.handle(request, context: context) { _, _ in Response(status: .ok) }
+        #expect(answer.status == (problem == nil ? .ok : .tooManyRequests))
+        #expect(answer.headers[.init("RateLimit")!] == field)
+        let policy: String? = field == nil ? nil : #""api";q=10;w=20, "api/86400s";q=100;w=86400"#
+        #expect(answer.headers[.init("RateLimit-Policy")!] == policy)
+        if let problem { #expect(try await text(of: answer).hasSuffix(problem)) }
+    }
+
     private static let user = HTTPField.Name("x-user")!
 
     /// The middleware's response, and whether the request reached the route.

@@ -20,3 +20,9 @@ private func theService(logger: Logger, router: Router<BasicRequestContext>) asy
     let app = Application(router: router, services: [client], logger: logger)
     try await app.runService()
 }
+
+private func plans(_ client: MillraceClient, router: Router<BasicRequestContext>) {
+    let key = RateLimitMiddleware<BasicRequestContext>.Key.header(.init("x-user")!)
+        .withPlan { request, _ in request.headers[.init("x-plan")!] }
+    router.add(middleware: RateLimitMiddleware(client, rule: "api", key: key))
+}

@@ -31,11 +31,31 @@ import Testing
     @Test func olderClientsGetNoRulesThatAreTried() throws {
         var encoded = EncodedRules()
         let known = try message(version: 7, tokens: 10)
-        #expect(encoded.bytes(of: known, forOlderClient: true) == encoded.bytes(of: known))
+        #expect(encoded.bytes(of: known, in: .withoutTrials) == encoded.bytes(of: known))
         var tried = known
         let rule = try Rule(name: "next", limit: known.rules[0].rule.limit).trying(beside: "api")
         tried.rules.append(VersionedRule(rule: rule, version: 8))
-        #expect(encoded.bytes(of: tried, forOlderClient: true) == ByteBuffer(bytes: ClientCodec.encode(known.rules)))
+        #expect(encoded.bytes(of: tried, in: .withoutTrials) == ByteBuffer(bytes: ClientCodec.encode(known.rules)))
         #expect(encoded.bytes(of: tried) == ByteBuffer(bytes: ClientCodec.encode(tried.rules)))
+    }
+
+    @Test(arguments: EncodedRules.Dialect.allCases) func eachClientGetsWhatItKnows(dialect: EncodedRules.Dialect) throws
+    {
+        var whole: ClientRules = try message(version: 7, tokens: 10)
+        let plain: Rule = whole.rules[0].rule
+        let full: Rule = try plain.with(quotas: [Quota(tokens: 5, per: .calendar(.day))], blockFor: 1_000_000_000)
+            .limiting(to: Concurrency(slots: 2, lease: 10_000_000_000, weights: []))
+        let trial: Rule = try Rule(name: "next", limit: plain.limit).trying(beside: "api")
+        whole.rules = [full, trial].map { VersionedRule(rule: $0, version: 1) }
+        let expected: [Rule] =
+            switch dialect {
+            case .current: [full, trial]
+            case .withoutAccounts: [try full.with(), trial]
+            case .withoutTrials: [try full.with()]
+            case .firstRelease: [plain]
+            }
+        var encoded: EncodedRules = EncodedRules()
+        let bytes: [UInt8] = ClientCodec.encode(expected.map { VersionedRule(rule: $0, version: 1) })
+        #expect(encoded.bytes(of: whole, in: dialect) == ByteBuffer(bytes: bytes))
     }
 }

@@ -26,12 +26,4 @@ import Testing
         let bytes = FirstReleaseCodec.encode(answer(mayFall: true))
         #expect(try FirstReleaseCodec.decode(bytes[...]) == answer(mayFall: false))
     }
-
-    @Test func rulesHaveNeitherTrialsNorSlots() throws {
-        let plain = try Rule(name: "api", limit: Limit(tokens: 10, per: 1_000_000_000, burst: 5))
-        let slots = try plain.limiting(to: Concurrency(slots: 2, lease: 10_000_000_000, weights: []))
-        let trial = try Rule(name: "next", limit: plain.limit).trying(beside: "api")
-        let known = FirstReleaseCodec.known(of: [slots, trial].map { VersionedRule(rule: $0, version: 1) })
-        #expect(known == [VersionedRule(rule: plain, version: 1)])
-    }
 }

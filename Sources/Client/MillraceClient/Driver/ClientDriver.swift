@@ -21,6 +21,7 @@ final class ClientDriver: @unchecked Sendable {
         /// Requests for trial rules. Nobody waits for the answers.
         var trials: [PendingRequest] = []
         var slotCommands: [SlotCommand] = []
+        var keyRequests: [(request: KeyRequest, number: UInt64)] = []
         var isScheduled = false
     }
 
@@ -30,6 +31,7 @@ final class ClientDriver: @unchecked Sendable {
     private let lookup: RuleLookup
     let waiters = Waiters<DecidedRequest>()
     let slotWaiters = Waiters<SlotAnswer>()
+    let keyWaiters: Waiters<KeyAnswer> = Waiters()
     let slotCache = Mutex(SlotCache())
     private let metrics: ClientMetrics
     private let logger: Logger
@@ -91,6 +93,7 @@ final class ClientDriver: @unchecked Sendable {
         var settings = ClientConfiguration()
         settings.requestTimeout = configuration.requestTimeout.nanoseconds
         settings.isolation = max(settings.isolation, settings.requestTimeout)
+        if let silence: Duration = configuration.silence { settings.silence = silence.nanoseconds }
         settings.weight = UInt32(configuration.weight)
         runtime = ClientRuntime(settings, seed: generator.next(), store: path)
         path.trials.ask { [weak self] request in self?.schedule { $0.trials.append(request) } }
@@ -136,11 +139,14 @@ final class ClientDriver: @unchecked Sendable {
         awaitingRules = []
         waiters.close()
         slotWaiters.close()
+        keyWaiters.close()
     }
 
     // MARK: Requests, from anywhere
 
     func submit(_ request: PendingRequest) { schedule { $0.requests.append(request) } }
+
+    func submit(_ request: KeyRequest, number: UInt64) { schedule { $0.keyRequests.append((request, number)) } }
 
     /// A caller's slot operation, queued for the loop.
     enum SlotCommand {
@@ -162,17 +168,17 @@ final class ClientDriver: @unchecked Sendable {
     }
 
     private func readInbox() {
-        let (requests, trials, slotCommands) = inbox.withLock { inbox in
-            inbox.isScheduled = false
-            defer { (inbox.requests, inbox.trials, inbox.slotCommands) = ([], [], []) }
-            return (inbox.requests, inbox.trials, inbox.slotCommands)
+        let taken: Inbox = inbox.withLock { inbox in
+            defer { inbox = Inbox() }
+            return inbox
         }
         guard !isStopped else { return }
         // The clock is read after the requests have been taken from the inbox.
         let now = SystemClock.now()
-        runtime.submit(requests, sink: Self.callers, now: now)
-        runtime.submit(trials, sink: Self.trials, now: now)
-        for command in slotCommands {
+        runtime.submit(taken.requests, sink: Self.callers, now: now)
+        runtime.submit(taken.trials, sink: Self.trials, now: now)
+        for (request, number) in taken.keyRequests { runtime.submit(request, number: number, now: now) }
+        for command in taken.slotCommands {
             switch command {
             case .ask(let request, let number, let timeout):
                 runtime.submit(request, number: number, timeout: timeout, now: now)
@@ -281,7 +287,7 @@ final class ClientDriver: @unchecked Sendable {
             awaitingRules = []
         }
         if let sampled = outputs.recording { record(sampled) }
-        for message in outputs.messages { link?.send(ClientCodec.encode(message)) }
+        for message in outputs.messages { send(message) }
         metrics.messages(outputs.messages.count)
         link?.flush()
         for decided in outputs.decided {
@@ -295,6 +301,7 @@ final class ClientDriver: @unchecked Sendable {
             _ = waiters.answer(
                 decided.number, DecidedRequest(decision: decided.decision, span: decided.span))
         }
+        for (number, answer) in outputs.keyAnswers { _ = keyWaiters.answer(number, answer) }
         for (number, request, answer) in outputs.slotAnswers where !slotWaiters.answer(number, answer) {
             // The caller was cancelled a moment ago.
             if case .take(let id, _, _, _, _) = request, case .granted = answer { runtime.giveBack(id, now: now) }
@@ -313,6 +320,15 @@ final class ClientDriver: @unchecked Sendable {
             self.left = nil
             left.succeed()
         }
+    }
+
+    /// An older node would close the connection for a message about accounts.
+    private func send(_ message: ClientMessage) {
+        guard let link else { return }
+        guard message.needsAccounts, !link.knowsAccounts else { return link.send(ClientCodec.encode(message)) }
+        guard case .keyRequest(let number, _) = message else { return }
+        let reason: String = "the node at \(link.address) is too old to show or change keys: upgrade all nodes"
+        _ = keyWaiters.answer(number, .unavailable(reason))
     }
 
     // MARK: Connecting
@@ -434,8 +450,8 @@ extension ClientDriver: NodeLink.Delegate {
     func linkIsDown(_ link: NodeLink, why: String) {
         if link === newLink {
             newLink = nil
-            if link.isNodeOlder, let target = link.address.socketAddress {
-                return connect(to: link.address, target, version: ClientHello.oldestVersion)
+            if let version: UInt16 = link.olderVersion, let target = link.address.socketAddress {
+                return connect(to: link.address, target, version: version)
             }
         } else if link === self.link {
             self.link = nil

@@ -25,6 +25,12 @@ struct ClientSpan {
         if span.isRecording { span.attributes["millrace.rule"] = rule }
     }
 
+    /// Begins the span of a request about a key's state.
+    init(_ request: KeyRequest) {
+        span = startSpan(request.isReadOnly ? "millrace.key.show" : "millrace.key.change", ofKind: .client)
+        if span.isRecording { span.attributes["millrace.rule"] = request.rule }
+    }
+
     /// Runs `body`, and ends the span if it throws.
     func endingIfThrown<Result>(_ body: () async throws -> Result) async rethrows -> Result {
         do { return try await body() } catch {
@@ -35,7 +41,11 @@ struct ClientSpan {
         }
     }
 
+    func end() { span.end() }
+
     func end(_ decision: Decision) {
+        if let plan: String = decision.account?.plan { span.attributes["millrace.plan"] = plan }
+        if decision.account?.blockedUntil != nil { span.attributes["millrace.blocked"] = true }
         if decision.isIsolated { span.attributes["millrace.isolated"] = true }
         if decision.hasNoRoom { span.attributes["millrace.no_room"] = true }
         switch decision.outcome {

@@ -30,8 +30,8 @@ final class NodeLink: ChannelInboundHandler {
     private let hello: ClientHello
     private weak var delegate: (any Delegate)?
     private var state = State.connecting
-    /// Whether the node has refused this client because it only speaks an older version of the protocol.
-    private(set) var isNodeOlder = false
+    /// The version to try next, if the node has refused this client because it only speaks older ones.
+    private(set) var olderVersion: UInt16?
     private var decoder = FrameDecoder(maximumFrameBytes: Frame.maximumHandshakeBytes)
     private var context: ChannelHandlerContext?
     private var timeout: Scheduled<Void>?
@@ -63,7 +63,10 @@ final class NodeLink: ChannelInboundHandler {
     }
 
     /// Whether the node supports the statistics message.
-    var takesFigures: Bool { hello.version > ClientHello.oldestVersion }
+    var takesFigures: Bool { hello.version >= ClientHello.versionWithRecordings }
+
+    /// Whether the node supports the messages about accounts and keys.
+    var knowsAccounts: Bool { hello.version >= ClientHello.versionWithAccounts }
 
     /// Whether the node reads what it is sent.
     var isWritable: Bool { context?.channel.isWritable ?? false }
@@ -158,7 +161,9 @@ final class NodeLink: ChannelInboundHandler {
             delegate?.linkIsUp(self, welcome)
         case (_, .refusal):
             let refusal = try Refusal.read(frame.body)
-            isNodeOlder = refusal.reason == .otherVersion && hello.version > ClientHello.oldestVersion
+            if refusal.reason == .otherVersion, hello.version > ClientHello.oldestVersion {
+                olderVersion = hello.version - 1
+            }
             end(why: refusal.text)
         case (.established, .probe):
             break

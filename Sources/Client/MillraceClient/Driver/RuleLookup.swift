@@ -62,6 +62,21 @@ final class RuleLookup: Sendable {
         }
     }
 
+    /// The same for a request that may name a plan; nil, too, if the rule has no such plan.
+    @inline(__always)
+    func bucket(rule: String, key: String, plan: String?) -> (RequestedBucket, DriftBound)? {
+        guard let plan else { return bucket(rule: rule, key: key) }
+        return account(rule: rule, key: key, plan: plan)
+    }
+
+    @inline(never)
+    private func account(rule: String, key: String, plan: String) -> (RequestedBucket, DriftBound)? {
+        guard let (bucket, drift) = bucket(rule: rule, key: key) else { return nil }
+        return cells[Self.cell].directory.withLock { unmanaged in
+            unmanaged?._withUnsafeGuaranteedRef { $0.bucket(bucket, plan: plan) }
+        }.map { ($0, drift) }
+    }
+
     /// The cell of the calling thread. Stacks lie far apart, so the place of a local variable tells threads apart on
     /// every platform. It is harmless if a thread changes cells or two threads share one.
     @inline(__always)

@@ -37,8 +37,20 @@ extension PeerTransport {
     /// The connected clients, in the order in which they connected.
     public var clientIDs: [UInt64] { clients.keys.sorted() }
 
-    /// Whether a client speaks an older version of the protocol. It must not be sent features of later versions.
-    public func isOlder(client id: UInt64) -> Bool { clients[id].map { $0.version < ClientHello.version } ?? false }
+    /// Whether a client is older than trial rules and recordings. It must not be sent them.
+    public func isOlder(client id: UInt64) -> Bool {
+        clients[id].map { $0.version < ClientHello.versionWithRecordings } ?? false
+    }
+
+    /// Whether a client knows quotas, plans and blocks. No other one may be sent them.
+    public func knowsAccounts(client id: UInt64) -> Bool {
+        clients[id].map { $0.version >= ClientHello.versionWithAccounts } ?? false
+    }
+
+    /// The name and the token in a client's hello; nil if the client is gone.
+    public func credentials(ofClient id: UInt64) -> (name: String, token: String)? {
+        clients[id].map { ($0.name, $0.token) }
+    }
 
     /// Whether a client is of release d699631. Its hello has version 1, like that of some later clients, but no other
     /// client of that version dials the peers' port.

@@ -1,43 +1,69 @@
 import Holders
 import LimiterCore
 import NIOCore
+import PeerTransport
 
 /// The rules as embedded clients get them. All clients share one copy of the bytes, whenever they connect.
 struct EncodedRules {
+    /// What a client knows, from the newest to the oldest. It would take anything else for a malformed message.
+    enum Dialect: Int, CaseIterable {
+        case current
+        /// No quotas, plans or blocks. The node decides the requests of rules that have them.
+        case withoutAccounts
+        /// No trial rules either.
+        case withoutTrials
+        /// Release d699631, which has no limits of concurrency either.
+        case firstRelease
+
+        init(of client: UInt64, at transport: PeerTransport) {
+            if transport.knowsAccounts(client: client) {
+                self = .current
+            } else if transport.isOfFirstRelease(client: client) {
+                self = .firstRelease
+            } else {
+                self = transport.isOlder(client: client) ? .withoutTrials : .withoutAccounts
+            }
+        }
+
+        /// Takes out of the rules of the next newer dialect what this one does not know.
+        fileprivate func known(of rules: [VersionedRule]) -> [VersionedRule] {
+            switch self {
+            case .current: rules
+            case .withoutAccounts:
+                rules.map { VersionedRule(rule: $0.rule.withoutAccounts, version: $0.version, previous: $0.previous) }
+            case .withoutTrials: rules.filter { $0.rule.tries == nil }
+            case .firstRelease: FirstReleaseCodec.known(of: rules)
+            }
+        }
+    }
+
     private struct Part {
         var rules: [VersionedRule]
-        var bytes: ByteBuffer
-        /// The rules without the features that older clients do not support.
-        var older: ByteBuffer
-        /// The same for clients of release d699631.
-        var first: ByteBuffer
+        /// One buffer for each dialect. Equal ones share their memory.
+        var bytes: [ByteBuffer] = []
     }
 
     private var parts: [UInt16: Part] = [:]
 
     /// The size of all parts, in bytes.
-    var count: Int { parts.values.reduce(0) { $0 + $1.bytes.readableBytes } }
+    var count: Int { parts.values.reduce(0) { $0 + $1.bytes[Dialect.current.rawValue].readableBytes } }
 
-    /// The bytes that follow ``ClientCodec/encodeBeginning(of:)``.
-    mutating func bytes(of message: ClientRules, forOlderClient isOlder: Bool = false) -> ByteBuffer {
-        let part = part(of: message)
-        return isOlder ? part.older : part.bytes
+    /// The bytes that follow ``ClientCodec/encodeBeginning(of:)`` or ``FirstReleaseCodec/encodeBeginning(of:)``.
+    mutating func bytes(of message: ClientRules, in dialect: Dialect = .current) -> ByteBuffer {
+        part(of: message).bytes[dialect.rawValue]
     }
-
-    /// The bytes that follow ``FirstReleaseCodec/encodeBeginning(of:)``.
-    mutating func bytesForFirstRelease(of message: ClientRules) -> ByteBuffer { part(of: message).first }
 
     private mutating func part(of message: ClientRules) -> Part {
         if let part = parts[message.part], part.rules == message.rules { return part }
         // The rules have changed, and may need fewer parts now.
         parts = parts.filter { $0.key < message.parts }
-        let bytes = ByteBuffer(bytes: ClientCodec.encode(message.rules))
-        // An older client would treat a trial rule as a malformed message and close the connection.
-        let known = message.rules.filter { $0.rule.tries == nil }
-        let older = known.count == message.rules.count ? bytes : ByteBuffer(bytes: ClientCodec.encode(known))
-        let plain = FirstReleaseCodec.known(of: known)
-        let first = plain == known ? older : ByteBuffer(bytes: ClientCodec.encode(plain))
-        let part = Part(rules: message.rules, bytes: bytes, older: older, first: first)
+        var part: Part = Part(rules: message.rules)
+        var newer: [VersionedRule] = message.rules
+        for dialect in Dialect.allCases {
+            let known: [VersionedRule] = dialect.known(of: newer)
+            part.bytes.append((known == newer ? part.bytes.last : nil) ?? ByteBuffer(bytes: ClientCodec.encode(known)))
+            newer = known
+        }
         parts[message.part] = part
         return part
     }

@@ -18,9 +18,9 @@ enum FirstReleaseCodec {
 
     static func encodeBeginning(of rules: ClientRules) -> [UInt8] { relabelled(ClientCodec.encodeBeginning(of: rules)) }
 
-    /// The rules without trials and without limits of concurrency, which the client would treat as malformed.
+    /// The rules without limits of concurrency, which the client would treat as malformed.
     static func known(of rules: [VersionedRule]) -> [VersionedRule] {
-        rules.filter { $0.rule.tries == nil }.map { versioned in
+        rules.map { versioned in
             var versioned = versioned
             versioned.rule.concurrency = nil
             return versioned

@@ -1,3 +1,4 @@
+import AccessTokens
 import Basics
 import ClusterState
 import Discovery
@@ -63,6 +64,8 @@ final class NodeDriver: @unchecked Sendable {
     // Only on the loop.
     private var runtime: NodeRuntime<DecisionPath>
     private var transport: PeerTransport!
+    /// Who may make requests about keys from an embedded client. It is set with the transport.
+    private var clientAccess: PortAccess!
     private var encodedRules = EncodedRules()
     private var sinks: [Int: (sink: any DecisionSink, left: Int, since: ClockTime)] = [:]
     private var nextSink = 0
@@ -117,8 +120,11 @@ final class NodeDriver: @unchecked Sendable {
     // MARK: Life, on the loop
 
     /// - Parameter searches: whether ``lookForNodes(at:with:)`` will be called. No cluster forms before that.
-    func start(_ configuration: PeerTransport.Configuration, searches: Bool) -> EventLoopFuture<Void> {
+    func start(_ configuration: PeerTransport.Configuration, clientAccess: PortAccess, searches: Bool)
+        -> EventLoopFuture<Void>
+    {
         loop.preconditionInEventLoop()
+        self.clientAccess = clientAccess
         if searches { survey.names = [] }
         transport = PeerTransport(configuration: configuration, loop: loop, delegate: self, logger: logger)
         transport.introduce(with: roster.withLock { $0.own.encoded })
@@ -373,9 +379,11 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     private func sendToClients(_ outputs: Outputs) {
-        guard !outputs.clientMessages.isEmpty || !outputs.clientRules.isEmpty || outputs.sendsGoodbye else { return }
+        var toAll: [ClientMessage] = outputs.clientRules.map { .rules($0) }
+        for request in outputs.blockedKeys { toAll.append(.keyBlocked(request)) }
+        if outputs.sendsGoodbye { toAll.append(.goodbye) }
+        guard !outputs.clientMessages.isEmpty || !toAll.isEmpty else { return }
         for (client, message) in outputs.clientMessages { send(message, to: client.rawValue) }
-        let toAll = outputs.clientRules.map { ClientMessage.rules($0) } + (outputs.sendsGoodbye ? [.goodbye] : [])
         if !toAll.isEmpty {
             for client in transport.clientIDs { for message in toAll { send(message, to: client) } }
         }
@@ -383,22 +391,17 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     private func send(_ message: ClientMessage, to client: UInt64) {
-        if transport.isOfFirstRelease(client: client) { return send(message, toClientOfFirstRelease: client) }
+        let dialect: EncodedRules.Dialect = EncodedRules.Dialect(of: client, at: transport)
+        let isFirst: Bool = dialect == .firstRelease
         guard case .rules(let rules) = message else {
-            return transport.send(ClientCodec.encode(message), toClient: client)
+            guard dialect == .current || !message.needsAccounts else { return }
+            let bytes: [UInt8] = isFirst ? FirstReleaseCodec.encode(message) : ClientCodec.encode(message)
+            return transport.send(bytes, toClient: client)
         }
-        let bytes = encodedRules.bytes(of: rules, forOlderClient: transport.isOlder(client: client))
+        let rest: ByteBuffer = encodedRules.bytes(of: rules, in: dialect)
         transport.send(
-            ClientCodec.encodeBeginning(of: rules), sharing: bytes, of: encodedRules.count, toClient: client)
-    }
-
-    private func send(_ message: ClientMessage, toClientOfFirstRelease client: UInt64) {
-        guard case .rules(let rules) = message else {
-            return transport.send(FirstReleaseCodec.encode(message), toClient: client)
-        }
-        let bytes = encodedRules.bytesForFirstRelease(of: rules)
-        transport.send(
-            FirstReleaseCodec.encodeBeginning(of: rules), sharing: bytes, of: encodedRules.count, toClient: client)
+            isFirst ? FirstReleaseCodec.encodeBeginning(of: rules) : ClientCodec.encodeBeginning(of: rules),
+            sharing: rest, of: encodedRules.count, toClient: client)
     }
 
     private func submit(_ write: Write) {
@@ -671,7 +674,20 @@ extension NodeDriver: PeerTransportDelegate {
             recorder.receive(batch, fromClientThrough: transport)
             return
         }
+        if case .keyRequest(let number, let request) = message { return receive(request, number: number, from: client) }
         try runtime.receive(message, from: ClientID(client), now: SystemClock.now())
+    }
+
+    private func receive(_ request: KeyRequest, number: UInt64, from client: UInt64) {
+        guard let credentials = transport.credentials(ofClient: client) else { return }
+        switch ClientAuthority(for: request, by: credentials, access: clientAccess) {
+        case .granted(let author):
+            let origin: ChangeOrigin = ChangeOrigin(author: author, wallTimeMs: SystemClock.wall() / 1_000_000)
+            runtime.receive(request, number: number, from: ClientID(client), by: origin, now: SystemClock.now())
+        case .refused(let reason):
+            send(.keyAnswer(number: number, .refused(reason)), to: client)
+            transport.flush()
+        }
     }
 
     func fatal(_ error: PeerTransportError) { onFatal(StartFailure(.configuration, error.description)) }

@@ -1,0 +1,119 @@
+import LimiterCore
+import SystemTime
+
+extension MillraceClient {
+    /// Where one key of a rule stands.
+    public struct KeyState: Sendable, Hashable {
+        /// The key's plan; nil for the rule's own limits.
+        public let plan: String?
+        /// Whether that plan is stored for the key.
+        public let isPlanStored: Bool
+        /// How much longer the key is blocked, by this machine's wall clock; nil if it is not blocked.
+        public let blockedFor: Duration?
+        /// The tokens that a request could take now; nil if there is no limit.
+        public let remaining: Int?
+        /// The rate, then the quotas. An unlimited plan has none.
+        public let limits: [LimitState]
+
+        init(_ core: LimiterCore.KeyState, wall: Int64) {
+            (plan, isPlanStored) = (core.plan, core.isPlanStored)
+            blockedFor = core.blockedUntil.map { .nanoseconds(max($0, wall) - wall) }
+            remaining = core.remaining.map { Int($0) }
+            limits = core.limits.map(LimitState.init)
+        }
+    }
+
+    /// Shows a key's plan, its block, and its usage in this window and in the one before.
+    ///
+    /// `plan` is the plan that the key's requests name, if they name one.
+    public func keyState(_ rule: String, key: String, plan: String? = nil) async throws -> KeyState {
+        guard let state: LimiterCore.KeyState = try await send(.show, rule, key: key, plan: plan) else {
+            throw MillraceClientError(.notAvailable, "the key's state could not be read in time: try again")
+        }
+        return KeyState(state, wall: SystemClock.wall())
+    }
+
+    /// Forgets a key's usage and what was granted to it, and ends its block. Its stored plan stays.
+    ///
+    /// ```swift
+    /// guard try await client.tryAcquire("login", key: name).isAllowed else { throw LockedOut() }
+    /// try await check(password, of: name)
+    /// try await client.reset("login", key: name)
+    /// ```
+    ///
+    /// When this or any other change of a key returns, it survives any crash and acts in this client. It acts in all
+    /// other connected clients and nodes within a second. If the nodes ask for tokens, the client's needs the scope
+    /// `keys:PREFIX` or `admin`.
+    ///
+    /// After ``MillraceClientError/Code/outcomeUnknown`` or a `CancellationError`, the change may still take effect.
+    /// After any other error, nothing has changed.
+    public func reset(_ rule: String, key: String) async throws { try await send(.reset, rule, key: key) }
+
+    /// Refuses all requests of a key for `time` from now, in place of any earlier block. See ``reset(_:key:)``.
+    public func block(_ rule: String, key: String, for time: Duration) async throws {
+        try await send(.block(time.nanoseconds), rule, key: key)
+    }
+
+    /// Ends a key's block. Its usage stays. See ``reset(_:key:)``.
+    public func unblock(_ rule: String, key: String) async throws { try await send(.block(nil), rule, key: key) }
+
+    /// Stores a plan for a key; nil removes the stored one. The key's usage stays. See ``reset(_:key:)``.
+    public func setPlan(_ rule: String, key: String, to plan: String?) async throws {
+        try await send(.plan(plan), rule, key: key)
+    }
+
+    /// Adds tokens to the current window of each of a key's quotas. See ``reset(_:key:)``.
+    ///
+    /// `plan` is the plan that the key's requests name, if they name one. Each call adds tokens. So after an unknown
+    /// outcome, look at ``keyState(_:key:plan:)`` before you try again.
+    public func grant(_ rule: String, key: String, plan: String? = nil, tokens: Int) async throws {
+        try await send(.grant(Int64(tokens)), rule, key: key, plan: plan)
+    }
+
+    /// Returns the key's state afterwards, if the node could read it.
+    @discardableResult
+    private func send(
+        _ action: KeyRequest.Action, _ rule: String, key: String, plan: String? = nil
+    ) async throws -> LimiterCore.KeyState? {
+        if lookup.directory == nil { try await waitUntilReady() }
+        try validate(rule, key: key, plan: plan)
+        if case .plan(let stored) = action { try validate(rule, key: key, plan: stored) }
+        let request: KeyRequest = KeyRequest(rule: rule, key: Array(key.utf8), action: action, plan: plan)
+        if let fault: String = request.fault { throw MillraceClientError(.refused, fault) }
+        let span: ClientSpan = ClientSpan(request)
+        let state: LimiterCore.KeyState? = try await span.endingIfThrown {
+            try self.state(in: try await submit(request), to: request)
+        }
+        span.end()
+        return state
+    }
+
+    private func submit(_ request: KeyRequest) async throws -> KeyAnswer {
+        try Task.checkCancellation()
+        let number: UInt64 = driver.keyWaiters.makeNumber()
+        let answer: KeyAnswer? = await driver.keyWaiters.wait(for: number) { driver.submit(request, number: number) }
+        driver.keyWaiters.forget(number)
+        if let answer { return answer }
+        try Task.checkCancellation()
+        // The client has stopped, perhaps after it had sent the request.
+        return .unknown
+    }
+
+    private func state(in answer: KeyAnswer, to request: KeyRequest) throws(MillraceClientError)
+        -> LimiterCore.KeyState?
+    {
+        switch answer {
+        case .done(let state): return state
+        case .noSuchRule:
+            let others: [String] = lookup.directory?.rules.map(\.rule.name).filter { $0 != request.rule } ?? []
+            throw .unknownRule(request.rule, known: others)
+        case .refused(let reason): throw MillraceClientError(.refused, reason)
+        case .unavailable(let reason): throw MillraceClientError(.notAvailable, reason)
+        case .unknown where request.isReadOnly: return nil
+        case .unknown:
+            throw MillraceClientError(
+                .outcomeUnknown, "no answer came in time, and the change may still take effect: look at the key's state"
+            )
+        }
+    }
+}

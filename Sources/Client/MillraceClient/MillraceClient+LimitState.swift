@@ -1,0 +1,42 @@
+import LimiterCore
+
+extension MillraceClient {
+    /// Where a key stands with one of its limits.
+    public struct LimitState: Sendable, Hashable {
+        /// The kinds of limits.
+        public enum Kind: Sendable, Hashable {
+            /// A token bucket.
+            case rate
+            /// So many tokens in each window.
+            case quota
+        }
+
+        let core: LimitStanding
+
+        init(_ core: LimitStanding) { self.core = core }
+
+        /// Makes a state, for stand-ins.
+        public init(kind: Kind, limit: Int, used: Int, resetAfter: Duration, window: Duration) {
+            core = LimitStanding(
+                kind: kind == .rate ? .rate : .quota, limit: Int64(limit), used: Int64(used),
+                resetAfter: resetAfter.nanoseconds, window: window.nanoseconds)
+        }
+
+        /// Whether it is the rate or a quota.
+        public var kind: Kind { core.kind == .rate ? .rate : .quota }
+        /// The burst of a rate, or the tokens of a quota's window with what was granted to it.
+        public var limit: Int { Int(core.limit) }
+        /// The tokens that are used. Charges, and a limit that was lowered, can take this above the limit.
+        public var used: Int { Int(core.used) }
+        /// The tokens that are left.
+        public var remaining: Int { Int(core.remaining) }
+        /// The tokens that were used in the window before; 0 for a rate.
+        public var previousUsed: Int { Int(core.previousUsed) }
+        /// How long until the bucket is full or the window ends; zero if no window is open.
+        public var resetAfter: Duration { .nanoseconds(core.resetAfter) }
+        /// The usual length of a window, or the time in which an empty bucket fills. A month counts as 30 days.
+        public var window: Duration { .nanoseconds(core.window) }
+        /// The unit of a quota that follows the calendar, as in a rules file: "minute" to "year". Otherwise nil.
+        public var calendarUnit: String? { core.unit?.name }
+    }
+}
