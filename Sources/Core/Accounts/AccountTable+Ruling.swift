@@ -73,7 +73,9 @@ extension AccountTable {
         }
         let opens: Bool = AccountTable.opens(request, with: answer, options: options)
         let isNew: Bool = opens && windows.contains { $0.stored == nil }
-        if opens, windows.contains(where: { !$0.isOpen && clock.steady < $0.stored?.lentUntil ?? 0 }) {
+        // In a pipeline of INCREX, a look or a refusal must not overtake a request that waits for the next window.
+        let keepsOrder: Bool = options.contains(.isBounded) && request.purpose != .reset
+        if opens || keepsOrder, windows.contains(where: { !$0.isOpen && clock.steady < $0.stored?.lentUntil ?? 0 }) {
             return Ruling(answer: AccountAnswer(.notYet))
         }
         var ruling: Ruling = Ruling(answer: answer, isNew: isNew)
@@ -148,9 +150,10 @@ extension AccountTable {
         _ request: AccountRequest, with answer: AccountAnswer, options: CallerWindow.Options
     ) -> Bool {
         guard answer.counted <= 0, answer.lent == 0 else { return true }
-        guard request.count > 0, request.purpose == .take else { return false }
-        guard options.contains(.isBounded) else { return options.contains(.opensOnLook) }
-        return answer.admitted > 0 && (request.cost > 0 || options.contains(.opensOnLook))
+        guard request.count > 0, request.purpose != .reset else { return false }
+        let (takes, opensAnyway): (Bool, Bool) = (request.purpose == .take, options.contains(.opensOnLook))
+        guard options.contains(.isBounded) else { return takes && opensAnyway }
+        return answer.admitted > 0 && (takes && request.cost > 0 || opensAnyway)
     }
 
     /// How long an answer holds: not beyond any window or block.
