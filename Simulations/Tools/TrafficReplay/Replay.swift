@@ -37,6 +37,15 @@ package struct Replay: Sendable {
                     "rule '\(change.name)' has a different concurrency, but recordings have no requests for slots: "
                     + "leave that change out")
         }
+        for change in changes
+        where change.hasAccounts
+            && recording.rules.contains(where: { $0.name == change.name || $0.name == change.tries })
+        {
+            throw ReplayError(
+                description:
+                    "rule '\(change.name)' has quotas, plans or blockFor, which cannot be replayed: "
+                    + "try it with 'tries' in a cluster")
+        }
         var rules: [Rule] = []
         let used = Set(recording.keys.compactMap(\.rule))
         for (place, recorded) in recording.rules.enumerated() where used.contains(place) {

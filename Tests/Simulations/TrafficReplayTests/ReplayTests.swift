@@ -92,6 +92,15 @@ extension ReplayTests {
         #expect(throws: ReplayError.self) { try Replay(recording, KeyNames(numbersOf: recording), changes: [change]) }
     }
 
+    @Test("A quota's window outlasts a recording, so a replay cannot say what it would do")
+    func quotas() throws {
+        let rule = RecordedLoad.rule("api", 100, burst: 100)
+        let load = RecordedLoad(rules: [rule], parts: [.init(rule: "api", keys: 2, perSecond: 20)], seconds: 1)
+        let recording = try load.recording()
+        let change = try rule.with(quotas: [Quota(tokens: 5, per: .calendar(.day))])
+        #expect(throws: ReplayError.self) { try Replay(recording, KeyNames(numbersOf: recording), changes: [change]) }
+    }
+
     @Test("Overrides need the names of the keys, and then they apply")
     func overrides() throws {
         let load = RecordedLoad(
