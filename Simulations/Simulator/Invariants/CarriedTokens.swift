@@ -83,9 +83,10 @@ final class CarriedTokens: Invariant {
         // The log does not know what a tenure has granted on slack.
         let unlogged = isOneTenure ? 0 : ClusterParameters.quietTime
         var left = used
-        // An owner does not put a key in debt for tokens that may be in allowances.
-        for (old, new) in zip(versions, versions.dropFirst()) where !new.terms.hasSameRate(as: old.terms) {
-            left = min(left, new.terms.worth(of: new.terms.tolerance))
+        // An owner does not put a key in debt for tokens that may be in allowances. It converts the key some time after
+        // the rate has changed, by the burst that is in force then.
+        for later in versions.drop(while: { $0.terms.hasSameRate(as: versions.first!.terms) }) {
+            left = min(left, later.terms.worth(of: later.terms.tolerance))
         }
         return max(min(used, 0), left - versions.reduce(0) { max($0, refill(of: $1.terms, in: time + unlogged)) })
     }
