@@ -76,6 +76,7 @@ enum Injector {
             cluster.nodes[node].step(by: fault.amount)
             // Other nodes may refuse what such a node says, for example an axis below zero.
             cluster.toleratesRefusals = true
+        case .wallJump, .wallJumpOfMajority: jumpWallClocks(fault, from: node, cluster)
         case .changeRule: changeRule(fault, isUp ? node : nil, cluster, schedule)
         case .replaceRule: replaceRule(fault, isUp ? node : nil, cluster, schedule)
         case .suspend, .leap, .distrust, .drain, .campaign, .stand:
@@ -217,6 +218,16 @@ enum Injector {
             cluster.nodes[node].step(by: -duration)
             cluster.nodes[node].pausedUntil = cluster.time
             cluster.distrustClock(of: node)
+        }
+    }
+
+    private static func jumpWallClocks(_ fault: Fault, from node: Int, _ cluster: SimulatedCluster) {
+        let count = cluster.nodes.count
+        if fault.kind == .wallJumpOfMajority { cluster.marks.reach(.majorityJumped) }
+        for offset in 0...(fault.kind == .wallJump ? 0 : count / 2) {
+            let i = (node + offset) % count
+            cluster.jumpWallClock(of: i, by: fault.amount)
+            if fault.duration > 0 { cluster.after(fault.duration) { $0.jumpWallClock(of: i, by: -fault.amount) } }
         }
     }
 

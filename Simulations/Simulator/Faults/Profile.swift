@@ -96,7 +96,8 @@ package enum Profile: String, CaseIterable, Sendable {
         Profile.alterRules(in: &schedule, &draws)
         guard workload == nil else { return schedule }
         Profile.driveOneNode(in: &schedule)
-        schedule.conditions.isAudited = draws.chance(permille: 600, .probes)
+        schedule.conditions.isAudited = draws.chance(permille: 600, .probes) && !schedule.conditions.crawls
+        if draws.chance(permille: 350, .quotas) { schedule.addQuotas() }
         return schedule
     }
 
@@ -158,9 +159,7 @@ package enum Profile: String, CaseIterable, Sendable {
         // A cluster stalls without a majority of its disks, so a calm run must not lose them.
         var kinds: [Fault.Kind] = [.leave, .leave, .leave, .move, .wipe] + (self == .calm ? [] : [.unmount])
         // If entries go to slow disks one at a time, a busy log is too slow to move all ranges twice.
-        if schedule.conditions.tinyBatches, schedule.conditions.syncNanoseconds > 5_000_000,
-            schedule.workload.name != Workload.quiet.name
-        {
+        if schedule.conditions.crawls, schedule.workload.name != Workload.quiet.name {
             kinds.removeAll { $0 == .leave }
         }
         for _ in 0...draws.below(3, .members) {
@@ -345,7 +344,7 @@ package enum Profile: String, CaseIterable, Sendable {
             duration = draws.within(200 * ms...2_000 * ms, .schedule)
             amount = draws.within(2 * ms...400 * ms, .schedule)
         case .leap: amount = draws.within(ms...4_000 * ms, .schedule)
-        case .distrust, .campaign, .stand, .rot, .misdirect, .lie, .forge: break
+        case .distrust, .campaign, .stand, .rot, .misdirect, .lie, .forge, .wallJump, .wallJumpOfMajority: break
         }
         return (duration, amount)
     }

@@ -58,12 +58,13 @@ final class Audit {
         probes.use(busy, times: cluster.draws.within(10...150, .probes), during: 3 * Audit.second / 2)
         probes.useWithChangingLimits(Audit.changingKey, times: 6, during: 3 * Audit.second / 2)
         cluster.run(for: 3 * Audit.second / 2)
-        let (fault, struck) = (drawFault(), cluster.time)
-        let cost = suffer(fault)
+        // An outage must last longer than a fault may cost, or nobody would notice if it earned nothing.
+        let single = SingleFault(cluster, longestOutage: 30 * Audit.second, .probes)
+        let (fault, struck, isClean) = (single.fault, cluster.time, single.isClean)
+        let cost = suffer(single)
         judge(quiet + Probes.keys("new"), "after \(fault.text)", since: calm) { key, _ in cost + rested[key, default: 0]
         }
         cluster.run(for: 3 * Audit.second)
-        let isClean = fault.kind == .stop || fault.kind == .stopEverybody
         judge(busy, "after \(fault.text)", since: calm) { _, ledger in
             let traffic = isClean || ledger.terms.isExact ? 0 : ledger.busiest(2 * Audit.second, since: began)
             // The next owner admits a request in flight again, although the last one has logged its token.
@@ -101,37 +102,13 @@ final class Audit {
 
     // MARK: - One fault
 
-    private func drawFault() -> Fault {
-        var kinds: [Fault.Kind] = [
-            .stop, .stopEverybody, .crash, .crash, .crashEverybody, .crashEverybody, .pause, .isolate,
-        ]
-        if !cluster.clients.isEmpty { kinds += [.clientCrash, .clientPause] }
-        let kind = kinds[cluster.draws.below(kinds.count, .probes)]
-        let node = cluster.living[cluster.draws.below(cluster.living.count, .probes)]
-        // An outage must last longer than a fault may cost, or nobody would notice if it earned nothing.
-        let isOutage = kind == .stopEverybody || kind == .crashEverybody
-        let duration = cluster.draws.within(Audit.second / 10...(isOutage ? 30 : 3) * Audit.second, .probes)
-        let amount = cluster.draws.within(0...(kind == .stop || kind == .stopEverybody ? 1 : 3), .probes)
-        return Fault(at: 0, kind: kind, target: .node(node), duration: duration, amount: amount)
-    }
-
     /// Runs until the fault is over and all ranges are served. Returns what it may cost a quiet key.
-    private func suffer(_ fault: Fault) -> Double {
-        let (living, starts) = (cluster.living, cluster.nodes.map(\.starts))
-        cluster.inject(fault)
-        let stopping =
-            fault.kind == .stopEverybody
-            ? living : fault.kind == .stop ? living.filter { .node($0) == fault.target } : []
-        if stopping.isEmpty, fault.kind != .crashEverybody { cluster.run(for: fault.duration) }
-        let isOver = cluster.run(atMost: fault.duration + 10 * Audit.second + cluster.parameters.margin) { cluster in
-            // A disk that was damaged earlier shows it only now.
-            let expected = living.filter { !cluster.nodes[$0].refusesToStart }
-            return cluster.living == expected && cluster.isServedOnce
-                && expected.allSatisfy { !stopping.contains($0) || cluster.nodes[$0].starts > starts[$0] }
+    private func suffer(_ single: SingleFault) -> Double {
+        if !single.strike(cluster) {
+            violated("ranges are not served after \(single.fault.text): \(cluster.servedCounts)")
         }
-        if !isOver { violated("ranges are not served after \(fault.text): \(cluster.servedCounts)") }
-        guard !stopping.isEmpty else { return Audit.faultCost }
-        return fault.amount == 1 ? Double(SavedAxes.wallTolerance) : 0
+        guard single.isClean else { return Audit.faultCost }
+        return single.fault.amount == 1 ? Double(SavedAxes.wallTolerance) : 0
     }
 
     // MARK: - Losses

@@ -91,14 +91,16 @@ package class Invariant {
     /// All invariants, for one run.
     ///
     /// If clocks are worse than promised by `beyond` parts in 10^9, the invariants check a weaker bound. It stretches
-    /// rates and tolerances by four times as much. Rules that depend only on clocks are left out.
-    package static func all(rho: Int64, beyond: Int64 = 0) -> [Invariant] {
+    /// rates and tolerances by four times as much. Rules that depend only on clocks are left out. `lag` is how
+    /// long a node's status may take to reach the leader, in nanoseconds.
+    package static func all(rho: Int64, beyond: Int64 = 0, lag: Int64 = 100_000_000) -> [Invariant] {
         let clocks: [Invariant] =
             beyond > 0
             ? [Promise(rho: rho + 4 * beyond, stretch: 4 * beyond)]
             : [
                 Promise(rho: rho), AxisContinuity(rho: rho), SpanDisjointness(), Expiry(rho: rho), ZombieMargin(),
-                SlotCount(), Debts(rho: rho), CrashPause(), CarriedTokens(rho: rho),
+                SlotCount(), Debts(rho: rho), CrashPause(), CarriedTokens(rho: rho), QuotaWindows(rho: rho, lag: lag),
+                KeyChanges(),
             ]
         return clocks + independentOfClocks()
     }
@@ -109,7 +111,7 @@ package class Invariant {
             LendingDisjointness(), ReturnedTokens(), Answers(), ElectionSafety(), StateMachineSafety(),
             DurableCommit(), MemberChanges(), Reads(), ReplicaAgreement(), Acknowledged(), Monotonicity(),
             QueueLimits(),
-            Accounting(), LogRecovery(),
+            Accounting(), LogRecovery(), QuotaCounts(),
         ]
     }
 }

@@ -41,7 +41,9 @@ package struct Liveness {
         liveness.judgeFollowers(cluster, due)
         // Clocks beyond their bound may cost any number of tokens.
         guard isPromised else { return liveness.violations }
-        for load in workload.loads where load.isOverDemand { liveness.judge(load, cluster, from: start) }
+        // A member that returns to a log that crawls may take any time to copy it.
+        let isWhole = !crawls(cluster) || cluster.marks[.memberLeft] == 0
+        for load in workload.loads where load.isOverDemand && isWhole { liveness.judge(load, cluster, from: start) }
         for load in workload.loads where load.keys == 1 { liveness.judgeGrants(load, cluster, workload, since: healed) }
         return liveness.violations
     }
@@ -131,11 +133,7 @@ package struct Liveness {
         cluster.options.timeToSync.upperBound > 5_000_000
     }
 
-    /// Whether entries go one by one to a slow disk. A node that has a lot to write then lags, loses its ranges, and
-    /// learns late who owns them.
-    private static func crawls(_ cluster: SimulatedCluster) -> Bool {
-        isSlow(cluster) && cluster.options.conditions.tinyBatches
-    }
+    private static func crawls(_ cluster: SimulatedCluster) -> Bool { cluster.options.conditions.crawls }
 
     /// Checks that the limit is used, and that nodes with equal demand get equal shares.
     private mutating func judge(_ load: Workload.Load, _ cluster: SimulatedCluster, from: Int64) {
@@ -143,12 +141,18 @@ package struct Liveness {
             problems.append((cluster.time, "no node accepted a request for '\(load.rule)'"))
             return
         }
-        let used = ledger.comparison(from: from)
+        // The reserve for critical requests may have changed since the ledger began.
+        let terms = cluster.living.lazy.compactMap { cluster.bucket($0, rule: load.rule, key: load.key(0))?.terms }
+            .first
+        let room = (terms ?? ledger.terms).room(for: load.criticalPercent ?? 0 > 0 ? .critical : .normal)
+        let used = ledger.comparison(from: from, room: room)
+        // A bucket that holds a single token stores none, so each refusal that is a moment too early costs tokens.
+        let minimum = Liveness.minimumUse(cluster) - (room < 2 * ledger.terms.emissionInterval ? 0.2 : 0)
         // Demand is random, and with nodes lost for good it may be below the limit. Expect no more than an ideal bucket
         // would have granted.
         let ideal = min(ledger.terms.tokensPerNanoseconds(Liveness.measured), Double(used.ideal))
         let granted = used.granted
-        if Double(granted) < Liveness.minimumUse(cluster) * ideal - 2 {
+        if Double(granted) < minimum * ideal - 2 {
             problems.append((cluster.time, "'\(load.rule)' granted \(granted) of \(Int64(ideal)) tokens after healing"))
         }
         // Shares are not equal if a node also asks for clients, or if a holder without room for its allowances has to

@@ -34,7 +34,8 @@ package struct Run: Sendable {
             cluster.invariants = [QueueLimits()]
         } else if !jumps {
             cluster.invariants = Invariant.all(
-                rho: schedule.conditions.rho, beyond: max(0, drift - schedule.conditions.rho / 2))
+                rho: schedule.conditions.rho, beyond: max(0, drift - schedule.conditions.rho / 2),
+                lag: schedule.longestDelay)
         } else {
             // A clock that jumps unnoticed breaks every promise that depends on clocks. Raft does not.
             cluster.invariants = Invariant.independentOfClocks()
@@ -52,6 +53,7 @@ package struct Run: Sendable {
             SlotDriver(rule, perSecond: schedule.conditions.slotsPerSecond, until: end).start(cluster)
         }
         cluster.read(perSecond: schedule.conditions.readsPerSecond, until: end)
+        if schedule.conditions.hasQuotas { QuotaDriver(cluster: cluster).start(for: schedule.faultTime) }
         let audit = schedule.hasAudit ? Audit(schedule, cluster) : nil
         look(cluster)
         for (number, fault) in schedule.faults.enumerated() {
@@ -66,6 +68,9 @@ package struct Run: Sendable {
         cluster.run(for: 4_000_000_000)
         Run.noteMarks(cluster)
         if let audit, violations.isEmpty { violations = audit.run() }
+        if schedule.conditions.hasQuotas, schedule.label == nil, violations.isEmpty {
+            violations = QuotaAudit(schedule, cluster).run()
+        }
         violations += cluster.verdict()
         violations.sort { $0.time < $1.time }
         for violation in violations {
@@ -83,6 +88,9 @@ package struct Run: Sendable {
         options.rules = try schedule.workload.rules.map { try $0.rule() }
         if schedule.conditions.slotsPerSecond > 0 { options.rules.append(try SlotDriver.rule()) }
         if schedule.hasAudit { options.rules += try Probes.rules.map { try $0.rule() } }
+        if schedule.conditions.hasQuotas { options.rules += try Tariff.rules() }
+        // Otherwise the promise for buckets would rely on these wall clocks.
+        if schedule.hasWallJumps { options.outageRefill = .sameBoot }
         options.conditions = schedule.conditions
         if schedule.conditions.bucketsPerRange < Schedule.Conditions().bucketsPerRange {
             // The budget differs from the one of the first entry, so that the leader has to log it.

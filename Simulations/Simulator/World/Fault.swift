@@ -75,6 +75,10 @@ package struct Fault: Codable, Equatable, Sendable {
         case lag
         /// The clock jumps ahead by `amount` nanoseconds. The driver notices it before it does anything else.
         case leap
+        /// The node's wall clock jumps by `amount` nanoseconds. It jumps back after `duration`, unless that is 0.
+        case wallJump
+        /// Like `wallJump`, for a majority of the nodes, beginning with this one.
+        case wallJumpOfMajority
         /// A rule is applied again with another burst: `amount` thousandths of the original.
         case changeRule
         /// A rule is deleted, and added again after `duration` with another burst: `amount` thousandths of the

@@ -97,13 +97,14 @@ package struct Ledger {
     }
 
     /// The tokens that callers were granted, and those that one ideal bucket would have granted for the same requests.
-    package func comparison(from: Int64 = 0, to: Int64 = .max) -> (granted: Int64, ideal: Int64) {
+    /// `room` is the part of the bucket that they may use, in nanoseconds; nil for all of it.
+    package func comparison(from: Int64 = 0, to: Int64 = .max, room: Int64? = nil) -> (granted: Int64, ideal: Int64) {
         var tat: Int64 = .min
         var ideal: Int64 = 0
         for (time, cost) in offered where time < to {
             guard let span = terms.time(of: cost, for: .critical) else { continue }
             let start = max(tat, time)
-            guard start + span <= time + terms.tolerance + maximumWait else { continue }
+            guard start + span <= time + (room ?? terms.tolerance) + maximumWait else { continue }
             tat = start + span
             if time >= from { ideal += cost }
         }

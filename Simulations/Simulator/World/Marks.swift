@@ -22,6 +22,12 @@ package struct Marks: Sendable {
         case cleanStop, lateStop
         /// A machine started with a wall clock that was far ahead.
         case wallClockLeap
+        /// The wall clocks of a majority jumped.
+        case majorityJumped
+        /// A key with a quota was admitted from an allowance; in a second window; by the audit of quotas.
+        case quotaAllowance, quotaWindow, quotasAudited
+        /// An operator's change of a key was confirmed.
+        case keyChanged
         /// A write failed, or a process could not open its log, because the disk was full.
         case diskRefused
         /// A log refused to start on a damaged disk.

@@ -38,6 +38,11 @@ extension Schedule {
         package var lost: [Int] = []
         /// Machines whose wall clocks leap ahead at each reboot; never a majority.
         package var leapingWallClocks: [Int] = []
+        /// The wall clocks' earliest reading at the start, in nanoseconds since 1970, and how much later each may be.
+        package var wallStart: Int64 = 1_800_000_000_000_000_000
+        package var wallSkew: Int64 = 3_600_000_000_000
+        /// Whether keys with quotas are used and changed until the faults end, and audited afterwards.
+        package var hasQuotas = false
         /// Entries after which a node compacts its log.
         package var compactAfterEntries: UInt64 = 50_000
         /// How far any bucket may run ahead in virtual time without a log record, in nanoseconds.
@@ -53,5 +58,9 @@ extension Schedule {
         package var minimumMissesOfSoleOwner: UInt32?
 
         package init() {}
+
+        /// Whether entries go to slow disks one at a time. That is a fault which never heals: with a lot to write, a node
+        /// lags, loses its ranges, and learns late who owns them.
+        package var crawls: Bool { tinyBatches && syncNanoseconds > 5_000_000 }
     }
 }

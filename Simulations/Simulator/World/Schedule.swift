@@ -28,6 +28,17 @@ package struct Schedule: Codable, Equatable, Sendable {
     /// The second promise is only for runs that the first one covers.
     var hasAudit: Bool { conditions.isAudited && label == nil }
 
+    /// The longest time from a reading of a node's clock until the leader has it, in nanoseconds.
+    var longestDelay: Int64 {
+        faults.reduce(100_000_000) { delay, fault in
+            switch fault.kind {
+            case .slowLinks, .stall, .lag: delay + fault.amount
+            case .pause, .suspend, .slowDisk: delay + fault.duration
+            default: delay
+            }
+        }
+    }
+
     /// Why the promise does not cover this schedule; nil if it does.
     package var label: String? {
         if conditions.drift > conditions.rho / 2 { return "clocks beyond rho / 2" }

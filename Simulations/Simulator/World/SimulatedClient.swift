@@ -55,6 +55,8 @@ package final class SimulatedClient {
     /// The end of the current pause. Until then, the process gets no events, but its clock keeps running.
     package fileprivate(set) var pausedUntil: Int64 = 0
     fileprivate var starts: UInt64 = 0
+    /// How many connections its processes have made.
+    fileprivate(set) var connections: Int64 = 0
     package fileprivate(set) var messagesSent = 0
     package fileprivate(set) var decidedLocally = 0
     package fileprivate(set) var forwarded = 0
@@ -146,6 +148,7 @@ extension SimulatedCluster {
                 guard let there = cluster.nodes[node].process else { return cluster.connect(i, process) }
                 let id = ClientID(cluster.nextConnection)
                 cluster.nextConnection += 1
+                cluster.clients[i].connections += 1
                 process.connection = SimulatedClient.Connection(
                     id: id, node: node, incarnation: there.incarnation, lastArrivalUp: cluster.time,
                     lastArrivalDown: cluster.time)
@@ -202,7 +205,7 @@ extension SimulatedCluster {
 
     /// Sends a node's messages to its clients.
     func carryOutForClients(of node: Int, _ there: SimulatedNode.Process) {
-        for admission in there.outputs.clientAdmissions {
+        for admission in there.outputs.clientAdmissions where !quotaCallers.buckets.contains(admission.id) {
             trace.fold(UInt64(bitPattern: admission.time))
             guard let book = books.openPlace(ofDecided: admission.id) else { continue }
             let number = books.nextAdmission()
@@ -214,12 +217,13 @@ extension SimulatedCluster {
         }
         guard !clients.isEmpty else { return }
         var messages = there.outputs.clientMessages
-        if !there.outputs.clientRules.isEmpty || there.outputs.sendsGoodbye {
+        if !there.outputs.clientRules.isEmpty || !there.outputs.blockedKeys.isEmpty || there.outputs.sendsGoodbye {
             for client in clients {
                 guard let connection = client.process?.connection, connection.node == node,
                     connection.incarnation == there.incarnation
                 else { continue }
                 messages += there.outputs.clientRules.map { (connection.id, .rules($0)) }
+                messages += there.outputs.blockedKeys.map { (connection.id, .keyBlocked($0)) }
                 if there.outputs.sendsGoodbye { messages.append((connection.id, .goodbye)) }
             }
         }
@@ -250,11 +254,16 @@ extension SimulatedCluster {
         let outputs = process.runtime.finish(now: now)
         if let directory = outputs.directory { process.directory = directory }
         for decided in outputs.decided { answerClient(i, process, decided) }
+        for (number, answer) in outputs.keyAnswers { self.answer(change: number, answer) }
         for message in outputs.messages {
             guard let connection = process.connection else { continue }
             clients[i].messagesSent += 1
             if case .report(let report) = message { for invariant in ofMessages { invariant.clientReported(report) } }
             deliver(to: connection.node, of: process, i) { runtime, now in
+                // A server checks the client's token first.
+                if case .keyRequest(let number, let request) = message {
+                    return runtime.receive(request, number: number, from: connection.id, by: .unknown, now: now)
+                }
                 do throws(PeerViolation) { try runtime.receive(message, from: connection.id, now: now) } catch {
                     self.failures.append("node \(connection.node + 1) refused a message of client \(i): \(error)")
                 }
@@ -318,7 +327,7 @@ extension SimulatedCluster {
     }
 
     private func answerClient(_ i: Int, _ process: SimulatedClient.Process, _ decided: Holder.Decided) {
-        if answerGathering(decided) { return }
+        if answerGathering(decided) || answerQuota(decided) { return }
         guard let request = process.asked.removeValue(forKey: decided.number) else {
             failures.append("request \(decided.number) of client \(i) was decided twice")
             return

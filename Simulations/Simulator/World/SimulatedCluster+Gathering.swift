@@ -14,15 +14,6 @@ extension SimulatedCluster {
         case reserve(actual: Int64, after: Int64)
     }
 
-    /// A process that takes requests: a node's or a client's.
-    struct Caller {
-        var node: Int?
-        var client: Int?
-        var process: AnyObject
-        var store: TableStore
-        var directory: RuleDirectory
-    }
-
     /// A gathering whose answers are on their way.
     final class Gatherer {
         let caller: Caller
@@ -46,18 +37,12 @@ extension SimulatedCluster {
 
     /// Gathers permits at a node. Does nothing if the node is down or paused, or does not know the rules.
     package func gather(node i: Int, _ demands: [(rule: String, key: String, cost: Int64)], _ use: Use) {
-        guard let process = nodes[i].process, let directory = process.directory, nodes[i].pausedUntil <= time else {
-            return
-        }
-        gather(Caller(node: i, process: process, store: process.store, directory: directory), demands, use)
+        if let caller = caller(at: i) { gather(caller, demands, use) }
     }
 
     /// Gathers permits at an embedded client.
     package func gather(client i: Int, _ demands: [(rule: String, key: String, cost: Int64)], _ use: Use) {
-        guard let process = clients[i].process, let directory = process.directory, clients[i].pausedUntil <= time else {
-            return
-        }
-        gather(Caller(client: i, process: process, store: process.store, directory: directory), demands, use)
+        if let caller = caller(at: nodes.count + i) { gather(caller, demands, use) }
     }
 
     private func gather(_ caller: Caller, _ demands: [(rule: String, key: String, cost: Int64)], _ use: Use) {
@@ -95,11 +80,7 @@ extension SimulatedCluster {
             gatherers[number] = (gatherer, i)
             requests.append(gathering.request(for: i, number: number))
         }
-        if let node = caller.node {
-            act(node) { runtime, now in runtime.submit(requests, sink: node, now: now) }
-        } else if let client = caller.client {
-            submit(requests, client: client)
-        }
+        submit(requests, by: caller)
     }
 
     /// Takes the answer to a gathered permit; false if the decision is for another request.
@@ -275,13 +256,4 @@ extension SimulatedCluster {
     }
 
     private func holder(_ caller: Caller) -> Int { caller.node ?? nodes.count + caller.client! }
-
-    private func isAlive(_ caller: Caller) -> Bool {
-        if let node = caller.node { return nodes[node].process === caller.process }
-        return clients[caller.client!].process === caller.process
-    }
-
-    private func clock(of caller: Caller) -> ClockTime {
-        caller.node.map { nodes[$0].clock(at: time) } ?? clients[caller.client!].clock.reading(at: time)
-    }
 }

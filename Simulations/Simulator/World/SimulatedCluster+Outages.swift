@@ -2,15 +2,6 @@ import NodeRuntime
 
 /// What machines need to measure an outage: stored axes, boots and wall clocks.
 extension SimulatedCluster {
-    /// The earliest reading of a wall clock, in nanoseconds since 1970.
-    static let wallStart: Int64 = 1_800_000_000_000_000_000
-
-    /// Moves a machine's wall clock by `ns`. Its other clock is not affected.
-    package func jumpWallClock(of i: Int, by ns: Int64) {
-        nodes[i].wallOffset += ns
-        trace.fold(UInt64(bitPattern: ns))
-    }
-
     /// Restarts a machine that has no process. Only its wall clock can then tell how long it was down.
     package func reboot(_ i: Int) {
         precondition(nodes[i].process == nil, "node \(i + 1) is up")

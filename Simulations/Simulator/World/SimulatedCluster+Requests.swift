@@ -150,7 +150,7 @@ extension SimulatedCluster {
     }
 
     func answer(_ decided: Holder.Decided, at i: Int) {
-        if answerGathering(decided) { return }
+        if answerGathering(decided) || answerQuota(decided) { return }
         guard let request = asked.removeValue(forKey: decided.number) else {
             failures.append("request \(decided.number) was decided twice, the second time at node \(i + 1)")
             return

@@ -88,7 +88,10 @@ extension SimulatedCluster {
         for id in slotCallers.all.keys.sorted() where slotCallers.all[id]!.machine == machine {
             slotCallers.all[id] = nil
         }
-        act(machine) { runtime, now in runtime.distrustClock(now: now) }
+        act(machine) { runtime, now in
+            runtime.distrustClock(now: now)
+            runtime.setWallClock(nodes[machine].wallOffset + time, now: now)
+        }
     }
 
     /// The callers that believe that they have a slot now.

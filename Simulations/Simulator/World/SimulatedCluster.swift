@@ -107,6 +107,8 @@ package final class SimulatedCluster {
     @exclusivity(unchecked) var nextNumber: UInt64 = 1
     /// Callers that take slots.
     @exclusivity(unchecked) package internal(set) var slotCallers = SlotCallers()
+    /// Callers of keys with quotas.
+    @exclusivity(unchecked) var quotaCallers = QuotaCallers()
     var nextIncarnation: UInt64 = 1
     var loads = 0
     /// How many tenures of each range have begun.
@@ -136,9 +138,9 @@ package final class SimulatedCluster {
                 isAtEnd
                 ? (isFast ? maximumDrift : -maximumDrift) : draws.within(-maximumDrift...maximumDrift, .clock, i)
             let clock = SimulatedClock(start: draws.within(0...1_000_000_000_000_000, .clock, i), drift: drift)
-            nodes.append(
-                SimulatedNode(index: i, clock: clock, disk: SimulatedDisk(inFiles: options.conditions.logsInFiles)))
-            nodes[i].wallOffset = SimulatedCluster.wallStart + draws.within(0...3_600_000_000_000, .outages, i)
+            let wall = options.conditions.wallStart + draws.within(0...options.conditions.wallSkew, .outages, i)
+            let disk = SimulatedDisk(inFiles: options.conditions.logsInFiles)
+            nodes.append(SimulatedNode(index: i, clock: clock, wall: wall, disk: disk))
         }
         for i in 0..<options.nodes { start(i) }
     }
@@ -254,7 +256,10 @@ package final class SimulatedCluster {
         process.passedTicks += 1
         guard process.passedTicks >= process.outputs.ticksAtOnce else { return }
         repeat {
-            act(i) { runtime, now in runtime.tick(now: now) }
+            act(i) { runtime, now in
+                runtime.setWallClock(nodes[i].wallOffset + time, now: now)
+                runtime.tick(now: now)
+            }
             process.passedTicks -= 1
         } while process.passedTicks > 0 && process.isResting
         process.passedTicks = 0
@@ -304,6 +309,7 @@ package final class SimulatedCluster {
 
     /// Enters an owner's admission into the books and shows it to the invariants.
     private func record(_ admission: Owner.Admission, of i: Int, _ process: SimulatedNode.Process) {
+        guard !quotaCallers.buckets.contains(admission.id) else { return }
         // If a request waits for its turn, it is due after its decision.
         let due = nodes[i].trueTime(of: admission.at - nodes[i].clock(at: time))
         let book = books.openPlace(ofDecided: admission.id)
@@ -350,7 +356,7 @@ package final class SimulatedCluster {
         if let directory = process.outputs.directory { books.note(directory, at: time) }
         if process.outputs.savesAxes { saveAxes(of: i, process) }
         for id in process.outputs.returnedTo { books.tokensComeBack(to: id) }
-        for loan in process.outputs.lentAllowances {
+        for loan in process.outputs.lentAllowances where !quotaCallers.buckets.contains(loan.id) {
             for invariant in ofAdmissions { invariant.ownerLent(loan, by: i, self) }
         }
         let isStalled = nodes[i].stall > 0
@@ -368,6 +374,7 @@ package final class SimulatedCluster {
         carryOutForClients(of: i, process)
         for decided in process.outputs.decided { answer(decided, at: i) }
         for (number, answer) in process.outputs.slotAnswers { self.answer(number, answer, at: i) }
+        for (number, answer) in process.outputs.keyAnswers { self.answer(change: number, answer) }
         if let directory = process.outputs.directory { process.directory = directory }
         for completion in process.outputs.completions {
             completions[completion.number] = completion.result

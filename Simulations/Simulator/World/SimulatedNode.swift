@@ -42,7 +42,11 @@ package final class SimulatedNode {
     /// How many times the machine has started.
     package internal(set) var boots: UInt64 = 1
     /// The wall clock's reading at the start of the run, plus its jumps.
-    var wallOffset: Int64 = 0
+    var wallOffset: Int64 {
+        didSet { wallOffsets = min(wallOffset, wallOffsets.lowerBound)...max(wallOffset, wallOffsets.upperBound) }
+    }
+    /// The lowest and the highest that ``wallOffset`` has been.
+    private(set) var wallOffsets: ClosedRange<Int64>
     /// The end of the current pause. Until then, the process gets no events, but its clock keeps running.
     @exclusivity(unchecked) package var pausedUntil: Int64 = 0
     /// Whether it is cut off from the log, and from nothing else.
@@ -60,10 +64,11 @@ package final class SimulatedNode {
     @exclusivity(unchecked) package private(set) var messagesSent = 0
     @exclusivity(unchecked) package private(set) var coordinationMessagesSent = 0
 
-    init(index: Int, clock: SimulatedClock, disk: SimulatedDisk) {
+    init(index: Int, clock: SimulatedClock, wall: Int64, disk: SimulatedDisk) {
         self.index = index
         self.disk = disk
         self.clock = clock
+        (wallOffset, wallOffsets) = (wall, wall...wall)
     }
 
     func clock(at time: Int64) -> ClockTime { clock.reading(at: time) }

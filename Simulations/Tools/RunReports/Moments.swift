@@ -12,6 +12,7 @@ enum Moments {
     static func isMinor(_ event: String) -> Bool {
         switch event {
         case "admit", "admit-owed", "charged", "give-back", "refuse", "unavailable", "proposal", "commit": true
+        case "quota", "quota-return": true
         default: false
         }
     }

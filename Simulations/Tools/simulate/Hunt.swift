@@ -33,13 +33,25 @@ enum Hunt {
     /// The schedule of the n-th try. It uses all profiles in turn, but more often those with many kinds of faults. For
     /// bugs in Raft, most tries are about elections.
     static func schedule(try number: UInt64, of bug: String) -> Schedule {
+        if bug.hasPrefix("quotas.") { return scheduleWithQuotas(try: number) }
         let profiles: [Profile] =
             bug.hasPrefix("raft.")
             ? [.raft, .elections, .disk, .elections, .raft, .elections, .all]
             : [.all, .takeovers, .split, .disk, .takeovers, .all, .clock, .takeovers, .lossy, .raft]
         let profile = profiles[Int((number - 1) % UInt64(profiles.count))]
         var schedule = profile.schedule(seed: number, seconds: profile == .elections || profile == .takeovers ? 12 : 6)
-        if bug.hasPrefix("keys.") { schedule.conditions.isAudited = true }
+        if bug.hasPrefix("keys.") {
+            schedule.conditions.isAudited = !schedule.conditions.crawls && !schedule.hasWallJumps
+        }
+        return schedule
+    }
+
+    /// Bugs in quotas need little other load, and few clients.
+    private static func scheduleWithQuotas(try number: UInt64) -> Schedule {
+        let profiles: [Profile] = [.clock, .all, .calm, .lossy, .clients, .split, .disk]
+        var schedule = profiles[Int((number - 1) % UInt64(profiles.count))].schedule(seed: number, workload: .quiet)
+        schedule.conditions.clients = min(3, schedule.conditions.clients)
+        schedule.addQuotas()
         return schedule
     }
 }

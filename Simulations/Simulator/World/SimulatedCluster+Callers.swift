@@ -1,0 +1,47 @@
+import LimiterCore
+import NodeRuntime
+
+/// What is the same for callers at nodes and at embedded clients.
+extension SimulatedCluster {
+    /// A process that takes requests: a node's or a client's.
+    struct Caller {
+        var node: Int?
+        var client: Int?
+        var process: AnyObject
+        var store: TableStore
+        var directory: RuleDirectory
+    }
+
+    /// The process of a node, or of a client if `place` counts on from the nodes. Nil if it is down or paused, or does
+    /// not know the rules.
+    func caller(at place: Int) -> Caller? {
+        guard place >= nodes.count else {
+            guard let process = nodes[place].process, let directory = process.directory,
+                nodes[place].pausedUntil <= time
+            else { return nil }
+            return Caller(node: place, process: process, store: process.store, directory: directory)
+        }
+        let i = place - nodes.count
+        guard let process = clients[i].process, let directory = process.directory, clients[i].pausedUntil <= time else {
+            return nil
+        }
+        return Caller(client: i, process: process, store: process.store, directory: directory)
+    }
+
+    func submit(_ requests: [PendingRequest], by caller: Caller) {
+        if let node = caller.node {
+            act(node) { runtime, now in runtime.submit(requests, sink: node, now: now) }
+        } else if let client = caller.client {
+            submit(requests, client: client)
+        }
+    }
+
+    func isAlive(_ caller: Caller) -> Bool {
+        if let node = caller.node { return nodes[node].process === caller.process }
+        return clients[caller.client!].process === caller.process
+    }
+
+    func clock(of caller: Caller) -> ClockTime {
+        caller.node.map { nodes[$0].clock(at: time) } ?? clients[caller.client!].clock.reading(at: time)
+    }
+}

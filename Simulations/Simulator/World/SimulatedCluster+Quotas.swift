@@ -1,0 +1,178 @@
+import ClusterState
+import Holders
+import LimiterCore
+import NodeRuntime
+
+/// The callers of keys with quotas, and the operators who change such keys. They are at nodes and at embedded clients,
+/// which count on from the nodes.
+extension SimulatedCluster {
+    /// Their ledgers, and what they wait for.
+    struct QuotaCallers {
+        var ledgers: [QuotaLedger] = []
+        /// The token buckets of these keys. Resets and plans move their virtual time, so only the ledgers judge them.
+        var buckets: Set<BucketID> = []
+        fileprivate var requests: [UInt64: (caller: Caller, heard: (Holder.Decided) -> Void)] = [:]
+        fileprivate var changes: [UInt64: (caller: Caller, change: QuotaLedger.Change)] = [:]
+        fileprivate var lastNumber: UInt64 = SimulatedCluster.quotaNumbers.lowerBound
+
+        fileprivate mutating func number() -> UInt64 {
+            lastNumber += 1
+            return lastNumber
+        }
+    }
+
+    fileprivate static let quotaNumbers: Range<UInt64> = 1 << 61..<1 << 62
+
+    /// Starts the ledger of a key that nobody has used.
+    func newKey(_ tariff: Tariff) -> QuotaLedger {
+        let ledger = QuotaLedger(tariff, key: "\(tariff.name)-\(quotaCallers.ledgers.count)")
+        quotaCallers.ledgers.append(ledger)
+        return ledger
+    }
+
+    /// The requests and changes of living processes that wait for an answer.
+    var unsettledForQuotas: Int {
+        quotaCallers.requests.values.count { isAlive($0.caller) }
+            + quotaCallers.changes.values.count { isAlive($0.caller) }
+    }
+
+    // MARK: Requests
+
+    /// Asks for tokens, or looks at the key if `cost` is 0. Returns nil if the caller is down, paused or without rules.
+    @discardableResult
+    func ask(
+        _ ledger: QuotaLedger, at place: Int, cost: Int64 = 1, plan: String? = nil, _ use: Use = .spend
+    ) -> QuotaLedger.Request? {
+        let key = Array(ledger.key.utf8)
+        guard let caller = caller(at: place),
+            var bucket = ledger.tariff.bucket(key: key, plan: plan, in: caller.directory)
+        else { return nil }
+        bucket.listsLimits = true
+        if ledger.requests.isEmpty { setAside(bucketsOf: bucket, key: key, in: caller.directory) }
+        let request = QuotaLedger.Request(
+            cost: cost, plan: plan, caller: place, asked: time, earliestWall: earliestWall)
+        request.incarnation = caller.node.map { nodes[$0].process!.incarnation }
+        request.connections = connections(at: place)
+        ledger.requests.append(request)
+        if case .reserve(let actual, let wait) = use {
+            let permit = Gathering.Permit(bucket: bucket, key: key, cost: cost).forReservation
+            reserve(permit, request, of: ledger, by: caller, using: actual, after: wait)
+        } else if let decision = caller.store.decide(
+            bucket, cost: cost, drift: parameters.drift, now: clock(of: caller))
+        {
+            if decision.isAllowed, bucket.isAccount { marks.reach(.quotaAllowance) }
+            hear(decision, about: request, of: ledger)
+        } else {
+            let question = Question(of: cost, from: bucket)
+            submit(question.request(for: cost, from: bucket, key: key, maximumWait: 0, number: 0), by: caller) {
+                [unowned self] in hear(question.answer($0.decision), about: request, of: ledger)
+            }
+        }
+        return request
+    }
+
+    private func connections(at place: Int) -> Int64 {
+        place < nodes.count ? 0 : clients[place - nodes.count].connections
+    }
+
+    private func setAside(bucketsOf bucket: RequestedBucket, key: [UInt8], in directory: RuleDirectory) {
+        guard bucket.ruleIndex >= 0 else { return }
+        for rate in directory.rates(ofRule: Int(bucket.ruleIndex), key: key) {
+            quotaCallers.buckets.insert(rate.id)
+            books.tokensComeBack(to: rate.id)
+        }
+    }
+
+    private func reserve(
+        _ permit: Gathering.Permit, _ request: QuotaLedger.Request, of ledger: QuotaLedger, by caller: Caller,
+        using actual: Int64, after wait: Int64
+    ) {
+        let keep = { [unowned self] (gathering: Gathering) in
+            let now = clock(of: caller)
+            let (decision, kept) = gathering.reserve(until: now + 2 * Tariff.second, on: caller.store, now: now)
+            hear(decision, about: request, of: ledger)
+            guard let kept else { return }
+            after(wait) { cluster in
+                guard cluster.isAlive(caller),
+                    case .returned(let tokens) = kept.end(
+                        actual: actual, on: caller.store, now: cluster.clock(of: caller))
+                else { return }
+                request.returned = tokens
+                cluster.trace.note(
+                    "quota-return", at: cluster.time, [("key", .text(ledger.key)), ("cost", .int(tokens))])
+            }
+        }
+        let gathering = Gathering([permit], from: caller.store, drift: parameters.drift, now: clock(of: caller))
+        guard !gathering.isComplete else { return keep(gathering) }
+        submit(gathering.request(for: 0, number: 0), by: caller) { decided in
+            var answered = gathering
+            answered.answer(0, decided.decision, decided.span)
+            keep(answered)
+        }
+    }
+
+    private func submit(_ request: PendingRequest, by caller: Caller, heard: @escaping (Holder.Decided) -> Void) {
+        var request = request
+        request.number = quotaCallers.number()
+        quotaCallers.requests[request.number] = (caller, heard)
+        submit([request], by: caller)
+    }
+
+    /// Takes the decision of such a request; false if it is for another one.
+    func answerQuota(_ decided: Holder.Decided) -> Bool {
+        guard SimulatedCluster.quotaNumbers.contains(decided.number) else { return false }
+        if let waiting = quotaCallers.requests.removeValue(forKey: decided.number) {
+            waiting.heard(decided)
+        } else {
+            failures.append("request \(decided.number) was decided twice")
+        }
+        return true
+    }
+
+    private func hear(_ decision: Decision, about request: QuotaLedger.Request, of ledger: QuotaLedger) {
+        (request.decision, request.heard, request.wall.latest) = (decision, time, latestWall)
+        request.repeats = connections(at: request.caller) - request.connections
+        trace.fold(UInt64(decision.outcome.rawValue))
+        guard trace.keeps else { return }
+        let windows = request.standings.map { "\($0.used)/\($0.limit) until \($0.endsAt ?? 0)" }
+        trace.annotate(
+            "quota", at: time,
+            [
+                ("key", .text(ledger.key)), ("cost", .int(request.cost)), ("caller", .int(Int64(request.caller + 1))),
+                ("asked", .int(request.asked)), ("outcome", .text("\(decision.outcome)")),
+                ("windows", .text(windows.joined(separator: ", "))),
+            ])
+    }
+
+    // MARK: Changes
+
+    /// Makes the key's one change. Does nothing if the caller is down, paused or without rules.
+    func change(_ ledger: QuotaLedger, _ action: KeyRequest.Action, at place: Int) {
+        precondition(ledger.change == nil, "\(ledger.key) was changed before")
+        guard let caller = caller(at: place) else { return }
+        let change = QuotaLedger.Change(action, asked: time)
+        change.incarnation = caller.node.map { nodes[$0].process!.incarnation }
+        ledger.change = change
+        let number = quotaCallers.number()
+        quotaCallers.changes[number] = (caller, change)
+        trace.note("key-change", at: time, [("key", .text(ledger.key))], details: [("what", .text("\(action)"))])
+        let request = KeyRequest(rule: ledger.tariff.name, key: Array(ledger.key.utf8), action: action)
+        if let node = caller.node {
+            act(node) { runtime, now in runtime.submit(request, number: number, by: .unknown, now: now) }
+        } else if let client = caller.client, let process = clients[client].process {
+            process.runtime.submit(request, number: number, now: clock(of: caller))
+            finishClient(client, process)
+        }
+    }
+
+    func answer(change number: UInt64, _ answer: KeyAnswer) {
+        guard let change = quotaCallers.changes.removeValue(forKey: number)?.change else {
+            return failures.append("change \(number) was answered twice")
+        }
+        guard case .done = answer else { return }
+        change.confirmed = time
+        change.entry = living.map { nodes[$0].process!.vitals.commitIndex }.max() ?? 0
+        marks.reach(.keyChanged)
+        trace.note("key-changed", at: time, [("asked", .int(change.asked))])
+    }
+}

@@ -1,0 +1,136 @@
+extension Mutant {
+    private static let accountAllowances = "Sources/Core/LimiterCore/Accounts/AccountAllowances.swift"
+    private static let accountChanges = "Sources/Core/Accounts/AccountTable+Changes.swift"
+    private static let accountImage = "Sources/Core/Accounts/AccountImage.swift"
+    private static let accountLoans = "Sources/Cluster/Holders/Accounts/Holder+AccountLoans.swift"
+    private static let accountSteps = "Sources/Cluster/Holders/Accounts/Holder+AccountSteps.swift"
+    private static let accountTable = "Sources/Core/Accounts/AccountTable.swift"
+    private static let clusterClock = "Sources/Core/Accounts/ClusterClock.swift"
+    private static let ruling = "Sources/Core/Accounts/AccountTable+Ruling.swift"
+    private static let wallClocks = "Sources/Core/Accounts/WallClocks.swift"
+
+    /// Bugs in the rules of "Quotas" in docs/internals/proof.md.
+    static let quotas: [Mutant] = counts + clocks + changedKeys + lostTokens
+
+    // MARK: - What a window counts
+
+    private static let counts: [Mutant] = [
+        Mutant(
+            "quotas.allowance-not-counted",
+            "The log does not count an allowance as used.",
+            .expression(
+                "answer.lent", becomes: "0", within: "Amount(counter.used) + answer.counted + answer.lent", in: ruling)),
+        Mutant(
+            "quotas.batch-twice",
+            "The log applies a repeated batch again.",
+            .expression("batch.number > known.number", becomes: "true", in: accountTable)),
+        Mutant(
+            "quotas.returns-to-any-window",
+            "Tokens come back to a later window than the one that has counted them, or after a reset.",
+            .expression("returned.time >= counter.start", becomes: "true", in: accountTable)),
+        Mutant(
+            "quotas.snapshot-forgets-usage",
+            "A replica that is read from a snapshot has no counters.",
+            .remove("store(counter, as: id)", in: accountImage)),
+    ]
+
+    // MARK: - When windows begin and end
+
+    private static let clocks: [Mutant] = [
+        Mutant(
+            "quotas.clock-goes-back",
+            "The cluster's clock follows wall clocks that are set back.",
+            .insert("time = min(time, reading.wall)", before: "time = min(Period.latestTime,", in: clusterClock)),
+        Mutant(
+            "quotas.one-wall-clock",
+            "The wall clock that is furthest ahead sets the cluster's clock.",
+            .expression("voters.count / 2", becomes: "0", in: wallClocks)),
+        Mutant(
+            "quotas.stamps-without-clocks",
+            "A new leader decides by the time of the last batch until it has heard a majority's wall clocks.",
+            .insert(
+                "if known.count <= voters.count / 2 { return ClockReading(wall: 0, passed: 0) }",
+                before: "guard let agreed =", in: wallClocks)),
+        Mutant(
+            "quotas.opens-while-lent",
+            "After the wall clocks have jumped, a window opens while allowances of the last one are in use.",
+            .expression("clock.steady < $0.stored?.lentUntil ?? 0", becomes: "false", in: ruling)),
+        Mutant(
+            "quotas.outlives-window",
+            "An allowance lives as long at the end of a window as at its beginning.",
+            .expression(
+                "min(AccountAnswer.maximumLife, end - time - endingMargin)", becomes: "AccountAnswer.maximumLife",
+                in: ruling)),
+        Mutant(
+            "quotas.life-from-answer",
+            "A holder counts the life of an allowance from the answer, and not from its question.",
+            .expression(
+                "asked.since", becomes: "now", within: "let until: ClockTime = asked.since + answer.life",
+                in: accountLoans)),
+        Mutant(
+            "quotas.allowance-never-ends",
+            "A holder spends an allowance until it has the next one.",
+            .expression("now < until", becomes: "true", in: accountAllowances)),
+        Mutant(
+            "quotas.distrust-keeps-allowances",
+            "The allowances of accounts stay although the clock is no longer trusted.",
+            .remove("accounts.expireAll()", in: "Sources/Core/LimiterCore/Table/AllowanceTable.swift")),
+    ]
+
+    // MARK: - Changes of keys
+
+    private static let changedKeys: [Mutant] = [
+        Mutant(
+            "quotas.block-ignored",
+            "The log admits the requests of a blocked key.",
+            .expression(
+                "answer.blockedUntil > 0", becomes: "false", within: "case .take where answer.blockedUntil > 0",
+                in: ruling)),
+        Mutant(
+            "quotas.plain-block-ignored",
+            "A node does not look for a block if the rule has only a rate.",
+            .expression(
+                "mayBeBlocked(request.bucket, key: request.key)", becomes: "false",
+                in: "Sources/Cluster/NodeRuntime/NodeRuntime.swift")),
+        Mutant(
+            "quotas.change-keeps-allowance",
+            "The node that confirms a change goes on spending its allowance of the key.",
+            .remove(
+                "forgetLoan(of: account.id, store: store, now: now)",
+                in: "Sources/Cluster/Holders/Holder+KeyChanges.swift")),
+        Mutant(
+            "quotas.long-life",
+            "An answer holds until the end of its window, so changes do not reach all holders within a second.",
+            .expression(
+                "min(AccountAnswer.maximumLife, end - time - endingMargin)", becomes: "end - time - endingMargin",
+                in: ruling)),
+        Mutant(
+            "quotas.plan-resets",
+            "A key that gets another plan loses its usage.",
+            .insert(
+                "if case .plan = item.action { reset(account, by: limits) }", before: "switch item.action {",
+                in: accountChanges)),
+        Mutant(
+            "quotas.lock-out-forgotten",
+            "A refusal says that the key is blocked, but the log does not store the block.",
+            .remove(
+                "ruling.block = Block(until: clock.time + blockFor, limit: LimitNumber(request.limits))", in: ruling)),
+    ]
+
+    // MARK: - What a key loses
+
+    private static let lostTokens: [Mutant] = [
+        Mutant(
+            "quotas.never-returns",
+            "A holder keeps the rest of an allowance that has ended.",
+            .remove("sendReturned([(allowance.view, allowance.tokens)], now: now)", in: accountLoans)),
+        Mutant(
+            "quotas.lends-by-limit",
+            "An allowance is an eighth of what is left, whatever its holder has spent.",
+            .expression("request.want", becomes: "(request.want > 0 ? Quota.maximumTokens : 0)", in: ruling)),
+        Mutant(
+            "quotas.refusal-by-rate-counts",
+            "A request that the rate refuses keeps the tokens of its quotas.",
+            .remove("if tokens > 0 { accounts.unused.append((view, tokens)) }", in: accountSteps)),
+    ]
+}
