@@ -132,10 +132,11 @@ extension Mutant {
             "coordination.reads-clock-before-bytes",
             "Now and then an owner decides with a clock that was read before the report's bytes were (section 4).",
             .expression(
-                "owner.receive(report, from: peer, state: state, now: now)",
+                "owner.receive(withoutBlockedLoans(report), from: peer, state: state, now: now)",
                 becomes: """
                     owner.receive(
-                        report, from: peer, state: state, now: report.number % 128 == 127 ? now + -100_000_000 : now)
+                        withoutBlockedLoans(report), from: peer, state: state,
+                        now: report.number % 128 == 127 ? now + -100_000_000 : now)
                     """, in: runtime),
             .expression(
                 "owner.receive(report, from: target, state: state, now: now)",

@@ -37,7 +37,7 @@ extension Mutant {
             "limiter.identity-without-version",
             "A rule's buckets keep their identities when the rule changes (design, section 2).",
             .expression(
-                "compiled[index].version", becomes: "0", within: "identity: (compiled[index].version, 0)",
+                "compiled[index].version", becomes: "0", within: "identity: (compiled[index].version, variant)",
                 in: directory)),
         Mutant(
             "limiter.refuses-ahead-of-clock",
@@ -60,7 +60,7 @@ extension Mutant {
             "All tokens of a reservation go back, also those that were used (design, section 5).",
             .expression(
                 "time", becomes: "0",
-                within: "SettledReservation(bucket: bucket, key: key, span: span, used: time)",
+                within: "SettledReservation(bucket: rate, key: key, span: span, used: time)",
                 in: heldTokens)),
         Mutant(
             "limiter.returns-and-keeps",
@@ -77,7 +77,7 @@ extension Mutant {
             "A permit that its owner has granted goes back to the bucket of the request's first permit (design, section 5).",
             .expression(
                 "permit.bucket", becomes: "permits[0].bucket",
-                within: "bucket: permit.bucket, key: permit.key, cost: permit.cost, span: span, decision: decision",
+                within: "bucket: permit.bucket, key: permit.key, cost: permit.cost, since: since",
                 in: gathering)),
     ]
 }

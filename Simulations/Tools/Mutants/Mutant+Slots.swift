@@ -37,7 +37,7 @@ extension Mutant {
             "Slots are free after a snapshot (design, section 9).",
             .statements(
                 "slots = try reader.readSlotTable()", become: "_ = try reader.readSlotTable(); slots = SlotTable()",
-                in: "Sources/Cluster/ClusterState/ReplicatedState.swift")),
+                in: "Sources/Cluster/ClusterState/Formats/ReplicatedState+Snapshots.swift")),
         Mutant(
             "slots.keeps-unwanted",
             "A node forgets to give back a slot whose caller has gone (design, section 9).",
