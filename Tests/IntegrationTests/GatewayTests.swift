@@ -106,7 +106,7 @@ extension SystemTests {
             try ClusterHarness.run(nodes: 1) { cluster in
                 let node = cluster.nodes[0]
                 let limit = "{key: customer, rate_limit: {unit: year, requests_per_unit: 1000}}"
-                try Self.apply("{domain: ai, descriptors: [\(limit)]}", at: node, in: cluster.folder)
+                try Self.apply("{domain: ai, counting: buckets, descriptors: [\(limit)]}", at: node, in: cluster.folder)
                 let envoy = try Self.envoy(
                     filters: filter + "\n" + counter, cluster: try Self.manifest(asking: node.grpcPort).cluster,
                     before: node.httpPort, in: cluster.folder)

@@ -28,6 +28,8 @@ public struct DescriptorTree: Sendable {
         var value: ByteText
     }
 
+    /// How the limits count that requests bring. The domain's own limits count as their rules say.
+    public let counting: Counting
     private let descriptors: [Descriptor]
     private let children: [Step: Int]
     /// The children with patterns by their parents and keys, in the order of the file.
@@ -36,6 +38,7 @@ public struct DescriptorTree: Sendable {
     private var keyPatterns: [Int?: [(pattern: Pattern, child: Int)]] = [:]
 
     public init(_ domain: Domain) {
+        counting = domain.counting ?? .standard
         descriptors = domain.descriptors
         var children: [Step: Int] = [:]
         var patterns: [Step: [(Pattern, Int)]] = [:]

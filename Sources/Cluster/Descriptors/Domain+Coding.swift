@@ -4,6 +4,11 @@ package import Basics
 
 extension ByteWriter {
     package mutating func write(_ domain: Domain) {
+        // Earlier releases know only token buckets. No domain of theirs has an empty name, so that marks the rest.
+        if domain.counting != .buckets || domain.name.isEmpty {
+            write("")
+            write((domain.counting ?? .standard).rawValue)
+        }
         write(domain.name)
         write(each: domain.descriptors) { writer, descriptor in
             // 0 for the top of the tree.
@@ -35,7 +40,14 @@ extension ByteWriter {
 
 extension ByteReader {
     package mutating func readDomain() throws(DecodingFailure) -> Domain {
-        let name = try readString(limit: Domain.maximumNameBytes)
+        var name: String = try readString(limit: Domain.maximumNameBytes)
+        var counting: Counting = .buckets
+        if name.isEmpty {
+            guard let known = Counting(rawValue: try read()) else {
+                throw DecodingFailure("an unknown way of counting")
+            }
+            (counting, name) = (known, try readString(limit: Domain.maximumNameBytes))
+        }
         var count = 0
         let descriptors = try readEach(limit: Domain.maximumDescriptors, bytesEach: 14) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Descriptor in
@@ -47,7 +59,7 @@ extension ByteReader {
                 parent: parent < 0 ? nil : parent, key: key, value: value,
                 limit: try reader.readBool() ? try reader.readDescriptorLimit() : nil, sharesBucket: sharesBucket)
         }
-        return Domain(name: name, descriptors: descriptors)
+        return Domain(name: name, descriptors: descriptors, counting: counting)
     }
 
     private mutating func readText() throws(DecodingFailure) -> String {

@@ -5,6 +5,8 @@ public struct Domain: Hashable, Sendable {
     public var name: String
     /// The tree, in the order of its file: each descriptor follows its parent.
     public var descriptors: [Descriptor]
+    /// Nil in a file that leaves this to the cluster. A stored domain always has a way of counting.
+    public var counting: Counting?
 
     /// The maximum length of a domain's name, in bytes.
     public static let maximumNameBytes = 256
@@ -15,8 +17,9 @@ public struct Domain: Hashable, Sendable {
     /// The maximum number of domains of a cluster.
     public static let maximumDomains = 256
 
-    public init(name: String, descriptors: [Descriptor]) {
+    public init(name: String, descriptors: [Descriptor], counting: Counting? = .buckets) {
         self.name = name
+        self.counting = counting
         self.descriptors = descriptors
     }
 

@@ -10,6 +10,12 @@ public enum TimeUnit: UInt8, Hashable, Sendable, CaseIterable {
     case year = 6
     case week = 7
 
+    /// The unit of exactly this length; nil if there is none.
+    public init?(nanoseconds: Int64) {
+        guard let known = TimeUnit.allCases.first(where: { $0.nanoseconds == nanoseconds }) else { return nil }
+        self = known
+    }
+
     /// The name in files.
     public var name: String { "\(self)" }
 

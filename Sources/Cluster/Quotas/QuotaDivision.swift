@@ -6,12 +6,13 @@ public import LimiterCore
 ///
 /// It buys tokens from the bucket, and each data plane gets a part of them as an assignment. An assignment never
 /// refills. So the data planes admit at most what was bought, however late their messages arrive
-/// (docs/decisions/0017-quotas.md).
+/// (docs/decisions/0017-quotas.md). It buys from a window in the same way, at the pace of a bucket with the window's
+/// numbers.
 ///
 ///     division.report(usage, from: plane, at: now)      // a data plane reports how many requests it had
 ///     let step = division.next(at: now)                 // after each event, and every `pause`: the orders to send
 ///     if let cost = step.cost { … }                     // ask the bucket for this many tokens
-///     orders = division.bought(resetAfter: 7, at: now)  // on success; otherwise call `refused`
+///     orders = division.bought(leaving: level, at: now) // on success; otherwise call `refused`
 public struct QuotaDivision: Sendable {
     public typealias Order = (plane: DataPlaneID, order: QuotaOrder)
 
@@ -36,12 +37,16 @@ public struct QuotaDivision: Sendable {
     private var portions: [Portion] = []
     /// The number of tokens in the full bucket.
     private let burst: Int64
+    /// The most that one purchase may ask for.
+    private let maximumCost: Double
     /// The refill rate, in tokens per second.
     private let rate: Double
     /// How long an assignment is valid, in seconds: the time in which the bucket refills, and at least ten.
     private let life: Int64
     /// The number of tokens that the bucket had when it last answered.
     private var known: (tokens: Double, time: ClockTime)?
+    /// When the window ends that has last answered; nil if a token bucket has.
+    private var windowEnd: ClockTime?
     /// Before this time, only new data planes get something.
     private var nextRound: ClockTime?
     /// The earliest time to retry after the bucket was unavailable.
@@ -73,7 +78,11 @@ public struct QuotaDivision: Sendable {
     /// The longest ``pause``, in nanoseconds.
     public static let maximumPause: Int64 = 5_000_000_000
 
-    public init(of bucket: RequestedBucket) {
+    /// An account's terms say nothing of its limits. So it needs a `pace`: a rate with the numbers of these.
+    public init(of source: RequestedBucket, pace: Limit? = nil) {
+        let bucket: RequestedBucket =
+            pace.map { RequestedBucket(id: source.id, range: source.range, limit: $0) } ?? source
+        maximumCost = Double(max(1, source.burst))
         burst = max(1, bucket.burst)
         rate = Double(bucket.terms.unit) * 1e9 / Double(max(1, bucket.terms.emissionInterval))
         let seconds = bucket.room / 1_000_000_000
@@ -123,7 +132,9 @@ public struct QuotaDivision: Sendable {
                 .map { assign(0, to: $0, at: now) }
             return step
         }
-        let maximumTokens = max(1, min(level / 2, share))
+        // A short window ends before the demand can change, and what it has left then is lost.
+        let isShortWindow: Bool = windowEnd != nil && Double(burst) <= rate * QuotaDivision.reportTime
+        let maximumTokens = max(1, min(isShortWindow ? level : level / 2, share, maximumCost))
         let shares = shares(of: maximumTokens, fullness: level / Double(burst), at: now)
         guard !shares.isEmpty else { return step }
         let needed = shares.map { need(of: $0.weight, level: level) }.reduce(0, +)
@@ -131,9 +142,9 @@ public struct QuotaDivision: Sendable {
         return step
     }
 
-    /// Records a successful purchase. The bucket will be full after `resetAfter` nanoseconds. Returns the assignments.
-    public mutating func bought(resetAfter: Int64, at now: ClockTime) -> [Order] {
-        known = (tokens(resetAfter: resetAfter), now)
+    /// Records a successful purchase. Returns the assignments.
+    public mutating func bought(leaving level: QuotaLevel, at now: ClockTime) -> [Order] {
+        note(level, at: now)
         share.spend(portions.map(\.tokens).reduce(0, +))
         nextRound = now + pause
         defer { portions = [] }
@@ -146,15 +157,14 @@ public struct QuotaDivision: Sendable {
         }
     }
 
-    /// Records a refused purchase. The bucket will be full after `resetAfter` nanoseconds; nil means that it was
-    /// unavailable.
-    public mutating func refused(resetAfter: Int64?, at now: ClockTime) {
+    /// Records a refused purchase. Without a level, the bucket was unavailable.
+    public mutating func refused(by level: QuotaLevel?, at now: ClockTime) {
         let cost = portions.map(\.tokens).reduce(0, +)
         portions = []
-        if let resetAfter {
+        if let level {
+            note(level, at: now)
             // Assume that the bucket has less than was requested, whatever it reports. So the next purchase is smaller.
-            let tokens = tokens(resetAfter: resetAfter)
-            known = (tokens < Double(cost) ? tokens : Double(cost - 1), now)
+            if let known, known.tokens >= Double(cost) { self.known = (Double(cost - 1), now) }
         } else {
             nextAttempt = now + 1_000_000_000
         }
@@ -162,15 +172,22 @@ public struct QuotaDivision: Sendable {
 
     // MARK: Dividing
 
-    /// The fractional number of tokens in a bucket that will be full after `resetAfter` nanoseconds.
-    private func tokens(resetAfter: Int64) -> Double {
-        max(0, Double(burst) - rate * Double(max(0, resetAfter)) / 1e9)
+    private mutating func note(_ level: QuotaLevel, at now: ClockTime) {
+        switch level {
+        case .bucket(let fullAfter):
+            (known, windowEnd) = ((max(0, Double(burst) - rate * Double(max(0, fullAfter)) / 1e9), now), nil)
+        case .window(let remaining, let endsAfter):
+            (known, windowEnd) = ((Double(min(burst, remaining)), now), now + endsAfter)
+        }
     }
 
     /// The number of tokens that the bucket probably has.
     private func level(at now: ClockTime) -> Double {
         guard let known else { return Double(burst) }
-        return min(Double(burst), known.tokens + rate * known.time.seconds(until: now))
+        let age: Double = known.time.seconds(until: now)
+        guard let windowEnd else { return min(Double(burst), known.tokens + rate * age) }
+        // A window that is used up is asked again from time to time, since its key may get a reset or a grant.
+        return now >= windowEnd ? Double(burst) : max(known.tokens, age >= QuotaDivision.reportTime ? 1 : 0)
     }
 
     /// Makes assignments shorter as the burst runs out, so that all data planes run short together. Otherwise those

@@ -9,6 +9,7 @@ package struct CallFailure: Error, Equatable {
         case notFound = 5
         case permissionDenied = 7
         case resourceExhausted = 8
+        case outOfRange = 11
         case unimplemented = 12
         case unavailable = 14
         case unauthenticated = 16

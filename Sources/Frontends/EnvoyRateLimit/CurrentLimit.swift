@@ -12,18 +12,26 @@ struct CurrentLimit: Equatable {
         self.unit = unit
     }
 
-    /// The rate of a rule. If Envoy has no unit for the rule's period, this uses the shortest unit that refills at
-    /// least one token.
-    init(_ limit: Limit) {
-        if let unit = TimeUnit.allCases.first(where: { $0.nanoseconds == limit.period }) {
-            self.init(requests: UInt32(clamping: limit.tokens), unit: unit)
+    /// If Envoy has no unit for the period, this uses the shortest unit that has at least one token.
+    init(tokens: Int64, per period: Int64) {
+        if let unit = TimeUnit(nanoseconds: period) {
+            self.init(requests: UInt32(clamping: tokens), unit: unit)
             return
         }
-        func tokens(in unit: TimeUnit) -> Double {
-            Double(limit.tokens) * Double(unit.nanoseconds) / Double(limit.period)
+        func requests(in unit: TimeUnit) -> Double {
+            Double(tokens) * Double(unit.nanoseconds) / Double(max(1, period))
         }
-        let unit = TimeUnit.byLength.first { tokens(in: $0) >= 1 } ?? .year
-        self.init(requests: UInt32(min(tokens(in: unit), Double(UInt32.max))), unit: unit)
+        let unit = TimeUnit.byLength.first { requests(in: $0) >= 1 } ?? .year
+        self.init(requests: UInt32(min(requests(in: unit), Double(UInt32.max))), unit: unit)
+    }
+
+    /// The rate of a rule, or else its first quota.
+    init(_ rule: Rule) {
+        if !rule.limitsRate, let quota = rule.quotas.first {
+            self.init(tokens: quota.tokens, per: quota.period.length)
+        } else {
+            self.init(tokens: rule.limit.tokens, per: rule.limit.period)
+        }
     }
 
     func message(name: String) -> RateLimitResponse.RateLimit {

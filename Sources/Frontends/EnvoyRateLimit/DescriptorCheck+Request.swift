@@ -7,6 +7,8 @@ import SwiftProtobuf
 extension DescriptorCheck {
     /// The maximum number of descriptors in a request.
     static let maximumDescriptors = 256
+    /// More hits than this count as this many. That is more than any limit of a file allows.
+    private static let maximumHits: UInt64 = UInt64(Quota.maximumTokens)
 
     /// Finds the limits of all descriptors of a request. Throws if it is invalid.
     static func checks(for request: RateLimitRequest, in directory: RuleDirectory) throws(CallFailure) -> [Self] {
@@ -32,15 +34,18 @@ extension DescriptorCheck {
         var checks: [DescriptorCheck] = []
         checks.reserveCapacity(matches.count)
         for (descriptor, match) in zip(request.descriptors, matches) {
-            let count = descriptor.hasHitsAddend ? Int64(clamping: descriptor.hitsAddend.value) : hits
+            let count = descriptor.hasHitsAddend ? Int64(min(descriptor.hitsAddend.value, maximumHits)) : hits
             let hits = descriptor.isNegativeHits ? -count : count
+            var check: DescriptorCheck = DescriptorCheck(target: .free, hits: hits)
             if descriptor.hasLimit {
-                checks.append(try own(descriptor, domain: request.domain, hits: hits, in: directory))
+                check = try own(descriptor, domain: request.domain, counting: tree.counting, hits: hits, in: directory)
             } else if let match {
-                checks.append(domain(match, hits: hits, in: directory))
-            } else {
-                checks.append(DescriptorCheck(target: .free, hits: hits))
+                check = domain(match, hits: hits, in: directory)
             }
+            // Envoy reports the cost of a response in this field, and ignores the answer. If one budget's refusal kept
+            // the hits from the others, the largest responses would be free there.
+            check.countsAlone = check.countsRefused && descriptor.hasHitsAddend && hits > 0
+            checks.append(check)
         }
         return checks
     }
@@ -56,9 +61,15 @@ extension DescriptorCheck {
         case .rule(let name):
             let key = directory.shortened(match.key.bytes)
             // Somebody may have deleted the rule by its name.
-            guard let bucket = directory.bucket(rule: name.utf8.span.bytes, key: key.span.bytes) else { break }
-            check.target = .bucket(bucket.withoutWaiting, key: key)
-            check.limit = CurrentLimit(directory.rules[Int(bucket.ruleIndex)].rule.limit)
+            guard var bucket = directory.bucket(rule: name.utf8.span.bytes, key: key.span.bytes) else { break }
+            let rule: Rule = directory.rules[Int(bucket.ruleIndex)].rule
+            // Envoy times out after a few milliseconds, so no request may wait for its turn.
+            bucket.maximumWait = 0
+            // The list costs an allocation, and only says something new if there are several limits.
+            bucket.listsLimits = !rule.plans.isEmpty || rule.quotas.count > (rule.limitsRate ? 0 : 1)
+            check.target = .bucket(bucket, key: key)
+            check.limit = CurrentLimit(rule)
+            check.countsRefused = rule.quotas.contains(where: \.countsRefused)
         }
         // A quota that cannot be used up would keep the request's other quotas from ever refusing it.
         check.isQuota = match.limit.isQuota && check.limit != nil
@@ -67,7 +78,7 @@ extension DescriptorCheck {
 
     /// The check against a limit that the request brings.
     private static func own(
-        _ descriptor: RateLimitDescriptor, domain: String, hits: Int64, in directory: RuleDirectory
+        _ descriptor: RateLimitDescriptor, domain: String, counting: Counting, hits: Int64, in directory: RuleDirectory
     ) throws(CallFailure) -> Self {
         guard let unit = TimeUnit(rawValue: UInt8(clamping: descriptor.limit.unit.rawValue)), unit != .week else {
             throw CallFailure(.invalidArgument, "a limit in the request has no known unit")
@@ -80,22 +91,22 @@ extension DescriptorCheck {
             key.append(entry.key)
             key.append(entry.value)
         }
+        let end: CallerWindow.End? = counting.end(ofWindow: unit)
+        // A key has one window, so each unit needs a key of its own.
+        if end != nil { key.append(unit.name) }
         let (bytes, tokens) = (directory.shortened(key.bytes), Int64(limit.requests))
+        let bucket: RequestedBucket
         do {
-            let bucket = directory.bucket(
-                limit: try Limit(tokens: tokens, per: unit.nanoseconds, burst: tokens), key: bytes.span.bytes)
-            return DescriptorCheck(target: .bucket(bucket, key: bytes), hits: hits, limit: limit)
+            if let end {
+                let window: CallerWindow = try CallerWindow(tokens: tokens, end: end, options: .countsRefused)
+                bucket = directory.bucket(window: window, key: bytes.span.bytes)
+            } else {
+                let rate: Limit = try Limit(tokens: tokens, per: unit.nanoseconds, burst: tokens)
+                bucket = directory.bucket(limit: rate, key: bytes.span.bytes)
+            }
         } catch {
             throw CallFailure(.invalidArgument, "a limit in the request: \(error)")
         }
-    }
-}
-
-extension RequestedBucket {
-    /// Envoy times out after a few milliseconds, so no request may wait for its turn.
-    fileprivate var withoutWaiting: RequestedBucket {
-        var bucket = self
-        bucket.maximumWait = 0
-        return bucket
+        return DescriptorCheck(target: .bucket(bucket, key: bytes), hits: hits, limit: limit, countsRefused: end != nil)
     }
 }

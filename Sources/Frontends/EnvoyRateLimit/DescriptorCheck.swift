@@ -25,6 +25,10 @@ package struct DescriptorCheck {
     /// The name of the limit in the file; often empty.
     var name = ""
     var isQuota = false
+    /// Whether its limit is a window that counts the hits that it refuses.
+    var countsRefused: Bool = false
+    /// Whether its hits count whatever the request's other limits say.
+    var countsAlone: Bool = false
     /// What was decided about its bucket.
     var decision: Decision?
 
@@ -51,14 +55,25 @@ package struct DescriptorCheck {
         var status = RateLimitResponse.DescriptorStatus()
         status.code = isOver ? .overLimit : .ok
         if case .unlimited = target { status.limitRemaining = .max }
-        if let limit { status.currentLimit = limit.message(name: decision?.hasNoRoom == true ? Self.noRoomName : name) }
+        if let limit = currentLimit {
+            status.currentLimit = limit.message(name: decision?.hasNoRoom == true ? Self.noRoomName : name)
+        }
         guard let decision else { return status }
         // The tokens of a request that was refused because of another limit have been put back.
-        let returned = decision.isAllowed && !decision.isShadowed && !isCharged ? asked : 0
+        let returned = decision.isAllowed && !decision.isShadowed && !isCharged && !countsAlone ? asked : 0
         status.limitRemaining = UInt32(clamping: min(decision.limit, (Amount(decision.remaining) + returned).value))
         // Envoy shows whole seconds, and must not tell callers to retry too early.
-        let wait = decision.retryAfter > 0 ? decision.retryAfter : decision.resetAfter
+        let isWindow: Bool = decision.nearestLimit?.kind == .quota && !decision.hasNoRoom
+        let wait = decision.retryAfter > 0 && !isWindow ? decision.retryAfter : decision.resetAfter
         status.durationUntilReset.seconds = (Amount(wait) + 999_999_999).value / 1_000_000_000
         return status
+    }
+
+    /// The limit that has decided. A key's plan or a grant may have changed that of the rule.
+    private var currentLimit: CurrentLimit? {
+        guard let account = decision?.account else { return limit }
+        guard let nearest = decision?.nearestLimit else { return nil }
+        if nearest.kind == .rate, account.plan == nil { return limit }
+        return CurrentLimit(tokens: nearest.limit, per: nearest.window)
     }
 }

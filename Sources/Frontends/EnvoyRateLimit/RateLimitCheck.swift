@@ -3,7 +3,7 @@ package import LimiterCore
 import SwiftProtobuf
 
 /// A request of Envoy, from its descriptors to the answer. Either it is admitted and uses the tokens of all its limits,
-/// or it is refused and uses none.
+/// or it is refused and uses none. Only a window counts the hits that it refuses, and those that a descriptor names.
 ///
 ///     var check = try RateLimitCheck(request, in: directory)
 ///     let missing = check.start(on: path, now: now)        // what only the runtime can decide
@@ -14,8 +14,8 @@ import SwiftProtobuf
 ///     let response = try check.finish(on: path, now: now)
 package struct RateLimitCheck: Sendable {
     private var descriptors: [DescriptorCheck]
-    /// The indices of the descriptors with a bucket, except those that give tokens back.
-    private let counted: [Int]
+    /// The indices of the descriptors with a bucket, except those that give tokens back or count alone.
+    private var counted: [Int]
     private let drift: DriftBound
     /// The request, if there is only one bucket.
     private var question: Question?
@@ -41,7 +41,25 @@ package struct RateLimitCheck: Sendable {
 
     /// Decides what it can at once. Returns the requests for the rest: the number of each is its index.
     mutating func start(on path: DecisionPath, now: ClockTime) -> [PendingRequest] {
-        take(on: path, now: now) + returns
+        // A reservation holds tokens of all its limits, or of none.
+        if reserving != nil { for i in counted { descriptors[i].countsAlone = false } }
+        let alone: [Int] = counted.filter { descriptors[$0].countsAlone }
+        counted.removeAll { [descriptors] in descriptors[$0].countsAlone }
+        let requests: [PendingRequest] = alone.compactMap { count(alone: $0, on: path, now: now) }
+        return take(mayBeRefusedLater: !requests.isEmpty, on: path, now: now) + requests + returns
+    }
+
+    /// Counts a descriptor's hits, or returns the request for that. It is numbered like ``returns``.
+    private mutating func count(alone index: Int, on path: DecisionPath, now: ClockTime) -> PendingRequest? {
+        guard case .bucket(let bucket, let key) = descriptors[index].target else { return nil }
+        let hits: Int64 = descriptors[index].hits
+        descriptors[index].asked = hits
+        guard let decision = path.decide(bucket, cost: hits, drift: drift, now: now) else {
+            return PendingRequest(bucket: bucket, key: key, cost: hits, number: UInt64(counted.count + index))
+        }
+        descriptors[index].decision = decision
+        path.tell(decision, about: bucket, key: key, cost: hits, at: now)
+        return nil
     }
 
     /// The requests that return tokens, regardless of the outcome of the others. They are numbered after the others.
@@ -53,7 +71,7 @@ package struct RateLimitCheck: Sendable {
         }
     }
 
-    private mutating func take(on path: DecisionPath, now: ClockTime) -> [PendingRequest] {
+    private mutating func take(mayBeRefusedLater: Bool, on path: DecisionPath, now: ClockTime) -> [PendingRequest] {
         let permits = counted.compactMap { index -> Gathering.Permit? in
             guard case .bucket(let bucket, let key) = descriptors[index].target else { return nil }
             let hits = descriptors[index].hits
@@ -62,7 +80,9 @@ package struct RateLimitCheck: Sendable {
             return reserving == nil ? permit : permit.forReservation
         }
         guard !permits.isEmpty else { return [] }
-        guard permits.count > 1 || reserving != nil else { return decide(permits[0], on: path, now: now) }
+        guard permits.count > 1 || reserving != nil || mayBeRefusedLater else {
+            return decide(permits[0], on: path, now: now)
+        }
         let gathering = Gathering(permits, from: path, drift: drift, now: now) { [descriptors, counted] refusals in
             var checks = descriptors
             for (index, refusal) in zip(counted, refusals) where refusal != nil { checks[index].decision = refusal }
@@ -107,7 +127,9 @@ package struct RateLimitCheck: Sendable {
             return nil
         }
         let terms = request.bucket.terms
-        let fitting = terms.tokens(in: terms.tolerance + terms.maximumDebt - decision.resetAfter)
+        // An account's terms say nothing of the rate that has refused.
+        let room: Int64 = terms.tolerance + terms.maximumDebt - decision.resetAfter
+        let fitting: Int64 = request.bucket.isAccount ? request.cost / 2 : terms.tokens(in: room)
         // Other calls may use the room first. Halving ends that race.
         request.cost = min(fitting, wasRefused ? request.cost / 2 : request.cost)
         wasRefused = true

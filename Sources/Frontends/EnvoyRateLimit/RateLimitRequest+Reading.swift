@@ -53,7 +53,7 @@ extension [UInt8] {
 
 extension ArraySlice<UInt8> {
     /// The texts or messages with these numbers in an encoded message, as far as it has only those and integers.
-    fileprivate func fields(numbered numbers: ClosedRange<UInt64>) -> [ArraySlice<UInt8>] {
+    package func fields(numbered numbers: ClosedRange<UInt64>) -> [ArraySlice<UInt8>] {
         var (rest, found): (Self, [Self]) = (self, [])
         // An integer has the wire type 0. The others have type 2, and begin with their length.
         while let tag = rest.popVarint(), [0, 2].contains(tag & 7), let value = rest.popVarint() {

@@ -5,7 +5,7 @@ public struct DomainDifference: Equatable, Sendable, Decodable {
         case added, changed, deleted
     }
 
-    /// The change of one descriptor's effect.
+    /// The change of one descriptor's effect, or of the way of counting.
     public struct Change: Equatable, Sendable, Decodable {
         public var descriptor: String
         /// Nil if the descriptor is new.
@@ -22,7 +22,7 @@ public struct DomainDifference: Equatable, Sendable, Decodable {
 
     /// Nil if nothing changes.
     public init?(from old: DomainOutline?, to new: DomainOutline?) {
-        guard let name = (new ?? old)?.domain, old != new else { return nil }
+        guard let name = (new ?? old)?.domain else { return nil }
         let (before, after) = (old?.descriptors ?? [], new?.descriptors ?? [])
         let was = Dictionary(before.map { ($0.descriptor, $0.effect) }) { first, _ in first }
         let kept = Set(after.map(\.descriptor))
@@ -35,6 +35,14 @@ public struct DomainDifference: Equatable, Sendable, Decodable {
                 Change(descriptor: $0.descriptor, before: $0.effect)
             }
         reordered = before.map(\.descriptor).filter(kept.contains) != after.map(\.descriptor).filter { was[$0] != nil }
+        guard let old, let new else { return }
+        if old.countingName != new.countingName {
+            // A descriptor with spaces would be in quotes.
+            let change: Change = Change(
+                descriptor: "way of counting", before: old.countingName, after: new.countingName)
+            descriptors.insert(change, at: 0)
+        }
+        if descriptors.isEmpty, !reordered { return nil }
     }
 
     /// The change for people: `+` for what is new, `-` for what is removed, and `~` for what changes.

@@ -14,9 +14,15 @@ public struct DomainOutline: Equatable, Sendable, Decodable {
     public var domain: String
     /// In the order of the file.
     public var descriptors: [Line]
+    /// Nil if a node of an earlier release has sent it.
+    private var counting: String?
+
+    /// The name of its way of counting.
+    public var countingName: String { counting ?? Counting.buckets.name }
 
     public init(_ domain: Domain) {
         self.domain = domain.name
+        counting = (domain.counting ?? .standard).name
         descriptors = []
         for descriptor in domain.descriptors {
             let above: String = descriptor.parent.map { descriptors[$0].descriptor + " > " } ?? ""

@@ -6,11 +6,12 @@ import LimiterCore
 /// It accepts and refuses the same files as that service, except for limits that a cluster cannot have. It warns about
 /// what that service ignores in silence.
 struct DomainReader {
-    /// The fields that envoyproxy/ratelimit knows. It accepts each of them at every level, and ignores those that mean
-    /// nothing there.
+    /// The fields that envoyproxy/ratelimit knows, and `counting`. It accepts each of them at every level, and ignores
+    /// those that mean nothing there.
     static let fields = [
         "domain", "key", "value", "descriptors", "rate_limit", "unit", "requests_per_unit", "unlimited", "shadow_mode",
         "quota_mode", "name", "replaces", "detailed_metric", "value_to_metric", "share_threshold", "metadata",
+        "counting",
     ]
 
     /// The kinds of mappings in a file.
@@ -20,7 +21,7 @@ struct DomainReader {
         /// The fields that have an effect there.
         var fields: [String] {
             switch self {
-            case .file: ["domain", "descriptors"]
+            case .file: ["domain", "descriptors", "counting"]
             case .descriptor:
                 [
                     "key", "value", "descriptors", "rate_limit", "shadow_mode", "quota_mode", "detailed_metric",
@@ -43,6 +44,7 @@ struct DomainReader {
     private(set) var reader: RuleReader
     private var descriptors: [Descriptor] = []
     private var places: [String: Position] = [:]
+    private var counting: Counting?
     private(set) var rules: [Rule] = []
 
     init(_ reader: RuleReader) {
@@ -61,8 +63,20 @@ struct DomainReader {
                 "the file: field 'domain': expected the domain's name, 1 to \(Domain.maximumNameBytes) bytes")
             return nil
         }
+        if let node = fields["counting"] { readCounting(node) }
         readDescriptors(fields["descriptors"], under: Place(domain: name))
-        return reader.error == nil ? Domain(name: name, descriptors: descriptors) : nil
+        return reader.error == nil ? Domain(name: name, descriptors: descriptors, counting: counting) : nil
+    }
+
+    private mutating func readCounting(_ node: Document) {
+        guard let name = text(node, path: "the file", name: "counting") else { return }
+        counting = Counting(name: name)
+        guard counting == nil else { return }
+        let names: [String] = Counting.allCases.map(\.name)
+        reader.report(
+            node.position,
+            "the file: field 'counting': found '\(Document.excerpt(name))'; expected \(names.joined(separator: ", "))"
+                + reader.hint(name, among: names))
     }
 
     // MARK: Descriptors
@@ -192,7 +206,7 @@ struct DomainReader {
         return DescriptorLimit(.rule(rule), name: name, replaces: replaces)
     }
 
-    /// Adds the rule for a limit, and returns its name. The bucket holds the requests of one unit.
+    /// Adds the rule for a limit, and returns its name.
     private mutating func rule(
         _ requests: Int64, per unit: TimeUnit, at place: Place, isShadow: Bool, position: Position
     ) -> String? {
@@ -217,8 +231,7 @@ struct DomainReader {
             return nil
         }
         do {
-            let limit = try Limit(tokens: requests, per: unit.nanoseconds, burst: requests)
-            rules.append(try Rule(name: name, limit: limit, shadow: isShadow))
+            rules.append(try (counting ?? .standard).rule(named: name, requests, per: unit, isShadow: isShadow))
             return name
         } catch {
             reader.report(position, "\(place.text): \(error)")

@@ -19,10 +19,18 @@ import Testing
         return writer.bytes
     }
 
-    @Test func domainsSurviveARoundTrip() throws {
-        var reader = ByteReader(bytes(Self.domain))
-        #expect(try reader.readDomain() == Self.domain)
+    @Test(arguments: Counting.allCases, ["web", ""]) func domainsSurviveARoundTrip(way: Counting, name: String) throws {
+        let domain: Domain = Domain(name: name, descriptors: Self.domain.descriptors, counting: way)
+        var reader = ByteReader(bytes(domain))
+        #expect(try reader.readDomain() == domain)
         try reader.finish()
+    }
+
+    @Test func aDomainInBucketsHasTheBytesOfEarlierReleases() {
+        var writer: ByteWriter = ByteWriter()
+        writer.write("web")
+        writer.write(UInt32(0))
+        #expect(bytes(Domain(name: "web", descriptors: [], counting: .buckets)) == writer.bytes)
     }
 
     /// Otherwise a search in the tree might never end.

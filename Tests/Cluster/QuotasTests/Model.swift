@@ -26,6 +26,9 @@ struct Model {
 
     private let bucket: RequestedBucket
     private var tat = Int64(0)
+    /// The length of the windows that stand in for the bucket, and what each has given, by its number.
+    private let window: Int64?
+    private(set) var windows: [Int64: Int64] = [:]
     private var planes: [DataPlane]
     private var nodes: [(division: QuotaDivision, nextLook: ClockTime)]
     private var messages: [(time: ClockTime, message: Message)] = []
@@ -44,7 +47,8 @@ struct Model {
     private static let step: Int64 = 5_000_000
 
     /// Each message takes up to `delay` nanoseconds.
-    init(_ limit: Limit, planes: Int, nodes: Int = 1, delay: Int64 = 5_000_000, seed: UInt64) {
+    init(_ limit: Limit, inWindows: Bool = false, planes: Int, nodes: Int = 1, delay: Int64 = 5_000_000, seed: UInt64) {
+        window = inWindows ? limit.period : nil
         bucket = RequestedBucket(id: BucketID(high: 1, low: 1), range: RangeID(rawValue: 0), limit: limit)
         self.planes = (0..<planes).map { DataPlane(id: DataPlaneID(UInt64($0)), node: $0 % nodes) }
         let division = QuotaDivision(of: bucket)
@@ -136,16 +140,30 @@ struct Model {
             nodes[node].nextLook = min(nodes[node].nextLook, now + nodes[node].division.pause * 6 / 5)
             send(step.orders)
             guard let cost = step.cost else { return }
+            if let window {
+                buy(cost, inWindow: window, at: node)
+                continue
+            }
             tat = max(tat, now.ns)
             let room = now.ns + bucket.room - tat
             if let time = bucket.time(of: cost), time <= room {
                 tat += time
                 bought += cost
-                send(nodes[node].division.bought(resetAfter: tat - now.ns, at: now))
+                send(nodes[node].division.bought(leaving: .bucket(fullAfter: tat - now.ns), at: now))
                 return
             }
-            nodes[node].division.refused(resetAfter: tat - now.ns, at: now)
+            nodes[node].division.refused(by: .bucket(fullAfter: tat - now.ns), at: now)
         }
+    }
+
+    private mutating func buy(_ cost: Int64, inWindow length: Int64, at node: Int) {
+        let (left, end) = (bucket.burst - windows[now.ns / length, default: 0], length - now.ns % length)
+        guard cost <= left else {
+            return nodes[node].division.refused(by: .window(remaining: left, endsAfter: end), at: now)
+        }
+        windows[now.ns / length, default: 0] += cost
+        bought += cost
+        send(nodes[node].division.bought(leaving: .window(remaining: left - cost, endsAfter: end), at: now))
     }
 
     private mutating func send(_ orders: [QuotaDivision.Order]) {

@@ -46,6 +46,22 @@ import Testing
         #expect(Double(model.admitted) > 0.8 * (3_000 + 50 * (swaps ? 38 : 30)))
     }
 
+    @Test(arguments: [(30, 1), (1_000, 1), (600, 20)] as [(Int64, Int64)], [1, 3])
+    func windowsAreUsedAndDividedByDemand(limit: (tokens: Int64, seconds: Int64), nodes: Int) throws {
+        for load in [0.7, 3] {
+            var model = Model(
+                try Self.limit(limit.tokens, per: limit.seconds), inWindows: true, planes: 3, nodes: nodes, seed: 1)
+            let rate: Double = Double(limit.tokens / limit.seconds)
+            let demand: [Double] = [0.8, 0.1, 0.1].map { $0 * load * rate }
+            model.run(seconds: 20, demand: demand)
+            let before: Int = model.admitted
+            let parts: [Int] = Self.tenths(&model, seconds: 20, demand: demand)
+            let used: Double = Double(model.admitted - before) / (20 * rate * min(1, load))
+            #expect(used > 0.8 && (7...9).contains(parts[0]), "load \(load): \(used), \(parts)")
+            #expect(model.admitted <= model.bought)
+        }
+    }
+
     @Test func whatABucketHasSavedFollowsTheDemandToAnotherNode() throws {
         var model = Model(try Self.limit(10_000, per: 3_600), planes: 3, nodes: 3, seed: 1)
         model.run(seconds: 35, demand: [80, 10, 10])

@@ -23,12 +23,12 @@ final class TestDivision {
     func next(at now: ClockTime) -> QuotaDivision.Step { division.next(at: now) }
 
     func bought(remaining: Int64, at now: ClockTime) -> [QuotaDivision.Order] {
-        division.bought(resetAfter: resetAfter(remaining), at: now)
+        division.bought(leaving: .bucket(fullAfter: resetAfter(remaining)), at: now)
     }
 
     /// Nil if nobody could answer for the bucket.
     func refused(remaining: Int64?, at now: ClockTime) {
-        division.refused(resetAfter: remaining.map(resetAfter), at: now)
+        division.refused(by: remaining.map { .bucket(fullAfter: resetAfter($0)) }, at: now)
     }
 
     func hear(_ demand: Double, from node: NodeID, at now: ClockTime) { division.hear(demand, from: node, at: now) }

@@ -47,6 +47,30 @@ import Testing
         #expect(book.takeSteps().messages.map(\.order) == [.allowAll] && book.isEmpty)
     }
 
+    @Test func aWindowIsAskedForWhatItHasLeftAndFollowsItsRule() throws {
+        let clock: ManualClock = ManualClock()
+        let path: DecisionPath = DecisionPath(capacity: 8, shards: 1) { clock.now }
+        var (book, usage) = (QuotaBook(), RateLimitQuotaUsageReports.BucketQuotaUsage())
+        (usage.bucketID.bucket, usage.numRequestsDenied) = (["user": "a"], 1)
+        func report(limit: Int, version: UInt64) throws -> PendingRequest {
+            let limit: String = "{key: user, rate_limit: {unit: day, requests_per_unit: \(limit)}}"
+            try TestServer.apply("{domain: web, descriptors: [\(limit)]}", version: version, to: path)
+            book.report(QuotaReport(usage, domain: "web", in: try #require(path.directory)), from: stream, at: now)
+            return try #require(book.takeSteps().requests.first)
+        }
+        let first: PendingRequest = try report(limit: 60, version: 1)
+        #expect(first.cost == 30 && !first.isDemand)
+        // Other nodes have used most of it.
+        let day: Int64 = 86_400_000_000_000
+        var refusal: Decision = Decision(outcome: .limited, limit: 60, remaining: 10, resetAfter: day)
+        refusal.account = AccountDetails(limits: [
+            .init(kind: .quota, limit: 60, used: 50, resetAfter: day, window: day)
+        ])
+        book.decided(first.number, refusal, at: now)
+        #expect(book.takeSteps().requests.map(\.cost) == [5])
+        #expect(try report(limit: 8, version: 2).cost == 4)
+    }
+
     @Test func aKeyWithoutRoomAsksAgainOnlyAfterAPause() throws {
         var book = QuotaBook()
         book.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)

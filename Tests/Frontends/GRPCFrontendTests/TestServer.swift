@@ -14,6 +14,7 @@ import Synchronization
 struct TestServer: Sendable {
     static let domain = """
         domain: web
+        counting: buckets
         descriptors:
           - key: user
             rate_limit: {unit: minute, requests_per_unit: 3}
@@ -46,7 +47,7 @@ struct TestServer: Sendable {
 
     private init(_ options: GRPCServer.Options, isFormed: Bool) async throws {
         path = DecisionPath(capacity: 1000, shards: 4) { [clock] in clock.now }
-        handler = PlainHandler(clock: clock)
+        handler = PlainHandler(clock: clock, path: path)
         if isFormed { try TestServer.apply(TestServer.domain, to: path) }
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
         var options = options
@@ -59,11 +60,11 @@ struct TestServer: Sendable {
         address = try SocketAddress(ipAddress: "127.0.0.1", port: try await server.listeningPort())
     }
 
-    static func apply(_ text: String, to path: DecisionPath) throws {
+    static func apply(_ text: String, version: UInt64 = 1, to path: DecisionPath) throws {
         guard case .domain(let domain, let rules) = try RuleFile.contents(text, file: "test") else { return }
         path.setDirectory(
             RuleDirectory(
-                rules: rules.map { VersionedRule(rule: $0, version: 1) }, hash: KeyedHash(secret: (1, 2)),
+                rules: rules.map { VersionedRule(rule: $0, version: version) }, hash: KeyedHash(secret: (1, 2)),
                 drift: DriftBound(partsPerBillion: 500_000), index: DomainIndex([domain])))
     }
 

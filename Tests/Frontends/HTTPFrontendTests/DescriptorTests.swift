@@ -18,7 +18,7 @@ import Testing
     private static func run(_ body: (Bench) async throws -> Void) async throws {
         try await Bench.run { (bench) async throws in
             // Five requests of a user in an hour.
-            let file = DomainRouteTests.file
+            let file = DomainRouteTests.file.replacing("web,", with: "web, counting: buckets,")
             #expect(try await bench.call("PUT", "/v1/rules", file, headers: DomainRouteTests.yaml).status == 200)
             try await body(bench)
         }

@@ -11,7 +11,7 @@ import Testing
     }
 
     private func web(_ descriptors: String...) -> String {
-        "{domain: web, descriptors: [\(descriptors.map { "{key: user, \($0)}" }.joined(separator: ", "))]}"
+        "{domain: web, counting: buckets, descriptors: [\(descriptors.map { "{key: user, \($0)}" }.joined(separator: ", "))]}"
     }
 
     private static let five: String = "rate_limit: {unit: hour, requests_per_unit: 5}"
@@ -47,6 +47,14 @@ import Testing
                 "- envoy.web.user 5/hour, burst 5",
             ])
         #expect(try lines(from: "rules: []", to: "domain: web") == ["+ domain web"])
+    }
+
+    @Test func aStoredDomainKeepsItsWayOfCountingUntilAFileNamesAnother() throws {
+        let stored: String = web(Self.five)
+        #expect(try lines(from: stored, to: stored.replacing("counting: buckets, ", with: "")).isEmpty)
+        let changed: [String] = try lines(from: stored, to: stored.replacing("buckets", with: "windows"))
+        #expect(
+            changed.starts(with: ["~ domain web", "    ~ way of counting: buckets -> windows", "~ envoy.web.user"]))
     }
 
     @Test func theOrderOfPatternsAndHowLimitsCombine() throws {

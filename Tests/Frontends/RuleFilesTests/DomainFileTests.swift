@@ -9,6 +9,7 @@ import Testing
 @Suite struct DomainFileTests {
     static let file = """
         domain: web
+        counting: buckets
         descriptors:
           - key: user
             rate_limit:
@@ -70,10 +71,24 @@ import Testing
 
     @Test(arguments: TimeUnit.allCases) func everyUnitHasItsLength(unit: TimeUnit) throws {
         let text = "{domain: d, descriptors: [{key: k, rate_limit: {unit: \(unit.name), requests_per_unit: 7}}]}"
-        let limit = try #require(try RuleFile.contents(text, file: "f").rules.first?.limit)
+        let rule: Rule = try #require(try RuleFile.contents(text, file: "f").rules.first)
         let days: [TimeUnit: Int64] = [.day: 1, .week: 7, .month: 30, .year: 365]
-        if let days = days[unit] { #expect(limit.period == days * 86_400_000_000_000) }
-        #expect(limit.tokens == 7 && limit.burst == 7)
+        let length: Int64 = days[unit].map { $0 * 86_400_000_000_000 } ?? unit.nanoseconds
+        #expect(try !rule.limitsRate && rule.quotas == [Quota(tokens: 7, per: .aligned(length), countsRefused: true)])
+    }
+
+    @Test(arguments: Counting.allCases) func aFileThatNamesNoWayOfCountingGetsThatOfTheCluster(way: Counting) throws {
+        func part(_ counting: String) throws -> RuleFile.Contents {
+            let limits: [String] = TimeUnit.allCases.map {
+                "{key: \($0.name), shadow_mode: \($0 == .day), rate_limit: {unit: \($0.name), requests_per_unit: 1000000000}}"
+            }
+            return try RuleFile.contents(
+                "{domain: d, \(counting)descriptors: [\(limits.joined(separator: ","))]}", file: "f")
+        }
+        let named: RuleFile.Contents = try part("counting: \(way.name), ")
+        #expect(try part("").settled { _ in way } == named)
+        for other in Counting.allCases { #expect(named.settled { _ in other } == named) }
+        #expect(named.rules.count { $0.quotas.first?.period == .calendar(.month) } == (way == .calendarMonths ? 1 : 0))
     }
 
     @Test func millracesOwnRulesAreReadAsBefore() throws {
@@ -86,6 +101,7 @@ import Testing
         ("descriptors: []", "f:1:1: the file: field 'domain': expected the domain's name"),
         ("domain: ''", "f:1:9: the file: field 'domain': expected the domain's name"),
         ("domain: d\ndescriptors:\n  - value: v", "f:3:5: domain 'd': a descriptor has no 'key'"),
+        ("domain: d\ncounting: window", "found 'window'; expected buckets, windows, calendar_months: did you mean"),
         ("domain: d\nfoo: 1", "f:2:1: the file: unknown field 'foo'"),
         ("domain: d\ndescriptors: [{key: a, ratelimit: {}}]", "unknown field 'ratelimit': did you mean 'rate_limit'?"),
         ("domain: d\ndescriptors: [a]", "domain 'd': found 'a'; expected a mapping"),

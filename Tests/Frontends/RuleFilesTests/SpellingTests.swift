@@ -68,14 +68,14 @@ import Testing
     @Test(arguments: [("0x10", 16), ("010", 8), ("09", 9), ("+5", 5), ("1e+06", 1_000_000)] as [(String, Int64)])
     func envoysNumbers(text: String, value: Int64) throws {
         let set: RuleSet = try domain("  rate_limit: {unit: hour, requests_per_unit: \(text)}")
-        #expect(set.rules.map(\.limit.tokens) == [value])
+        #expect(set.rules.flatMap(\.quotas).map(\.tokens) == [value])
         #expect(set.warnings.count == (["010", "09"].contains(text) ? 1 : 0))
     }
 
     @Test func theLastOfARepeatedFieldCountsForEnvoy() throws {
         let set: RuleSet = try domain(
             "  rate_limit: {unit: hour, requests_per_unit: 1}\n  rate_limit: {requests_per_unit: 2}")
-        #expect(set.rules.map { RateText.render($0.limit) } == ["2/hour"])
+        #expect(set.rules.flatMap(\.quotas).map { [$0.tokens, $0.period.length] } == [[2, 3_600_000_000_000]])
         #expect(set.warnings.map(\.line) == [5])
     }
 

@@ -1,12 +1,14 @@
 package import LimiterCore
 import Synchronization
 
-/// Replaces the runtime: plain GCRA with the test's clock.
+/// Replaces the runtime: plain GCRA and plain windows, with the test's clock.
 package final class PlainHandler: PendingRequestHandler {
     private struct State {
         var tats: [BucketID: Int64] = [:]
         var answer: Decision.Cause?
         var hasRoom = true
+        var windows: PlainWindows = PlainWindows()
+        var isUpgraded: Bool = true
         var isHolding = false
         var held: [@Sendable () -> Void] = []
         var submitted: [PendingRequest] = []
@@ -16,7 +18,13 @@ package final class PlainHandler: PendingRequestHandler {
     private let clock: ManualClock
     private let state = Mutex(State())
 
-    package init(clock: ManualClock) { self.clock = clock }
+    private let path: DecisionPath?
+
+    /// Only with a path does it know the quotas of rules.
+    package init(clock: ManualClock, path: DecisionPath? = nil) { (self.clock, self.path) = (clock, path) }
+
+    /// From now on, it knows no windows and no resets, like a cluster with nodes of an earlier release.
+    package func downgrade() { state.withLock { $0.isUpgraded = false } }
 
     /// From now on, requests get no decision, for this reason. Nil ends this.
     package func fail(_ cause: Decision.Cause?) { state.withLock { $0.answer = cause } }
@@ -72,7 +80,7 @@ package final class PlainHandler: PendingRequestHandler {
 
     /// The span of an admitted request. The axis is the clock itself.
     private func span(_ request: PendingRequest, _ decision: Decision) -> (number: UInt64, span: HeldSpan)? {
-        guard request.gathers, decision.isAllowed, request.cost > 0 else { return nil }
+        guard request.gathers, decision.isAllowed, request.cost > 0, !request.bucket.isAccount else { return nil }
         let (now, drift) = (clock.now, DriftBound(partsPerBillion: 500_000))
         let end = AxisTime(ns: now.ns + decision.resetAfter)
         return (
@@ -92,8 +100,16 @@ package final class PlainHandler: PendingRequestHandler {
             refusal.hasNoRoom = true
             return refusal
         }
+        guard state.isUpgraded || !bucket.isAccount && request.purpose != .reset else {
+            return .unavailable(.notUpgraded, limit: bucket.burst)
+        }
+        if bucket.isAccount { return state.windows.decide(request, in: path?.directory, now: clock.now) }
         let now = clock.now.ns
         let tat = max(state.tats[request.bucket.id] ?? now, now)
+        if request.purpose == .reset {
+            state.tats[bucket.id] = nil
+            return bucket.decision(allowed: true, cost: 0, tat: AxisTime(ns: tat), at: AxisTime(ns: now))
+        }
         let time = request.purpose == .giveBack ? max(now - tat, -request.time!) : request.time!
         let wait = max(0, tat + time - bucket.room - now)
         let isAllowed = wait <= request.maximumWait

@@ -32,6 +32,7 @@ extension Bench {
             try await withExitCodes {
                 let rules = """
                     domain: bench
+                    counting: buckets
                     descriptors:
                       - key: user
                         rate_limit: {unit: second, requests_per_unit: 10000000}

@@ -145,11 +145,10 @@ struct QuotaBook {
         guard let id = purchases.removeValue(forKey: purchase), buckets[id]?.purchase == purchase else { return }
         buckets[id]?.purchase = nil
         switch decision.outcome {
-        case .allowed: tell(buckets[id]?.division.bought(resetAfter: decision.resetAfter, at: now) ?? [])
-        case .limited where !decision.hasNoRoom:
-            buckets[id]?.division.refused(resetAfter: decision.resetAfter, at: now)
+        case .allowed: tell(buckets[id]?.division.bought(leaving: decision.level, at: now) ?? [])
+        case .limited where !decision.hasNoRoom: buckets[id]?.division.refused(by: decision.level, at: now)
         // A smaller purchase would not help, so the next one waits.
-        case .limited, .unavailable: buckets[id]?.division.refused(resetAfter: nil, at: now)
+        case .limited, .unavailable: buckets[id]?.division.refused(by: nil, at: now)
         }
         proceed(with: id, at: now)
     }
@@ -168,8 +167,11 @@ struct QuotaBook {
     private mutating func subscribe(
         _ report: QuotaReport, from stream: QuotaStreamID, to bucket: RequestedBucket, key: [UInt8], at now: ClockTime
     ) -> Bool {
+        // An account keeps its identity when its rule changes, but needs a new division.
+        let bucketID: BucketID = BucketID(
+            high: bucket.id.high, low: bucket.id.low ^ (bucket.isAccount ? bucket.ruleVersion : 0))
         var plane = streams[stream]?[report.name]
-        if let known = plane, subscriptions[known]?.bucket != bucket.id {
+        if let known = plane, subscriptions[known]?.bucket != bucketID {
             // The rule has changed.
             leave(stream, report.name)
             plane = nil
@@ -183,19 +185,22 @@ struct QuotaBook {
             lastPlane += 1
         }
         let id = plane ?? DataPlaneID(lastPlane)
-        if buckets[bucket.id] == nil {
-            buckets[bucket.id] = Bucket(requested: bucket, key: key, division: QuotaDivision(of: bucket))
+        if buckets[bucketID] == nil {
+            var requested: RequestedBucket = bucket
+            requested.listsLimits = true
+            buckets[bucketID] = Bucket(
+                requested: requested, key: key, division: QuotaDivision(of: bucket, pace: report.pace))
         }
-        guard buckets[bucket.id]?.division.report(report.usage, from: id, at: now) == true else { return false }
+        guard buckets[bucketID]?.division.report(report.usage, from: id, at: now) == true else { return false }
         if plane == nil {
             streams[stream, default: [:]][report.name] = id
-            subscriptions[id] = Subscription(stream: stream, name: report.name, bucket: bucket.id, bytes: bytes)
+            subscriptions[id] = Subscription(stream: stream, name: report.name, bucket: bucketID, bytes: bytes)
             streamBytes[stream, default: 0] += bytes
             totalBytes += bytes
             figures.subscriptions = subscriptions.count
         }
-        noteDemand(of: bucket.id)
-        proceed(with: bucket.id, at: now)
+        noteDemand(of: bucketID)
+        proceed(with: bucketID, at: now)
         return true
     }
 
@@ -232,8 +237,10 @@ struct QuotaBook {
             lastPurchase += 1
             purchases[lastPurchase] = id
             buckets[id]?.purchase = lastPurchase
-            requests.append(
-                PendingRequest(bucket: bucket.requested, key: bucket.key, cost: cost, number: lastPurchase))
+            var request = PendingRequest(bucket: bucket.requested, key: bucket.key, cost: cost, number: lastPurchase)
+            // The cost is a guess. If it is too high, it must not use up a window that counts refused hits.
+            request.isDemand = !bucket.requested.isAccount
+            requests.append(request)
         }
     }
 
@@ -244,5 +251,13 @@ struct QuotaBook {
             if case .assign(let assignment) = order { figures.note(assignment) }
             if order == .abandon { leave(subscription.stream, subscription.name) }
         }
+    }
+}
+
+extension Decision {
+    /// What the limit that has decided has left. A block is like a window without tokens.
+    fileprivate var level: QuotaLevel {
+        let isWindow: Bool = nearestLimit?.kind == .quota || account?.blockedUntil != nil
+        return isWindow ? .window(remaining: remaining, endsAfter: resetAfter) : .bucket(fullAfter: resetAfter)
     }
 }

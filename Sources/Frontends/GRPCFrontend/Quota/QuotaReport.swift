@@ -9,6 +9,8 @@ struct QuotaReport {
     var name: QuotaBook.Name
     var usage: QuotaUsage
     var target: DescriptorCheck.Target
+    /// For a rule with quotas or plans: a rate with the numbers of its own limits, by which purchases are paced.
+    var pace: Limit?
     /// Whether the bucket had no requests, and its data plane has too many buckets.
     var isSurplus = false
 
@@ -27,6 +29,9 @@ struct QuotaReport {
     ) {
         name = message.bucketID.bucket
         target = DescriptorCheck.target(ofQuota: name, domain: domain, in: directory)
+        if case .bucket(let bucket, _) = target, bucket.isAccount {
+            pace = directory.rule(of: bucket)?.withoutAccounts.limit
+        }
         // Envoy reports a new bucket at once, and all buckets every five seconds.
         usage = QuotaUsage(
             allowed: message.numRequestsAllowed, denied: message.numRequestsDenied,

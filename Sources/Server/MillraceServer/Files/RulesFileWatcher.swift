@@ -1,5 +1,6 @@
 import ClusterState
 import Descriptors
+import HTTPFrontend
 import LimiterCore
 import Logging
 import NodeRuntime
@@ -110,7 +111,9 @@ struct RulesFileWatcher: FileWatcher {
     }
 
     private mutating func apply() async {
-        switch await node.driver.change(rules.parts.flatMap(\.changes), by: Self.author) {
+        let changes: [RuleChange]
+        do { changes = try await node.changes(applying: rules.parts) } catch { return sayThatItWaits(error.message) }
+        switch await node.driver.change(changes, by: Self.author) {
         case .applied(let index):
             logger.info("rules file applied", metadata: ["index": "\(index)", "changes": "\(Self.list(differences))"])
             (differences, compared) = ([], nil)
