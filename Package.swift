@@ -107,11 +107,14 @@ let sources: [Target] = [
     library("Sources/Frontends/RuleFiles", "Descriptors", yams),
     library("Sources/Frontends/GRPCMessages", protobuf, exclude: ["Protos"]),
     library("Sources/Frontends/EnvoyRateLimit", "Descriptors", "FrontendBudget", "GRPCMessages"),
+    library("Sources/Frontends/Gubernator", "SystemTime"),
     library(
-        "Sources/Frontends/GRPCFrontend", "AccessTokens", "EnvoyRateLimit", "Quotas", lifecycle, logging, nioHPACK,
+        "Sources/Frontends/GRPCFrontend", "AccessTokens", "EnvoyRateLimit", "Gubernator", "Quotas", lifecycle, logging,
+        nioHPACK,
         nioHTTP2, nioPosix),
     library(
-        "Sources/Frontends/HTTPFrontend", "AccessTokens", "AdminAPI", "EnvoyRateLimit", "Observations", "RuleFiles",
+        "Sources/Frontends/HTTPFrontend", "AccessTokens", "AdminAPI", "EnvoyRateLimit", "Gubernator", "Observations",
+        "RuleFiles",
         "Slots", httpTypes, hummingbirdCore, lifecycle, logging, nioHTTP1, nioHTTPTypes, nioPosix,
         embed: ["Page/page.html", "Page/page.css", "Page/page.js", "OpenAPI/openapi.json"]),
     library(

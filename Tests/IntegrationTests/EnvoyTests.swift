@@ -37,9 +37,10 @@ extension SystemTests {
                 #expect(answers.map(\.status) == [200, 200, 200, 429, 429])
                 #expect(answers.map { $0.headers["x-ratelimit-remaining"] } == ["2", "1", "0", "0", "0"])
                 #expect(answers[0].headers["x-ratelimit-limit"] == "3, 3;w=86400")
-                // A token comes back every eight hours.
+                // The window ends at midnight in UTC.
                 let reset = answers[3].headers["x-ratelimit-reset"].flatMap { Int($0) } ?? 0
-                #expect((28_000...28_800).contains(reset), "\(answers[3].headers)")
+                let end: Int = Int(Date().timeIntervalSince1970) + reset
+                #expect((end + 60) % 86_400 < 120, "\(answers[3].headers)")
 
                 // One node is lost, and the others decide for it.
                 cluster.kill(cluster.nodes[2])
@@ -63,13 +64,12 @@ extension SystemTests {
         func together() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
                 let limit = 60
-                try Self.apply(try Self.rules(limit, per: "hour", in: cluster.folder), at: cluster.nodes[0])
+                try Self.apply(try Self.rules(limit, per: "year", in: cluster.folder), at: cluster.nodes[0])
                 let envoys = try cluster.nodes.map { try Envoy(asking: [$0.grpcPort], in: cluster.folder) }
                 defer { for envoy in envoys { envoy.destroy() } }
                 for envoy in envoys { try envoy.waitFor(200, user: "first") }
 
                 let admitted = Atomic(0)
-                let start = Date()
                 let ports = envoys.map(\.port)
                 DispatchQueue.concurrentPerform(iterations: 6) { i in
                     for _ in 0..<40 {
@@ -77,10 +77,8 @@ extension SystemTests {
                         if answer?.status == 200 { admitted.add(1, ordering: .relaxed) }
                     }
                 }
-                // One token comes back every minute.
-                let most = limit + Int(Date().timeIntervalSince(start) / 60) + 1
                 let count = admitted.load(ordering: .relaxed)
-                #expect((limit * 9 / 10...most).contains(count), "\(count) admitted, and the limit is \(most)")
+                #expect((limit * 9 / 10...limit).contains(count), "\(count) admitted, and the limit is \(limit)")
             }
         }
 
@@ -199,25 +197,29 @@ extension SystemTests {
             except grpc.RpcError as error:
                 print(error.code().name)
 
-            def call(name, **fields):
-                method = pool.FindServiceByName("millrace.v1.Reservations").methods_by_name[name]
+            def call(name, service="millrace.v1.Reservations", **fields):
+                method = pool.FindServiceByName(service).methods_by_name[name]
                 request = message_factory.GetMessageClass(method.input_type)(**fields).SerializeToString()
-                answer = channel.unary_unary("/millrace.v1.Reservations/" + name)(request, timeout=20)
+                answer = channel.unary_unary(f"/{service}/{name}")(request, timeout=20)
                 return message_factory.GetMessageClass(method.output_type).FromString(answer)
             user = {"domain": "web", "descriptors": [{"entries": [{"key": "user", "value": "2"}]}]}
             held = call("Reserve", amount=2, **user)
             print(call("Commit", reservation_id=held.reservation_id, actual_amount=1).returned)
+
+            hit = {"name": "n", "unique_key": "k", "hits": 2, "limit": 3, "duration": 3_600_000}
+            print([(r.status, r.remaining) for r in call("GetRateLimits", "pb.gubernator.V1", requests=[hit, hit]).responses])
+            print(call("HealthCheck", "pb.gubernator.V1").peer_count)
             """
 
         @Test(
-            "gRPC's own client finds the service by reflection and uses it")
+            "gRPC's own client finds the services by reflection and uses them")
         func grpcio() throws {
             let python = try Tool.path("python3")
             try ClusterHarness.run(nodes: 1) { cluster in
                 try Self.apply(try Self.rules(2, per: "year", in: cluster.folder), at: cluster.nodes[0])
                 let result = try Binary.run(
                     program: python, ["-c", Self.script, "127.0.0.1:\(cluster.nodes[0].grpcPort)"], within: 60)
-                #expect(result.output == "1\n1 1\n1 0\n2 0\nINVALID_ARGUMENT\n1\n", "\(result)")
+                #expect(result.output == "1\n1 1\n1 0\n2 0\nINVALID_ARGUMENT\n1\n[(0, 1), (1, 1)]\n1\n", "\(result)")
             }
         }
     }

@@ -2,11 +2,13 @@ import AccessTokens
 import EnvoyRateLimit
 import FrontendBudget
 import GRPCMessages
+import Gubernator
 import LimiterCore
 import Logging
 import NIOCore
 import NIOHPACK
 import NIOHTTP2
+import SwiftProtobuf
 import Wire
 
 /// Answers the calls of one connection, from HTTP/2 frames to HTTP/2 frames.
@@ -41,7 +43,9 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
         var isInputEnded = false
         /// Whether the head of the answer was sent. Several messages may follow it.
         var hasHead = false
-        /// Set while the call waits for decisions.
+        /// Whether its message has arrived, and it waits for ``ConnectionHandler/decided(_:_:)``.
+        var isWaiting: Bool = false
+        /// Set while a call of Envoy waits for decisions.
         var ticket: WaitingCalls.Ticket?
         var deadline: Scheduled<Void>?
         /// The service whose health it watches, and what it was told last.
@@ -75,6 +79,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     private let waiting: WaitingCalls
     private let quotas: QuotaService
     private let reservations: ReservationService
+    private let gubernator: GubernatorService
     private let health: HealthService
     private let logger: Logger
     private var limiter: RateLimitService
@@ -121,13 +126,14 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
 
     init(
         path: DecisionPath, waiting: WaitingCalls, quotas: QuotaService, reservations: ReservationService,
-        options: GRPCServer.Options, logger: Logger
+        gubernator: GubernatorService, options: GRPCServer.Options, logger: Logger
     ) {
         self.waiting = waiting
         self.quotas = quotas
         self.reservations = reservations
+        self.gubernator = gubernator
         self.logger = logger
-        health = HealthService(isReady: options.isReady)
+        health = HealthService(isReady: options.isReady, memberCount: options.memberCount)
         limiter = RateLimitService(path: path)
         caller = CallerCheck(options.access)
         allotment = FrontendBudget.Allotment(of: options.budget)
@@ -373,9 +379,9 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
 
     /// Serves one message. Returns true if the call is answered.
     private func serve(_ message: [UInt8], of call: inout Call, on stream: HTTP2StreamID) throws(CallFailure) -> Bool {
+        guard !call.isWaiting else { throw .tooManyMessages }
         switch call.method {
         case .shouldRateLimit, .reserve:
-            guard call.ticket == nil else { throw .tooManyMessages }
             let step =
                 try call.method == .reserve
                 ? limiter.reserve(message, from: context?.remoteAddress?.countedAddress ?? "", at: reservations)
@@ -386,8 +392,17 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
                 return true
             case .undecided(let check, let requests):
                 call.ticket = waiting.submit(requests, of: check, from: self, stream: stream)
-                call.deadline = call.timeout.map { expire(stream, after: $0) }
+                wait(&call, on: stream)
             }
+        case .getRateLimits: return try getRateLimits(message, of: &call, on: stream)
+        case .healthCheck:
+            guard health.isReady() else { throw CallFailure(.unavailable, "unhealthy: this node cannot decide") }
+            let (reply, memberCount) = (replier(on: stream), health.memberCount)
+            Task { reply(GubernatorHealthCheckResp(healthyAmong: await memberCount())) }
+            wait(&call, on: stream)
+        case .liveCheck:
+            respond(GubernatorLiveCheckResp().encoded, on: stream)
+            return true
         case .commit:
             respond(try reservations.commit(message).encoded, on: stream)
             return true
@@ -410,6 +425,34 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
             send(Reflection.answer(try ServerReflectionRequest(message: message)).encoded, of: &call, on: stream)
         }
         return false
+    }
+
+    private func getRateLimits(
+        _ message: [UInt8], of call: inout Call, on stream: HTTP2StreamID
+    ) throws(CallFailure) -> Bool {
+        let reply = replier(on: stream)
+        switch gubernator.decide(try .init(message: message), reply: { reply(GubernatorGetRateLimitsResp($0)) }) {
+        case .notReady: throw CallFailure(.starting)
+        case .answered(let answers): respond(GubernatorGetRateLimitsResp(answers).encoded, on: stream)
+        case .waiting: wait(&call, on: stream)
+        }
+        return !call.isWaiting
+    }
+
+    private func wait(_ call: inout Call, on stream: HTTP2StreamID) {
+        call.isWaiting = true
+        call.deadline = call.timeout.map { expire(stream, after: $0) }
+    }
+
+    /// A function that answers a waiting call from any thread.
+    private func replier(on stream: HTTP2StreamID) -> @Sendable (any Message) -> Void {
+        let connection: NIOLoopBound<ConnectionHandler> = NIOLoopBound(self, eventLoop: waiting.eventLoop)
+        return { response in
+            connection.eventLoop.execute {
+                connection.value.decided(stream, .success(response.encoded))
+                connection.value.flush()
+            }
+        }
     }
 
     // MARK: Quotas
@@ -471,7 +514,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
 
     /// Throws if the input of an unanswered call ends too early.
     private func checkEnd(of call: Call) throws(CallFailure) {
-        let hasMessage = call.ticket != nil || call.hasHead
+        let hasMessage = call.isWaiting || call.hasHead
         guard hasMessage, !call.messages.isInMessage else {
             throw CallFailure(.invalidArgument, "the call ends before its message")
         }

@@ -15,6 +15,8 @@ extension GRPCServer {
         public var budget: FrontendBudget
         /// Whether the node can decide requests, for gRPC's health checks.
         public var isReady: @Sendable () -> Bool
+        /// The number of the cluster's members, for gubernator's health check.
+        public var memberCount: @Sendable () async -> Int = { 1 }
         /// How long a connection may have no calls before it is closed.
         public var idleTime: TimeAmount = .hours(1)
         /// The same for a connection whose buffers have grown, since only closing it frees them.

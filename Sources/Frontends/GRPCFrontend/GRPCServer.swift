@@ -6,7 +6,7 @@ import NIOHTTP2
 public import NIOPosix
 public import ServiceLifecycle
 
-/// The server for Envoy's rate limit service, and for gRPC's health checks and reflection.
+/// The server for Envoy's rate limit service, for gubernator's, and for gRPC's health checks and reflection.
 ///
 /// Requests that the node's table can decide are answered at once. The others go to the ``PendingRequestHandler``.
 ///

@@ -1,5 +1,6 @@
 import EnvoyRateLimit
 import FrontendBudget
+import Gubernator
 import LimiterCore
 import Logging
 import NIOCore
@@ -18,6 +19,7 @@ final class Gate: Sendable {
     private let waiting: [ObjectIdentifier: WaitingCalls]
     private let quotas: QuotaService
     private let reservations: ReservationService
+    private let gubernator: GubernatorService
     private let logger: Logger
     private let state = Mutex(State())
 
@@ -34,6 +36,7 @@ final class Gate: Sendable {
             eventLoop: group.next(), path: path, handler: handler, network: network,
             maximumBytes: options.budget.maximumBytes / 4 * 3)
         reservations = ReservationService(path: path)
+        gubernator = GubernatorService(path: path, handler: handler)
         waiting = Dictionary(
             uniqueKeysWithValues: group.makeIterator().map {
                 (ObjectIdentifier($0), WaitingCalls(eventLoop: $0, path: path, handler: handler))
@@ -77,7 +80,8 @@ final class Gate: Sendable {
         try pipeline.addHandler(http2)
         try pipeline.addHandler(
             ConnectionHandler(
-                path: path, waiting: waiting, quotas: quotas, reservations: reservations, options: options,
+                path: path, waiting: waiting, quotas: quotas, reservations: reservations, gubernator: gubernator,
+                options: options,
                 logger: logger))
     }
 

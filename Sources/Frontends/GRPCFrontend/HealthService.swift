@@ -5,6 +5,8 @@ import GRPCMessages
 struct HealthService: Sendable {
     /// Whether the node is ready.
     let isReady: @Sendable () -> Bool
+    /// The number of the cluster's members.
+    let memberCount: @Sendable () async -> Int
 
     /// The empty name stands for the whole server. `ratelimit` is the name that envoyproxy/ratelimit has.
     private static let names: [String] = ["", "ratelimit"] + Method.services

@@ -13,6 +13,308 @@ public enum FileDescriptors {
 
     private static let text = #"""
         file {
+          name: "gubernator.proto"
+          package: "pb.gubernator"
+          message_type {
+            name: "GetRateLimitsReq"
+            field {
+              name: "requests"
+              number: 1
+              label: LABEL_REPEATED
+              type: TYPE_MESSAGE
+              type_name: ".pb.gubernator.RateLimitReq"
+              json_name: "requests"
+            }
+          }
+          message_type {
+            name: "GetRateLimitsResp"
+            field {
+              name: "responses"
+              number: 1
+              label: LABEL_REPEATED
+              type: TYPE_MESSAGE
+              type_name: ".pb.gubernator.RateLimitResp"
+              json_name: "responses"
+            }
+          }
+          message_type {
+            name: "RateLimitReq"
+            field {
+              name: "name"
+              number: 1
+              label: LABEL_OPTIONAL
+              type: TYPE_STRING
+              json_name: "name"
+            }
+            field {
+              name: "unique_key"
+              number: 2
+              label: LABEL_OPTIONAL
+              type: TYPE_STRING
+              json_name: "uniqueKey"
+            }
+            field {
+              name: "hits"
+              number: 3
+              label: LABEL_OPTIONAL
+              type: TYPE_INT64
+              json_name: "hits"
+            }
+            field {
+              name: "limit"
+              number: 4
+              label: LABEL_OPTIONAL
+              type: TYPE_INT64
+              json_name: "limit"
+            }
+            field {
+              name: "duration"
+              number: 5
+              label: LABEL_OPTIONAL
+              type: TYPE_INT64
+              json_name: "duration"
+            }
+            field {
+              name: "algorithm"
+              number: 6
+              label: LABEL_OPTIONAL
+              type: TYPE_ENUM
+              type_name: ".pb.gubernator.Algorithm"
+              json_name: "algorithm"
+            }
+            field {
+              name: "behavior"
+              number: 7
+              label: LABEL_OPTIONAL
+              type: TYPE_ENUM
+              type_name: ".pb.gubernator.Behavior"
+              json_name: "behavior"
+            }
+            field {
+              name: "burst"
+              number: 8
+              label: LABEL_OPTIONAL
+              type: TYPE_INT64
+              json_name: "burst"
+            }
+            field {
+              name: "metadata"
+              number: 9
+              label: LABEL_REPEATED
+              type: TYPE_MESSAGE
+              type_name: ".pb.gubernator.RateLimitReq.MetadataEntry"
+              json_name: "metadata"
+            }
+            field {
+              name: "created_at"
+              number: 10
+              label: LABEL_OPTIONAL
+              type: TYPE_INT64
+              oneof_index: 0
+              json_name: "createdAt"
+              proto3_optional: true
+            }
+            nested_type {
+              name: "MetadataEntry"
+              field {
+                name: "key"
+                number: 1
+                label: LABEL_OPTIONAL
+                type: TYPE_STRING
+                json_name: "key"
+              }
+              field {
+                name: "value"
+                number: 2
+                label: LABEL_OPTIONAL
+                type: TYPE_STRING
+                json_name: "value"
+              }
+              options {
+                map_entry: true
+              }
+            }
+            oneof_decl {
+              name: "_created_at"
+            }
+          }
+          message_type {
+            name: "RateLimitResp"
+            field {
+              name: "status"
+              number: 1
+              label: LABEL_OPTIONAL
+              type: TYPE_ENUM
+              type_name: ".pb.gubernator.Status"
+              json_name: "status"
+            }
+            field {
+              name: "limit"
+              number: 2
+              label: LABEL_OPTIONAL
+              type: TYPE_INT64
+              json_name: "limit"
+            }
+            field {
+              name: "remaining"
+              number: 3
+              label: LABEL_OPTIONAL
+              type: TYPE_INT64
+              json_name: "remaining"
+            }
+            field {
+              name: "reset_time"
+              number: 4
+              label: LABEL_OPTIONAL
+              type: TYPE_INT64
+              json_name: "resetTime"
+            }
+            field {
+              name: "error"
+              number: 5
+              label: LABEL_OPTIONAL
+              type: TYPE_STRING
+              json_name: "error"
+            }
+            field {
+              name: "metadata"
+              number: 6
+              label: LABEL_REPEATED
+              type: TYPE_MESSAGE
+              type_name: ".pb.gubernator.RateLimitResp.MetadataEntry"
+              json_name: "metadata"
+            }
+            nested_type {
+              name: "MetadataEntry"
+              field {
+                name: "key"
+                number: 1
+                label: LABEL_OPTIONAL
+                type: TYPE_STRING
+                json_name: "key"
+              }
+              field {
+                name: "value"
+                number: 2
+                label: LABEL_OPTIONAL
+                type: TYPE_STRING
+                json_name: "value"
+              }
+              options {
+                map_entry: true
+              }
+            }
+          }
+          message_type {
+            name: "HealthCheckReq"
+          }
+          message_type {
+            name: "HealthCheckResp"
+            field {
+              name: "status"
+              number: 1
+              label: LABEL_OPTIONAL
+              type: TYPE_STRING
+              json_name: "status"
+            }
+            field {
+              name: "message"
+              number: 2
+              label: LABEL_OPTIONAL
+              type: TYPE_STRING
+              json_name: "message"
+            }
+            field {
+              name: "peer_count"
+              number: 3
+              label: LABEL_OPTIONAL
+              type: TYPE_INT32
+              json_name: "peerCount"
+            }
+          }
+          message_type {
+            name: "LiveCheckReq"
+          }
+          message_type {
+            name: "LiveCheckResp"
+          }
+          enum_type {
+            name: "Algorithm"
+            value {
+              name: "TOKEN_BUCKET"
+              number: 0
+            }
+            value {
+              name: "LEAKY_BUCKET"
+              number: 1
+            }
+          }
+          enum_type {
+            name: "Behavior"
+            value {
+              name: "BATCHING"
+              number: 0
+            }
+            value {
+              name: "NO_BATCHING"
+              number: 1
+            }
+            value {
+              name: "GLOBAL"
+              number: 2
+            }
+            value {
+              name: "DURATION_IS_GREGORIAN"
+              number: 4
+            }
+            value {
+              name: "RESET_REMAINING"
+              number: 8
+            }
+            value {
+              name: "MULTI_REGION"
+              number: 16
+            }
+            value {
+              name: "DRAIN_OVER_LIMIT"
+              number: 32
+            }
+          }
+          enum_type {
+            name: "Status"
+            value {
+              name: "UNDER_LIMIT"
+              number: 0
+            }
+            value {
+              name: "OVER_LIMIT"
+              number: 1
+            }
+          }
+          service {
+            name: "V1"
+            method {
+              name: "GetRateLimits"
+              input_type: ".pb.gubernator.GetRateLimitsReq"
+              output_type: ".pb.gubernator.GetRateLimitsResp"
+            }
+            method {
+              name: "HealthCheck"
+              input_type: ".pb.gubernator.HealthCheckReq"
+              output_type: ".pb.gubernator.HealthCheckResp"
+            }
+            method {
+              name: "LiveCheck"
+              input_type: ".pb.gubernator.LiveCheckReq"
+              output_type: ".pb.gubernator.LiveCheckResp"
+            }
+          }
+          options {
+            swift_prefix: "Gubernator"
+          }
+          syntax: "proto3"
+        }
+        file {
           name: "health.proto"
           package: "grpc.health.v1"
           message_type {

@@ -56,6 +56,7 @@ final class FrontEnds: Service {
                 access: node.access(password: node.options.token, setting: "--token"), budget: node.budget,
                 isReady: { node.isReady == .ready }, shutdownTime: .seconds(Int64(FrontEnds.closingSeconds)))
             options.prepareConnection = node.files.tls?.prepareHTTP2
+            options.memberCount = { await node.members().members.count }
             return GRPCServer(
                 options, path: node.path, handler: handler, network: handler, group: group, logger: node.logger)
         }

@@ -54,6 +54,9 @@ import Testing
             }
             let services = try await ask(.listServices("")).listServicesResponse.service.map(\.name)
             #expect(services.contains("envoy.service.ratelimit.v3.RateLimitService") && services.count >= 3)
+            #expect(services.contains("pb.gubernator.V1"))
+            let method = try await ask(.fileContainingSymbol("pb.gubernator.V1.GetRateLimits"))
+            #expect(method.fileDescriptorResponse.fileDescriptorProto.count == 1)
             var files = ["envoy.service.ratelimit.v3.RateLimitResponse.DescriptorStatus.code"]
             var known: Set<String> = []
             while let next = files.popLast() {

@@ -1,5 +1,6 @@
 import FrontendTestSupport
 import Foundation
+import Gubernator
 import LimiterCore
 import Synchronization
 import TestSupport
@@ -31,30 +32,93 @@ import Testing
         #"{"name":"api","uniqueKey":"\#(key)","hits":"\#(hits)","limit":"10","duration":"10000"\#(more)}"#
     }
 
+    private static let leaky: String = #","algorithm":"LEAKY_BUCKET""#
+
     @Test func waitingRequestsUpToTheLimit() async throws {
         try await Bench.run { bench in
-            _ = bench.pending.reserve(GubernatorRoutes.maximumWaiting - 1, of: GubernatorRoutes.maximumWaiting)
-            let requests = (0..<AcquireBody.maximumPermits + 2).map { request("k\($0)", hits: 1) }
+            let service: GubernatorService = GubernatorService(path: bench.path, handler: bench.handler, places: 1)
+            var request: GubernatorRequest = GubernatorRequest()
+            (request.name, request.uniqueKey, request.limit, request.duration) = ([1], [1], 1, 1)
             for _ in 0..<2 {
-                let errors = try await ask(bench, requests.joined(separator: ",")).map(\.error).filter { !$0.isEmpty }
-                #expect(errors == ["too many requests are waiting at this node"])
+                let answers = await service.answers(
+                    to: Array(repeating: request, count: GubernatorService.freePlaces + 2))
+                #expect(answers?.map(\.error).filter { !$0.isEmpty } == ["too many requests are waiting at this node"])
             }
         }
     }
 
-    @Test("Each request of a call is decided by itself, in the order of the call")
-    func usualCall() async throws {
+    @Test("TOKEN_BUCKET is a window that begins with the first request, and ends at a fixed time")
+    func window() async throws {
         try await Bench.run { bench in
-            let before = HTTPDate.milliseconds
+            let end: Int64 = bench.clock.now.ns / 1_000_000 + 10_000
             let first = try await ask(bench, request("a", hits: 7), request("b", hits: 1), request("c", hits: 0))
-            #expect(first.map(\.status) == ["UNDER_LIMIT", "UNDER_LIMIT", "UNDER_LIMIT"])
             #expect(first.map(\.remaining) == ["3", "9", "10"])
-            #expect(first.allSatisfy { $0.limit == "10" && $0.error == "" })
-            // Seven tokens come back in seven seconds.
-            let reset = try #require(Int64(first[0].reset_time))
-            #expect(reset >= before + 7_000)
-            let second = try await ask(bench, request("a", hits: 4), request("a", hits: 3))
-            #expect(Set(second.map(\.status)) == ["OVER_LIMIT", "UNDER_LIMIT"])
+            #expect(first.allSatisfy { $0.status == "UNDER_LIMIT" && $0.limit == "10" && $0.error == "" })
+            bench.clock.advance(9_999_000_000)
+            let second = try await ask(bench, request("a", hits: 4), request("a", hits: 3), request("c", hits: 1))
+            #expect(second.map(\.status) == ["OVER_LIMIT", "UNDER_LIMIT", "UNDER_LIMIT"])
+            #expect(second.map(\.remaining) == ["3", "0", "9"])
+            #expect(Set((first + second).map(\.reset_time)) == ["\(end)"])
+            bench.clock.advance(1_000_000)
+            let next = try await ask(bench, request("a", hits: 1))[0]
+            #expect(next.remaining == "9" && next.reset_time == "\(end + 10_000)")
+        }
+    }
+
+    @Test("LEAKY_BUCKET refills evenly, and its reset time counts whole tokens")
+    func leakyBucket() async throws {
+        try await Bench.run { bench in
+            _ = try await ask(bench, request("a", hits: 10, more: Self.leaky))
+            bench.clock.advance(2_900_000_000)
+            let before: Int64 = HTTPDate.milliseconds
+            let answer = try await ask(bench, request("a", hits: 0, more: Self.leaky))[0]
+            #expect(answer.remaining == "2")
+            #expect((before...HTTPDate.milliseconds).contains(try #require(Int64(answer.reset_time)) - 8_000))
+        }
+    }
+
+    @Test("RESET_REMAINING acts between its neighbours, and a window that it closes ignores its hits")
+    func reset() async throws {
+        try await Bench.run { bench in
+            for (algorithm, remaining) in [("", ["9", "2", "10", "8"]), (Self.leaky, ["9", "2", "9", "7"])] {
+                let reset: String = request("a", hits: 1, more: algorithm + #","behavior":"RESET_REMAINING""#)
+                let answers = try await ask(
+                    bench, reset, request("a", hits: 7, more: algorithm), reset, request("a", hits: 2, more: algorithm))
+                #expect(answers.map(\.remaining) == remaining && answers.allSatisfy { $0.status == "UNDER_LIMIT" })
+                #expect((answers[2].reset_time == "0") == algorithm.isEmpty)
+            }
+        }
+    }
+
+    @Test("Until all nodes are upgraded, TOKEN_BUCKET is a token bucket, and a reset is an error")
+    func notUpgraded() async throws {
+        try await Bench.run { bench in
+            bench.handler.downgrade()
+            #expect(try await ask(bench, request("a", hits: 12, more: #","burst":14"#))[0].remaining == "2")
+            bench.clock.advance(1_000_000_000)
+            let answers = try await ask(
+                bench, request("a", hits: 4, more: #","burst":14,"behavior":32"#),
+                request("a", hits: -1, more: #","burst":14"#), request("a", hits: 1, more: #","behavior":8"#))
+            #expect(answers.map(\.status) == ["OVER_LIMIT", "UNDER_LIMIT", "OVER_LIMIT"])
+            #expect(answers.map(\.remaining) == ["0", "1", "0"] && answers[2].error.hasSuffix("upgrade all nodes"))
+        }
+    }
+
+    @Test("Extreme numbers are decided or refused", arguments: [0, 1])
+    func extremes(algorithm: Int64) async throws {
+        try await Bench.run { bench in
+            let numbers: [Int64] = [.min, -1, 1, 1 << 40, .max]
+            let requests: [GubernatorRequest] = (0..<125).map { i in
+                var request: GubernatorRequest = GubernatorRequest()
+                (request.name, request.uniqueKey, request.algorithm.rawValue) = ([1], [UInt8(i)], algorithm)
+                (request.hits, request.limit, request.duration) = (numbers[i % 5], numbers[i / 5 % 5], numbers[i / 25])
+                return request
+            }
+            let answers = await GubernatorService(path: bench.path, handler: bench.handler).answers(to: requests) ?? []
+            #expect(answers.count == requests.count && answers.contains { !$0.isOverLimit })
+            for (request, answer) in zip(requests, answers) where !answer.isOverLimit {
+                #expect(request.hits <= request.limit && request.limit > 0 && request.duration > 0, "\(request)")
+            }
         }
     }
 
@@ -64,7 +128,7 @@ import Testing
             let spellings = [
                 #"{"name":"n","unique_key":"k","hits":1,"limit":5,"duration":1000,"algorithm":"LEAKY_BUCKET","burst":7}"#,
                 #"{"burst":"7","metadata":{"a":[1.5e3,true,null]},"createdAt":"12","duration":"1000","limit":"5","#
-                    + #""uniqueKey":"k","name":"n","behavior":"GLOBAL","hits":"1"}"#,
+                    + #""uniqueKey":"k","name":"n","behavior":"GLOBAL","hits":"1","algorithm":1}"#,
             ]
             var remaining: [String] = []
             for spelling in spellings { remaining += try await ask(bench, spelling).map(\.remaining) }
@@ -80,12 +144,12 @@ import Testing
         try await Bench.run { bench in
             let answers = try await ask(
                 bench, request("", hits: 1), #"{"uniqueKey":"k","limit":1}"#,
-                request("a", hits: 1, more: #","behavior":8"#),
+                #"{"name":"n","uniqueKey":"k","limit":1}"#,
                 request("a", hits: 1, more: #","behavior":4"#), request("a", hits: 1))
             #expect(
                 answers.map(\.error) == [
                     "field 'unique_key' cannot be empty", "field 'namespace' cannot be empty",
-                    "RESET_REMAINING is not possible: a bucket is never refilled before its time",
+                    "field 'duration' must be at least 1 ms, not 0",
                     "behavior DURATION_IS_GREGORIAN is set; but `duration` is not a valid gregorian interval", "",
                 ])
             bench.handler.fail(.isolated)
@@ -94,18 +158,27 @@ import Testing
         }
     }
 
-    @Test("Behaviors: calendar units, taking what is left, and a limit of 0")
-    func behaviors() async throws {
+    /// The clock is in the first hour of 1970.
+    @Test(arguments: [(1, 3_600), (2, 86_400), (3, 4 * 86_400), (4, 31 * 86_400), (5, 365 * 86_400)])
+    func calendarUnits(unit: Int, end: Int64) async throws {
         try await Bench.run { bench in
-            let hourly = #"{"name":"n","uniqueKey":"k","hits":1,"limit":5,"duration":1,"behavior":4}"#
-            #expect(try await ask(bench, hourly)[0].remaining == "4")
+            let request: String = #"{"name":"n","uniqueKey":"k","hits":1,"limit":5,"duration":\#(unit),"behavior":4"#
+            let answers = try await ask(bench, request + "}", request + Self.leaky + "}")
+            #expect(answers.map(\.remaining) == ["4", "4"] && answers[0].reset_time == "\(end * 1_000 - 1)")
+            guard unit == 1 else { return }
             #expect(bench.handler.submitted.last?.bucket.terms.emissionInterval == 720_000_000_000)
-            _ = try await ask(bench, request("d", hits: 7))
-            let drained = try await ask(bench, request("d", hits: 5, more: #","behavior":"DRAIN_OVER_LIMIT""#))
-            #expect(drained[0].status == "OVER_LIMIT" && drained[0].remaining == "0")
-            #expect(try await ask(bench, request("d", hits: -2))[0].remaining == "2")
-            #expect(try await ask(bench, request("d", hits: 2))[0].remaining == "0")
-            #expect(try await ask(bench, request("d", hits: 1))[0].status == "OVER_LIMIT")
+        }
+    }
+
+    @Test("Taking what is left, giving back, and a limit of 0", arguments: ["", leaky])
+    func behaviors(algorithm: String) async throws {
+        try await Bench.run { bench in
+            let answers = try await ask(
+                bench, request("d", hits: 9, more: algorithm), request("d", hits: -2, more: algorithm),
+                request("d", hits: 5, more: algorithm + #","behavior":"DRAIN_OVER_LIMIT""#),
+                request("d", hits: 1, more: algorithm))
+            #expect(answers.map(\.status) == ["UNDER_LIMIT", "UNDER_LIMIT", "OVER_LIMIT", "OVER_LIMIT"])
+            #expect(answers.map(\.remaining) == ["1", "3", "0", "0"])
             let banned = #"{"name":"n","uniqueKey":"k","hits":"1","limit":"0","duration":"1000"}"#
             #expect(try await ask(bench, banned)[0].status == "OVER_LIMIT")
         }
@@ -154,7 +227,8 @@ import Testing
     func noRoom() async throws {
         try await Bench.run { bench in
             bench.handler.runOutOfRoom()
-            let body = #"{"requests":[{"name":"\u00e9","uniqueKey":"a\n","hits":1,"limit":3,"duration":1000}]}"#
+            let body =
+                #"{"requests":[{"algorithm":1,"name":"\u00e9","uniqueKey":"a\n","hits":1,"limit":3,"duration":1000}]}"#
             let answer = try await bench.call("POST", "/v1/GetRateLimits", body).body
             #expect(answer.contains(#""OVER_LIMIT""#) && answer.contains(#""error":"","metadata":{"noRoom":"true"}"#))
             let (directory, limit) = (

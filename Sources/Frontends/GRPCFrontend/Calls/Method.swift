@@ -1,4 +1,5 @@
 import EnvoyRateLimit
+import Gubernator
 
 /// The methods that the server knows.
 enum Method: CaseIterable {
@@ -6,6 +7,9 @@ enum Method: CaseIterable {
     case streamQuotas
     case reserve
     case commit
+    case getRateLimits
+    /// Gubernator's own health checks.
+    case healthCheck, liveCheck
     case checkHealth
     case watchHealth
     case reflect
@@ -19,6 +23,9 @@ enum Method: CaseIterable {
         case .streamQuotas: "/envoy.service.rate_limit_quota.v3.RateLimitQuotaService/StreamRateLimitQuotas"
         case .reserve: "/millrace.v1.Reservations/Reserve"
         case .commit: "/millrace.v1.Reservations/Commit"
+        case .getRateLimits: "/pb.gubernator.V1/GetRateLimits"
+        case .healthCheck: "/pb.gubernator.V1/HealthCheck"
+        case .liveCheck: "/pb.gubernator.V1/LiveCheck"
         case .checkHealth: "/grpc.health.v1.Health/Check"
         case .watchHealth: "/grpc.health.v1.Health/Watch"
         case .reflect: "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
@@ -39,10 +46,16 @@ enum Method: CaseIterable {
         switch self {
         case .shouldRateLimit: MessageReader(maximumBytes: MessageReader.maximumReportBytes, overlong: .skips)
         case .streamQuotas: MessageReader(maximumBytes: MessageReader.maximumReportBytes, overlong: .splits)
+        case .getRateLimits: MessageReader(maximumBytes: GubernatorService.maximumBytes)
         default: MessageReader()
         }
     }
 
     /// Whether callers need a token. Health and reflection reveal no secrets.
-    var needsToken: Bool { self == .shouldRateLimit || self == .streamQuotas || self == .reserve || self == .commit }
+    var needsToken: Bool {
+        switch self {
+        case .shouldRateLimit, .streamQuotas, .reserve, .commit, .getRateLimits: true
+        case .healthCheck, .liveCheck, .checkHealth, .watchHealth, .reflect, .reflectAlpha: false
+        }
+    }
 }

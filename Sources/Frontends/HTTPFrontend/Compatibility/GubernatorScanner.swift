@@ -1,39 +1,14 @@
-/// One request in the body of gubernator's `GetRateLimits`, which brings its own limit.
-struct GubernatorRequest: Equatable {
-    /// The options of a request, as a bit mask. Gubernator's other bits mean nothing to Millrace: they say how
-    /// gubernator's nodes share their counts.
-    struct Behavior: OptionSet {
-        var rawValue: Int64
-
-        /// The duration is the number of a calendar unit.
-        static let durationIsGregorian = Behavior(rawValue: 4)
-        static let resetRemaining = Behavior(rawValue: 8)
-        /// A request over the limit takes what is left.
-        static let drainOverLimit = Behavior(rawValue: 32)
-
-        /// The behaviors by their names in protobuf's JSON.
-        static let names: [String: Behavior] = [
-            "BATCHING": [], "NO_BATCHING": Behavior(rawValue: 1), "GLOBAL": Behavior(rawValue: 2),
-            "DURATION_IS_GREGORIAN": .durationIsGregorian, "RESET_REMAINING": .resetRemaining,
-            "MULTI_REGION": Behavior(rawValue: 16), "DRAIN_OVER_LIMIT": .drainOverLimit,
-        ]
-    }
-
-    var name: [UInt8] = []
-    var uniqueKey: [UInt8] = []
-    /// The number of tokens; 0 only peeks.
-    var hits: Int64 = 0
-    var limit: Int64 = 0
-    /// In milliseconds.
-    var duration: Int64 = 0
-    /// 0 means the limit.
-    var burst: Int64 = 0
-    var behavior: Behavior = []
-}
+import Gubernator
 
 /// Parses the body of `POST /v1/GetRateLimits`: protobuf's JSON, in which whole numbers may have quotes. Unknown fields
 /// are ignored, as gubernator does.
 struct GubernatorScanner {
+    private static let algorithms: [String: Int64] = ["TOKEN_BUCKET": 0, "LEAKY_BUCKET": 1]
+    private static let behaviors: [String: Int64] = [
+        "BATCHING": 0, "NO_BATCHING": 1, "GLOBAL": 2, "DURATION_IS_GREGORIAN": 4, "RESET_REMAINING": 8,
+        "MULTI_REGION": 16, "DRAIN_OVER_LIMIT": 32,
+    ]
+
     static func scan(_ body: Span<UInt8>) throws(ScanError) -> [GubernatorRequest] {
         var json = JSONScanner()
         var requests: [GubernatorRequest] = []
@@ -42,11 +17,8 @@ struct GubernatorScanner {
             if json.take(word: "null", body) { return }
             let start = json.offset
             try json.list(body, from: "[", to: "]") { (json: inout JSONScanner, body: Span<UInt8>) throws(ScanError) in
-                guard requests.count < GubernatorRoutes.maximumRequests else {
-                    throw ScanError(
-                        offset: start,
-                        message:
-                            "Requests.RateLimits list too large; max size is '\(GubernatorRoutes.maximumRequests)'")
+                guard requests.count < GubernatorService.maximumRequests else {
+                    throw ScanError(offset: start, message: GubernatorService.tooManyRequests)
                 }
                 requests.append(try request(&json, body))
             }
@@ -69,7 +41,8 @@ struct GubernatorScanner {
             case "limit": request.limit = try integer(&json, body, field: "limit")
             case "duration": request.duration = try integer(&json, body, field: "duration")
             case "burst": request.burst = try integer(&json, body, field: "burst")
-            case "behavior": request.behavior = try behavior(&json, body)
+            case "algorithm": request.algorithm.rawValue = try choice(&json, body, field: "algorithm", of: algorithms)
+            case "behavior": request.behavior.rawValue = try choice(&json, body, field: "behavior", of: behaviors)
             default: try json.skipValue(body)
             }
         }
@@ -87,17 +60,16 @@ struct GubernatorScanner {
         return isNegative ? -value : value
     }
 
-    private static func behavior(
-        _ json: inout JSONScanner, _ body: Span<UInt8>
-    ) throws(ScanError) -> GubernatorRequest.Behavior {
+    /// A value of an enumeration, by its number or its name.
+    private static func choice(
+        _ json: inout JSONScanner, _ body: Span<UInt8>, field: StaticString, of names: [String: Int64]
+    ) throws(ScanError) -> Int64 {
         let start = json.offset
-        guard start < body.count, body[start] == UInt8(ascii: "\"") else {
-            return .init(rawValue: try json.integer(body, field: "behavior"))
+        guard start < body.count, body[start] == UInt8(ascii: "\"") else { return try json.integer(body, field: field) }
+        let name = try json.string(body, field: field).string(in: body)
+        guard let number = names[name] ?? Int64(name) else {
+            throw ScanError(offset: start, message: "field '\(field)': unknown value '\(String(name.prefix(40)))'")
         }
-        let name = try json.string(body, field: "behavior").string(in: body)
-        guard let behavior = GubernatorRequest.Behavior.names[name] else {
-            throw ScanError(offset: start, message: "field 'behavior': unknown value '\(String(name.prefix(40)))'")
-        }
-        return behavior
+        return number
     }
 }

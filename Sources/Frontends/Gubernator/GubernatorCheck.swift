@@ -1,0 +1,124 @@
+import LimiterCore
+
+/// The steps that lead from a valid ``GubernatorRequest`` to its answer.
+struct GubernatorCheck: Sendable {
+    private enum Step: Sendable {
+        /// Forgets the key's usage. Then it takes, unless that has closed a window.
+        case reset
+        /// Takes the hits. Then a token bucket that has refused them may be drained.
+        case take
+        /// Takes what a token bucket had left at this refusal.
+        case drain(after: Decision)
+    }
+
+    let key: [UInt8]
+    private let request: GubernatorRequest
+    private let directory: RuleDirectory
+    private var bucket: RequestedBucket
+    private var step: Step
+
+    /// Throws if the request's limit is not valid.
+    init(_ request: GubernatorRequest, key: [UInt8], in directory: RuleDirectory) throws(LimitError) {
+        switch request.algorithm {
+        case .tokenBucket: bucket = directory.bucket(window: try request.window(), key: key.span.bytes)
+        case .leakyBucket: bucket = directory.bucket(limit: try request.rate(), key: key.span.bytes)
+        default: throw LimitError("Invalid rate limit algorithm '\(request.algorithm.rawValue)'")
+        }
+        bucket.listsLimits = true
+        (self.request, self.key, self.directory) = (request, key, directory)
+        step = request.behavior.contains(.resetRemaining) ? .reset : .take
+    }
+
+    /// Whether it may take several steps, between which no other request for its key should come.
+    var isExclusive: Bool { request.behavior.contains(.resetRemaining) || drainsBucket }
+
+    /// A window drains by itself.
+    private var drainsBucket: Bool { request.behavior.contains(.drainOverLimit) && !bucket.isAccount }
+
+    /// The answer, if the node's table can give it. `wallTime` is in milliseconds since 1970.
+    func decide(on path: DecisionPath, now: ClockTime, wallTime: Int64) -> GubernatorAnswer? {
+        guard case .take = step,
+            let decision = path.decide(bucket, cost: request.hits, drift: directory.drift, now: now),
+            decision.isAllowed || !drainsBucket
+        else { return nil }
+        path.tell(decision, about: bucket, key: key, cost: request.hits, at: now)
+        return answer(decision, wallTime: wallTime)
+    }
+
+    /// What to ask the runtime for the current step.
+    func pendingRequest(number: UInt64) -> PendingRequest {
+        switch step {
+        case .reset: PendingRequest(bucket: bucket, key: key, cost: 0, purpose: .reset, number: number)
+        case .take: question.request(for: request.hits, from: bucket, key: key, maximumWait: 0, number: number)
+        case .drain(let refusal): PendingRequest(bucket: bucket, key: key, cost: refusal.remaining, number: number)
+        }
+    }
+
+    private var question: Question { Question(of: request.hits, from: bucket) }
+
+    /// Takes the decision about the current step. Returns the answer, or nil if another step follows.
+    mutating func decided(_ decision: Decision, wallTime: Int64) -> GubernatorAnswer? {
+        switch step {
+        case .reset:
+            guard decision.isAllowed else { return .failure(GubernatorCheck.message(decision.cause)) }
+            step = .take
+            guard bucket.isAccount, decision.resetAfter > 0 else { return nil }
+            // Gubernator ignores the hits if there was a window to forget.
+            return GubernatorAnswer(isOverLimit: false, limit: request.limit, remaining: request.limit)
+        case .take where decision.cause == .notUpgraded && bucket.isAccount:
+            // Earlier releases know no windows, and count all requests in token buckets.
+            do { bucket = directory.bucket(limit: try request.rate(), key: key.span.bytes) } catch {
+                return .failure(error.description)
+            }
+            return nil
+        case .take:
+            let decision: Decision = question.answer(decision)
+            guard drainsBucket, decision.outcome == .limited, decision.remaining > 0 else {
+                return answer(decision, wallTime: wallTime)
+            }
+            step = .drain(after: decision)
+            return nil
+        case .drain(var refusal):
+            if decision.isAllowed {
+                (refusal.remaining, refusal.resetAfter) = (decision.remaining, decision.resetAfter)
+            }
+            return answer(refusal, wallTime: wallTime)
+        }
+    }
+
+    private func answer(_ decision: Decision, wallTime: Int64) -> GubernatorAnswer {
+        guard decision.outcome != .unavailable else { return .failure(GubernatorCheck.message(decision.cause)) }
+        return GubernatorAnswer(
+            isOverLimit: !decision.isAllowed, limit: request.limit, remaining: decision.remaining,
+            resetTime: resetTime(decision, wallTime: wallTime), hasNoRoom: decision.hasNoRoom)
+    }
+
+    /// Callers sleep until this time after a refusal.
+    private func resetTime(_ decision: Decision, wallTime: Int64) -> Int64 {
+        func milliseconds(_ time: Int64) -> Int64 {
+            (Amount(time) + (GubernatorRequest.millisecond - 1)).value / GubernatorRequest.millisecond
+        }
+        if decision.hasNoRoom { return wallTime + milliseconds(decision.retryAfter) }
+        if let end = decision.account?.limits.first?.endsAt {
+            // Gubernator names the last millisecond of a calendar unit.
+            return milliseconds(end) - (request.behavior.contains(.durationIsGregorian) ? 1 : 0)
+        }
+        guard request.algorithm == .leakyBucket, let period = try? request.period() else {
+            return wallTime + milliseconds(decision.resetAfter)
+        }
+        // Gubernator counts whole tokens up to the limit, whatever the burst, and whole milliseconds for each.
+        let interval: Int64 = period / GubernatorRequest.millisecond / request.limit
+        return (Amount(request.limit - decision.remaining) * interval + wallTime).value
+    }
+
+    /// Why a request was not decided.
+    static func message(_ cause: Decision.Cause) -> String {
+        switch cause {
+        case .isolated: "this node cannot reach the owner of the key"
+        case .timeout, .none: "the cluster did not answer in time, and the tokens may have been spent"
+        case .overloaded: "too many requests are waiting at this node"
+        case .starting: "this node is starting"
+        case .notUpgraded: "some nodes run an older version, which cannot do this: upgrade all nodes"
+        }
+    }
+}
