@@ -50,7 +50,8 @@ public enum RuleChange: Hashable, Sendable {
         case .put(let rule) where rule.keySource != .address || rule.hasAccounts: .keys
         case .put(let rule): rule.tries != nil ? .trials : rule.concurrency != nil ? .slots : .fixedMembers
         case .delete, .rollBack: .fixedMembers
-        case .putDomain(_, let rules) where rules.contains(where: \.hasAccounts): .keys
+        case .putDomain(let domain, let rules)
+        where domain.counting != .buckets || rules.contains(where: \.hasAccounts): .keys
         case .putDomain, .deleteDomain: .members
         }
     }

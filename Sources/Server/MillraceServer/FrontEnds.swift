@@ -1,4 +1,5 @@
 import AccessTokens
+import AdminAPI
 import Basics
 import GRPCFrontend
 import HTTPFrontend

@@ -78,6 +78,12 @@ struct DomainTests {
         #expect(state.domains[0].ruleNames == ["envoy.web.user"])
     }
 
+    @Test("Earlier releases know only domains in token buckets", arguments: Counting.allCases)
+    func formats(counting: Counting) {
+        let change: RuleChange = .putDomain(Domain(name: "web", descriptors: [], counting: counting), rules: [])
+        #expect(change.firstFormat == (counting == .buckets ? .members : .keys))
+    }
+
     @Test("There are at most so many domains")
     func tooMany() {
         var state = ReplicatedState()

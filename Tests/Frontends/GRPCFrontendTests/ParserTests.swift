@@ -69,7 +69,7 @@ import Testing
         (5, 604_800, 5, "week"),
     ])
     func everyRateCanBeSaidInEnvoysUnits(tokens: Int64, seconds: Int64, requests: UInt32, unit: String) throws {
-        let limit = CurrentLimit(try Limit(tokens: tokens, per: seconds * 1_000_000_000, burst: tokens))
+        let limit = CurrentLimit(tokens: tokens, per: seconds * 1_000_000_000)
         #expect(limit.requests == requests && limit.unit.name == unit)
     }
 

@@ -159,7 +159,7 @@ import Testing
     }
 
     /// The clock is in the first hour of 1970.
-    @Test(arguments: [(1, 3_600), (2, 86_400), (3, 4 * 86_400), (4, 31 * 86_400), (5, 365 * 86_400)])
+    @Test(arguments: [(1, 3_600), (2, 86_400), (3, 345_600), (4, 2_678_400), (5, 31_536_000)] as [(Int, Int64)])
     func calendarUnits(unit: Int, end: Int64) async throws {
         try await Bench.run { bench in
             let request: String = #"{"name":"n","uniqueKey":"k","hits":1,"limit":5,"duration":\#(unit),"behavior":4"#

@@ -11,6 +11,8 @@ struct GubernatorRoutes: Sendable {
     private let service: GubernatorService
     private let control: any NodeControl
 
+    /// The maximum number of requests in one call.
+    static let maximumRequests: Int = GubernatorService.maximumRequests
     /// The maximum length of a body, in bytes.
     static let maximumBytes: Int = GubernatorService.maximumBytes
 

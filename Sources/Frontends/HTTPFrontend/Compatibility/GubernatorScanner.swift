@@ -17,7 +17,7 @@ struct GubernatorScanner {
             if json.take(word: "null", body) { return }
             let start = json.offset
             try json.list(body, from: "[", to: "]") { (json: inout JSONScanner, body: Span<UInt8>) throws(ScanError) in
-                guard requests.count < GubernatorService.maximumRequests else {
+                guard requests.count < GubernatorRoutes.maximumRequests else {
                     throw ScanError(offset: start, message: GubernatorService.tooManyRequests)
                 }
                 requests.append(try request(&json, body))
