@@ -100,10 +100,11 @@ extension SystemTests {
                 if node.id == 2 { disk = try FreezableDisk(at: node.dataFolder, in: folder) }
             }) { cluster, prometheus, client in
                 defer { disk = nil }
-                // Only `promtool` tests these. They need a full disk, a certificate, a rules file or another release.
+                // Only `promtool` tests these. They need a full disk, a certificate, a rules file, another release or a
+                // wrong clock.
                 let expected = try Self.alerts().subtracting([
                     "MillraceDiskNearlyFull", "MillraceCertificateExpiresSoon", "MillraceRulesFileNotInForce",
-                    "MillraceMixedVersions",
+                    "MillraceMixedVersions", "MillraceClusterClockAhead",
                 ])
                 var fired: Set<String> = []
                 func wait(for alerts: Set<String>, _ provoke: () throws -> Void) throws {

@@ -96,17 +96,23 @@ tests:
   - interval: 15s
     input_series:
       - {series: 'millrace_key_budget_used_ratio{instance="a"}', values: '0.8x20'}
+      - {series: 'millrace_account_budget_used_ratio{instance="b"}', values: '0.9x20'}
     alert_rule_test:
       - eval_time: 2m
         alertname: MillraceKeyBudgetNearlyUsed
         exp_alerts:
           - exp_labels: {instance: a, severity: warning}
             exp_annotations:
-              summary: "a key range of a uses 80% of its room for keys"
+              summary: "a uses 80% of its room for keys"
+              runbook: runbook.md#millracekeybudgetnearlyused
+          - exp_labels: {instance: b, severity: warning}
+            exp_annotations:
+              summary: "b uses 90% of its room for keys"
               runbook: runbook.md#millracekeybudgetnearlyused
   - interval: 15s
     input_series:
       - {series: 'millrace_owner_no_room_total{instance="a"}', values: '0 0 1x20'}
+      - {series: 'millrace_account_no_room_total{instance="b"}', values: '0 0 1x20'}
     alert_rule_test:
       - eval_time: 1m
         alertname: MillraceNoRoomForKeys
@@ -115,6 +121,21 @@ tests:
             exp_annotations:
               summary: "a refuses new keys for lack of room"
               runbook: runbook.md#millracenoroomforkeys
+          - exp_labels: {instance: b, severity: critical}
+            exp_annotations:
+              summary: "b refuses new keys for lack of room"
+              runbook: runbook.md#millracenoroomforkeys
+  - interval: 15s
+    input_series:
+      - {series: 'millrace_cluster_clock_ahead_seconds{instance="a"}', values: '90x40'}
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: MillraceClusterClockAhead
+        exp_alerts:
+          - exp_labels: {instance: a, severity: warning}
+            exp_annotations:
+              summary: "the cluster's clock is 1m 30s ahead of a"
+              runbook: runbook.md#millraceclusterclockahead
   - interval: 15s
     input_series:
       - {series: 'millrace_clock_bracket_seconds{instance="a"}', values: '0.2x40'}
@@ -211,6 +232,9 @@ tests:
       - {series: 'millrace_key_budget_used_ratio{instance="a"}', values: '0.5x100'}
       - {series: 'millrace_owner_no_room_total{instance="a"}', values: '3x100'}
       - {series: 'millrace_clock_bracket_seconds{instance="a"}', values: '0.001x100'}
+      - {series: 'millrace_account_budget_used_ratio{instance="a"}', values: '0.5x100'}
+      - {series: 'millrace_account_no_room_total{instance="a"}', values: '3x100'}
+      - {series: 'millrace_cluster_clock_ahead_seconds{instance="a"}', values: '0.5x100'}
       - {series: 'millrace_peer_violations_total{instance="a"}', values: '0x100'}
       - {series: 'millrace_disk_free_bytes{instance="a"}', values: '1500000000x260'}
       - {series: 'millrace_disk_size_bytes{instance="a"}', values: '2147483648x260'}
@@ -230,6 +254,7 @@ tests:
       - {eval_time: 22m, alertname: MillraceKeyBudgetNearlyUsed, exp_alerts: []}
       - {eval_time: 22m, alertname: MillraceNoRoomForKeys, exp_alerts: []}
       - {eval_time: 22m, alertname: MillraceWideClocks, exp_alerts: []}
+      - {eval_time: 22m, alertname: MillraceClusterClockAhead, exp_alerts: []}
       - {eval_time: 22m, alertname: MillracePeerViolations, exp_alerts: []}
       - {eval_time: 22m, alertname: MillraceRuleRefusesMost, exp_alerts: []}
       - {eval_time: 62m, alertname: MillraceDiskNearlyFull, exp_alerts: []}

@@ -90,14 +90,14 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its {{ $labels.budget }}"
           runbook: runbook.md#millracebudgetnearlyused
       - alert: MillraceKeyBudgetNearlyUsed
-        expr: millrace_key_budget_used_ratio > 0.75
+        expr: millrace_key_budget_used_ratio > 0.75 or millrace_account_budget_used_ratio > 0.75
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "a key range of {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its room for keys"
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its room for keys"
           runbook: runbook.md#millracekeybudgetnearlyused
       - alert: MillraceNoRoomForKeys
-        expr: increase(millrace_owner_no_room_total[5m]) > 0
+        expr: increase(millrace_owner_no_room_total[5m]) > 0 or increase(millrace_account_no_room_total[5m]) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} refuses new keys for lack of room"
@@ -109,6 +109,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows an owner's clock only to within {{ $value | humanizeDuration }}"
           runbook: runbook.md#millracewideclocks
+      - alert: MillraceClusterClockAhead
+        expr: millrace_cluster_clock_ahead_seconds > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the cluster's clock is {{ $value | humanizeDuration }} ahead of {{ $labels.instance }}"
+          runbook: runbook.md#millraceclusterclockahead
       - alert: MillracePeerViolations
         expr: increase(millrace_peer_violations_total[10m]) > 0
         labels: {severity: warning}
