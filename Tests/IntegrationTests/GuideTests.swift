@@ -8,7 +8,7 @@ extension SystemTests {
     struct GuideTests {
         @Test(
             "The guide does what it says",
-            arguments: ["http", "redis-py", "gubernator", "ai-gateway", "envoy", "ratelimit", "proxies"])
+            arguments: ["http", "redis-py", "gubernator", "ai-gateway", "envoy", "ratelimit", "proxies", "plans"])
         func guide(name: String) throws {
             let page = Repository.file("docs/guides/\(name).md")
             let guide = Guide(try String(contentsOf: page, encoding: .utf8))
