@@ -1,7 +1,8 @@
 import TestSupport
 import Testing
 
-/// Tests with real processes. They run one after the other, because each needs the whole machine.
+/// Tests with real processes. In one process they run one after the other. `.ci/system` starts several processes, and
+/// lists the tests that need the whole machine.
 ///
 /// They use the `millrace` program that `swift test` has built, or the one in the environment variable
 /// `MILLRACE_BINARY`. `MILLRACE_KEEP` keeps folders and logs. Only the long tier holds nodes to the times of the
