@@ -120,7 +120,7 @@ extension Node: NodeControl {
     }
 
     public func apply(parts: [RuleFile.Contents], by author: String) async throws(ControlError) -> UInt64 {
-        try await change(parts.flatMap(\.changes), by: author)
+        try await change(changes(applying: parts), by: author)
     }
 
     public func domains() async -> [Domain] { (try? await driver.withRuntime { runtime, _ in runtime.domains }) ?? [] }

@@ -21,7 +21,7 @@ struct Bench: Sendable {
     init() {
         let clock = clock
         path = DecisionPath(capacity: 1024, shards: 1) { clock.now }
-        handler = PlainHandler(clock: clock)
+        handler = PlainHandler(clock: clock, path: path)
         control = PlainControl(path: path)
     }
 

@@ -4,11 +4,10 @@ import Synchronization
 /// The HTTP requests that wait for a decision of the runtime.
 ///
 /// Their number is limited by the number of connections: each has one request with at most
-/// ``AcquireBody/maximumPermits`` permits. A call with more must reserve places.
+/// ``AcquireBody/maximumPermits`` permits.
 final class PendingDecisions: DecisionSink {
     private struct State {
         var nextNumber: UInt64 = 1
-        var reserved = 0
         var waiting: [UInt64: CheckedContinuation<(Decision, HeldSpan?), Never>] = [:]
         /// The spans of requests that gather. They arrive just before the decisions.
         var spans: [UInt64: HeldSpan] = [:]
@@ -18,17 +17,6 @@ final class PendingDecisions: DecisionSink {
 
     /// The number of waiting requests.
     var count: Int { state.withLock { $0.waiting.count } }
-
-    /// Reserves as many of `count` places as are free, and returns their number.
-    func reserve(_ count: Int, of maximum: Int) -> Int {
-        state.withLock { state in
-            let granted = min(count, maximum - state.reserved)
-            state.reserved += granted
-            return granted
-        }
-    }
-
-    func release(_ count: Int) { state.withLock { $0.reserved -= count } }
 
     /// Submits a request, with a number of its own, and waits for the decision; what it gathered comes with it. It
     /// ignores cancellation, because the handler always decides in the end.
