@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks the files of this folder as far as that is possible without systemd, Docker or Kubernetes running. It needs
-# the tools of .ci/tools on the PATH, as .ci/system provides them.
+# the tools of .ci/tools on the PATH, as .ci/lint provides them.
 set -euo pipefail
 cd "$(dirname "$0")"
 work="$(mktemp -d)"
