@@ -100,10 +100,11 @@ struct ContentionTable {
         return share
     }
 
-    /// How much is closed to a holder that is ahead: a few milliseconds of the bucket, or the time of one token.
+    /// How much is closed to a holder that is ahead: a few milliseconds of the bucket, or the time of one token. One
+    /// token always stays open.
     private static func closed(_ terms: BucketTerms) -> Int64 {
-        let some = min(
-            max(terms.emissionInterval, min(20_000_000, terms.room(for: .normal) / 2)), terms.room(for: .normal) / 2)
+        let room = terms.room(for: .normal)
+        let some = min(max(terms.emissionInterval, 20_000_000), room / 2, max(0, room - terms.emissionInterval))
         // It is less than half of the reserve. So a critical request of a holder that is ahead still goes before a
         // normal request of one that is behind.
         return terms.criticalReserve == 0 ? some : min(some, max(terms.emissionInterval, terms.criticalReserve / 2))

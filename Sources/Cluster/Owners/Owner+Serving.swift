@@ -128,7 +128,9 @@ extension Owner {
             give(Verdict(looking: waiter.group, at: axis, tat: tat), to: waiter.conversation)
             return false
         }
-        let closed = closed + waiter.group.closed
+        // A full bucket stores no more tokens, so it must not keep any from a request.
+        let spare = max(0, bucket.terms.room(for: waiter.group.priority) - waiter.group.time)
+        let closed = min(closed + waiter.group.closed, spare)
         var rest = reuse(waiter, in: range, &bucket, closed: closed, state: state, now: now)
         var isAnyRefused = false
         let atOnce = tenures[range].dueAtOnce(rest.group, of: bucket, closed: closed, axis: axis)

@@ -9,9 +9,9 @@ import Testing
 struct ContentionFuzzTests {
     private static let greatest = Int64(Report.maximumWeight)
 
-    /// A bucket of one token, which comes back after 36 years.
+    /// A bucket of two tokens, which takes 36 years to fill.
     private static func slow(_ tolerance: Int64 = Limit.maximumTolerance) -> BucketTerms {
-        BucketTerms(emissionInterval: tolerance, tolerance: tolerance, unit: 1, isExact: false)
+        BucketTerms(emissionInterval: tolerance / 2, tolerance: tolerance, unit: 1, isExact: false)
     }
 
     @Test("At all limits at once, half of the bucket is closed to a holder that is ahead of all others")

@@ -71,7 +71,7 @@ struct ContentionTableTests {
         #expect(terms(&table, place, holder: 1, at: at(2)).closed == 20_000_000)
     }
 
-    @Test("The reserve is at least a token and at most half of the bucket")
+    @Test("The closed part is at least a token, at most half of the bucket, and never its only token")
     func reserveBounds() {
         func reserve(_ bucket: BucketTerms) -> Int64 {
             var table = ContentionTable()
@@ -86,8 +86,7 @@ struct ContentionTableTests {
         #expect(
             reserve(BucketTerms(emissionInterval: 1_000_000, tolerance: 4_000_000, unit: 1, isExact: false))
                 == 2_000_000)
-        #expect(
-            reserve(BucketTerms(emissionInterval: 1_000_000, tolerance: 1_000_000, unit: 1, isExact: false)) == 500_000)
+        #expect(reserve(BucketTerms(emissionInterval: 1_000_000, tolerance: 1_000_000, unit: 1, isExact: false)) == 0)
     }
 
     @Test("A new holder starts level with the lowest, and cannot claim what it missed")

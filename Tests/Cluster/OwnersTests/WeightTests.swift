@@ -91,6 +91,20 @@ struct WeightTests {
     }
 
     @Test(
+        "A full bucket admits a holder that is ahead, even if its request takes all that normal requests may use",
+        arguments: [(1, 0, 1), (2, 50, 1), (4, 0, 4)] as [(Int64, Int, Int64)])
+    func fullBucket(burst: Int64, reserve: Int, cost: Int64) throws {
+        let owner = try TestOwner(tokens: 100, burst: burst, reserveForCritical: reserve)
+        let request = WaitingGroup(firstTicket: 1, count: 1, time: cost * owner.token, maximumWait: 0)
+        for round in 1...10 as ClosedRange<Int64> {
+            owner.now = ClockTime(ns: round * 100_000_000)
+            // The other holder is hungry, and never comes for a token.
+            _ = owner.report(holder: 1, refused: 1)
+            #expect(owner.report(holder: 0, [request]).verdicts.map(\.admitted) == [1], "in round \(round)")
+        }
+    }
+
+    @Test(
         "The same as a simple weighted max-min division",
         arguments: Tier.sample(1...12 as ClosedRange<UInt64>, first: 3))
     func agreesWithTheTwin(seed: UInt64) throws {
