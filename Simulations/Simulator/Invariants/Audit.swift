@@ -23,6 +23,8 @@ final class Audit {
     private let cluster: SimulatedCluster
     private let probes: Probes
     private var violations: [Invariant.Violation] = []
+    /// The fault that goes on during the audit, if the log crawls.
+    private var slowLog: SlowLog?
     /// When the run's faults began, and the axes and the numbers of tenures at that time.
     private let start: (time: Int64, axes: [Int64?], takeovers: [Int])
 
@@ -48,6 +50,7 @@ final class Audit {
         cluster.keepsDecisions = true
         judgeRun()
         let calm = cluster.time
+        if schedule.conditions.crawls { slowLog = SlowLog(cluster) }
         let (quiet, busy) = (Probes.keys("once") + Probes.keys("rested"), Probes.keys("busy"))
         probes.use(Probes.keys("once"), times: 1, during: Audit.second)
         probes.use(Probes.keys("rested"), times: cluster.draws.within(10...150, .probes), during: Audit.second)
@@ -89,13 +92,12 @@ final class Audit {
         judge(keys + Probes.keys("early") + Probes.keys("tide"), "in the run", since: start.time) { _, ledger in
             guard !isCalm, let range = ledger.range else { return Audit.expiring(ledger) }
             let faults = schedule.faults.count + cluster.takeovers[range.index] - start.takeovers[range.index]
-            let each = Audit.faultCost + Double(cluster.parameters.margin) + ledger.busiest(2 * Audit.second, since: 0)
             // If faults overlap, the axis may stand still. The last part of the audit judges outages.
             let moved = (cluster.axis(of: range) ?? 0) - (start.axes[range.index] ?? 0)
             // A request in flight is refused by the next owner, if the last one has logged its tokens.
             let largest = ledger.offered.reduce(0) { max($0, $1.cost) }
             let refused = Double(min(faults, ledger.offered.count - ledger.grants.count)) * Double(largest)
-            return refused / ledger.terms.worth(of: 1) + Double(faults) * each
+            return refused / ledger.terms.worth(of: 1) + Double(faults) * costOfFault(to: ledger)
                 + Double(max(0, cluster.time - start.time - moved)) + Audit.expiring(ledger)
         }
     }
@@ -107,7 +109,10 @@ final class Audit {
         if !single.strike(cluster) {
             violated("ranges are not served after \(single.fault.text): \(cluster.servedCounts)")
         }
-        guard single.isClean else { return Audit.faultCost }
+        // After a crash of all nodes, the drift counts from when they stored their axes, which may be before the audit.
+        guard single.isClean else {
+            return Audit.faultCost + (single.fault.kind == .crashEverybody ? drift(since: 0) : 0)
+        }
         return single.fault.amount == 1 ? Double(SavedAxes.wallTolerance) : 0
     }
 
@@ -120,9 +125,17 @@ final class Audit {
 
     /// What clocks and delays may add to a loss since `time`: drift, the margin, and the age of a new owner's stamp.
     private func blur(since time: Int64) -> Double {
-        let drift = 2 * Double(cluster.parameters.rho) / 1e9 * Double(cluster.time - time)
-        return drift
+        drift(since: time)
             + Double(cluster.parameters.margin + Audit.second / 10 + 10 * cluster.options.timeToSync.upperBound)
+    }
+
+    private func drift(since time: Int64) -> Double {
+        2 * Double(cluster.parameters.rho) / 1e9 * Double(cluster.time - time)
+    }
+
+    /// The most that any one fault may cost a key.
+    private func costOfFault(to ledger: Ledger) -> Double {
+        Audit.faultCost + Double(cluster.parameters.margin) + ledger.busiest(2 * Audit.second, since: 0)
     }
 
     /// Checks that each key has lost at most what is `allowed`, besides its requests in flight. Returns the losses.
@@ -143,7 +156,8 @@ final class Audit {
             let loss = Double(look.lead - ledger.idealLead(at: look.asked))
             let largest = ledger.offered.reduce(0) { max($0, $1.cost) }
             let inFlight = Double(look.undecided) * Double(largest) / ledger.terms.worth(of: 1)
-            let most = allowed(key, ledger) + inFlight + blur(since: time)
+            let crawling = ledger.range.flatMap { slowLog?.cost(in: $0, ofEachFault: costOfFault(to: ledger)) } ?? 0
+            let most = allowed(key, ledger) + inFlight + blur(since: time) + crawling
             if loss > most { violated("\(key.name) has lost \(loss / 1e9) s \(when), and may lose \(most / 1e9) s") }
             let drift = Double(cluster.parameters.rho) / 1e9 * Double(cluster.time - start.time) + 1_000
             let gain = Double(ledger.idealLead(at: look.answered) - look.lead)

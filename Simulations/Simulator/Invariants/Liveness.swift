@@ -35,15 +35,14 @@ package struct Liveness {
         }
         let debts = workload.loads.filter(\.isOverDemand).map { Liveness.timeToPay($0, cluster) }
         cluster.run(until: healed + recovery + (debts.max() ?? 0))
+        if crawls(cluster), cluster.marks[.memberLeft] > 0 { _ = cluster.run(atMost: slowReturn, until: isWhole) }
         let start = cluster.time
         let due = liveness.lag(cluster)
         cluster.run(for: measured)
         liveness.judgeFollowers(cluster, due)
         // Clocks beyond their bound may cost any number of tokens.
         guard isPromised else { return liveness.violations }
-        // A member that returns to a log that crawls may take any time to copy it.
-        let isWhole = !crawls(cluster) || cluster.marks[.memberLeft] == 0
-        for load in workload.loads where load.isOverDemand && isWhole { liveness.judge(load, cluster, from: start) }
+        for load in workload.loads where load.isOverDemand { liveness.judge(load, cluster, from: start) }
         for load in workload.loads where load.keys == 1 { liveness.judgeGrants(load, cluster, workload, since: healed) }
         return liveness.violations
     }
@@ -61,6 +60,17 @@ package struct Liveness {
     /// ranges.
     private static func timeToReturn(_ cluster: SimulatedCluster) -> Int64 {
         cluster.marks[.memberLeft] > 0 ? 4_000_000_000 : 0
+    }
+
+    /// How long the same may take if the log crawls. Each release is an entry, and the new disk copies all entries.
+    private static let slowReturn: Int64 = 60_000_000_000
+
+    /// Whether all nodes are members, and the living ones are close behind the leader.
+    private static func isWhole(_ cluster: SimulatedCluster) -> Bool {
+        guard let leader = cluster.leader else { return false }
+        let commit = cluster.nodes[leader].process!.runtime.commitIndex
+        return cluster.living.allSatisfy { cluster.nodes[$0].process!.runtime.appliedIndex + 4 >= commit }
+            && cluster.view(leader).members.all.count == cluster.nodes.count
     }
 
     /// How long a bucket waits after its range has changed hands, beyond what every profile allows for. The margin
@@ -146,8 +156,8 @@ package struct Liveness {
             .first
         let room = (terms ?? ledger.terms).room(for: load.criticalPercent ?? 0 > 0 ? .critical : .normal)
         let used = ledger.comparison(from: from, room: room)
-        // A bucket that holds a single token stores none, so each refusal that is a moment too early costs tokens.
-        let minimum = Liveness.minimumUse(cluster) - (room < 2 * ledger.terms.emissionInterval ? 0.2 : 0)
+        // Of two tokens, one is closed to a holder that is ahead. It waits for a full bucket, which stores no more.
+        let minimum = Liveness.minimumUse(cluster) - (room == 2 * ledger.terms.emissionInterval ? 0.05 : 0)
         // Demand is random, and with nodes lost for good it may be below the limit. Expect no more than an ideal bucket
         // would have granted.
         let ideal = min(ledger.terms.tokensPerNanoseconds(Liveness.measured), Double(used.ideal))
