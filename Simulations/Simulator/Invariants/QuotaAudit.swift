@@ -53,11 +53,11 @@ final class QuotaAudit {
         driver.use(key, times: cluster.draws.within(20...80, .quotas), after: 0, during: second / 2, isPlain: true)
         cluster.run(for: second / 2 + 3 * second)
         let rest = tokens - key.admissions(ofWindow: 0).tokens - inFlight(key)
-        guard decide(key, cost: rest, at: anybody())?.isAllowed == true || snapshots > before else {
+        guard decide(key, cost: rest)?.isAllowed == true || snapshots > before else {
             return violated("\(key.key) does not get the last \(rest) tokens of its quota")
         }
         // Holders remember these refusals.
-        let places = driver.places
+        let places = driver.places(for: key.tariff)
         for place in places { for _ in 0..<4 { cluster.ask(key, at: place) } }
         cluster.run(for: second / 5)
         let action: KeyRequest.Action = cluster.draws.chance(permille: 500, .quotas) ? .reset : .grant(tokens)
@@ -86,7 +86,7 @@ final class QuotaAudit {
             $0 === quiet || single.isClean && snapshots == before ? 0 : $0.busiest(2 * second)
         }
         // ``KeyChanges`` judges the answer.
-        _ = decide(blocked, cost: 1, at: anybody())
+        _ = decide(blocked, cost: 1)
     }
 
     // MARK: - Losses
@@ -117,8 +117,8 @@ final class QuotaAudit {
 
     // MARK: - Asking
 
-    private func anybody() -> Int {
-        let places = driver.places.filter { cluster.caller(at: $0) != nil }
+    private func anybody(for key: QuotaLedger) -> Int {
+        let places = driver.places(for: key.tariff).filter { cluster.caller(at: $0) != nil }
         return places.isEmpty ? 0 : places[cluster.draws.below(places.count, .quotas)]
     }
 
@@ -126,22 +126,22 @@ final class QuotaAudit {
     private func look(at keys: [QuotaLedger]) -> [QuotaLedger.Request?] {
         var looks = [QuotaLedger.Request?](repeating: nil, count: keys.count)
         for _ in 0..<5 where looks.contains(where: { $0 == nil }) {
-            let asked = keys.indices.map { looks[$0] ?? cluster.ask(keys[$0], at: anybody(), cost: 0) }
+            let asked = keys.indices.map { looks[$0] ?? cluster.ask(keys[$0], at: anybody(for: keys[$0]), cost: 0) }
             _ = cluster.run(atMost: 3 * QuotaAudit.second) { _ in asked.allSatisfy { $0?.decision != nil } }
             looks = asked.map { $0?.isInFlight == false ? $0 : nil }
         }
         return looks
     }
 
-    private func decide(_ key: QuotaLedger, cost: Int64, at place: Int) -> Decision? {
-        let request = cluster.ask(key, at: place, cost: cost)
+    private func decide(_ key: QuotaLedger, cost: Int64) -> Decision? {
+        let request = cluster.ask(key, at: anybody(for: key), cost: cost)
         _ = cluster.run(atMost: 5 * QuotaAudit.second) { _ in request?.decision != nil }
         return request?.decision
     }
 
     private func confirm(_ action: KeyRequest.Action, of key: QuotaLedger) -> Bool {
         let before = snapshots
-        cluster.change(key, action, at: anybody())
+        cluster.change(key, action, at: anybody(for: key))
         let isConfirmed = cluster.run(atMost: 6 * QuotaAudit.second) { _ in key.change?.confirmed != nil }
         if !isConfirmed, snapshots == before { violated("\(action) of \(key.key) is not confirmed without a fault") }
         return isConfirmed

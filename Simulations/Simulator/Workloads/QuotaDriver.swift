@@ -13,8 +13,10 @@ struct QuotaDriver {
     private func chance(_ permille: Int) -> Bool { cluster.draws.chance(permille: permille, .quotas) }
     private func one<Element>(of list: [Element]) -> Element { list[cluster.draws.below(list.count, .quotas)] }
 
-    /// The nodes, and the first embedded clients.
-    var places: [Int] { Array(0..<cluster.nodes.count + min(3, cluster.clients.count)) }
+    /// The nodes, and the first embedded clients unless callers bring the window. Clients know only rules.
+    func places(for tariff: Tariff) -> [Int] {
+        Array(0..<cluster.nodes.count + (tariff.isCallers ? 0 : min(3, cluster.clients.count)))
+    }
 
     /// Begins episodes during the next `duration` nanoseconds. The last ones end a few seconds later.
     func start(for duration: Int64) {
@@ -41,7 +43,7 @@ struct QuotaDriver {
     /// Asks for a key at one to three places. In some episodes costs vary, requests name plans, or tokens are reserved.
     func use(_ key: QuotaLedger, times count: Int64, after delay: Int64, during duration: Int64, isPlain: Bool = false)
     {
-        let callers = (0..<within(1...3)).map { _ in one(of: places) }
+        let callers = (0..<within(1...3)).map { _ in one(of: places(for: key.tariff)) }
         let plans = [nil] + key.tariff.plans.filter { $0.tokens != nil }.map(\.name)
         let plansOfCallers = callers.map { _ in one(of: plans) }
         let (largest, reserving) = (!isPlain && chance(300) ? 4 : 1 as Int64, !isPlain && chance(500) ? 100 : 0)
@@ -66,7 +68,7 @@ struct QuotaDriver {
         ]
         if tariffs.contains(where: \.isBucket) { cases += [(.plain, .reset), (.plain, .block(Tariff.blockTime))] }
         let (tariff, action) = one(of: cases)
-        let (key, place) = (cluster.newKey(tariff), one(of: places))
+        let (key, place) = (cluster.newKey(tariff), one(of: places(for: tariff)))
         let before = within(QuotaDriver.second / 5...QuotaDriver.second)
         use(key, times: within(20...80), after: delay, during: before)
         cluster.after(delay + before) { $0.change(key, action, at: place) }
