@@ -13,7 +13,7 @@ public struct RuleDifference: Sendable {
     public init(from rules: [Rule], domains: [DomainOutline]?, to set: RuleSet) {
         let current = Dictionary(rules.map { ($0.name, $0) }) { first, _ in first }
         let kept = Set(set.rules.map(\.name))
-        for part in set.parts {
+        for part in set.parts.map({ $0.settled(among: domains) }) {
             var removed: [Rule] = []
             if case .domain(let domain, _) = part {
                 let old: DomainOutline? = domains?.first { $0.domain.utf8.elementsEqual(domain.name.utf8) }

@@ -16,7 +16,8 @@ import Testing
             #expect(try await bench.call("GET", "/v1/rules/envoy.web.user").status == 200)
             #expect(
                 try await bench.call("GET", "/v1/domains").body
-                    == #"{"domains":[{"descriptors":[{"descriptor":"user","effect":"rule envoy.web.user"}],"domain":"web"}]}"#
+                    == #"{"domains":[{"counting":"windows","descriptors":["#
+                    + #"{"descriptor":"user","effect":"rule envoy.web.user"}],"domain":"web"}]}"#
             )
             #expect(
                 try await bench.call("GET", "/v1/history").body.contains(

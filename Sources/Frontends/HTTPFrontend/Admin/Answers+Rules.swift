@@ -18,7 +18,7 @@ extension Answers {
 
     struct Domains: Encodable {
         struct Outline: Encodable {
-            let domain: String
+            let domain, counting: String
             let descriptors: [Line]
         }
 
@@ -32,7 +32,7 @@ extension Answers {
         init(_ domains: [Domain], isCurrent: Bool) {
             self.domains = domains.map(DomainOutline.init).map { outline in
                 Outline(
-                    domain: outline.domain,
+                    domain: outline.domain, counting: outline.countingName,
                     descriptors: outline.descriptors.map { Line(descriptor: $0.descriptor, effect: $0.effect) })
             }
             stale = isCurrent ? nil : true

@@ -58,7 +58,8 @@ extension RulesCommand {
             }
             let difference = RuleDifference(from: current, domains: outlines, to: set)
             say(difference.lines.isEmpty ? "nothing would change" : difference.lines.joined(separator: "\n"))
-            let changes: [RuleChange] = difference.removedRules.map { .delete($0) } + set.rules.map { .put($0) }
+            let new: [Rule] = set.parts.flatMap { $0.settled(among: outlines).rules }
+            let changes: [RuleChange] = difference.removedRules.map { .delete($0) } + new.map { .put($0) }
             if let refusal = Apply.refusal(of: changes, to: current) {
                 throw StartFailure(.failed, "the cluster would refuse this: \(refusal)")
             }
