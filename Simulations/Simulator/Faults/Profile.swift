@@ -96,7 +96,7 @@ package enum Profile: String, CaseIterable, Sendable {
         Profile.alterRules(in: &schedule, &draws)
         guard workload == nil else { return schedule }
         Profile.driveOneNode(in: &schedule)
-        schedule.conditions.isAudited = draws.chance(permille: 600, .probes) && !schedule.conditions.crawls
+        schedule.conditions.isAudited = draws.chance(permille: 600, .probes)
         if draws.chance(permille: 350, .quotas) { schedule.addQuotas() }
         return schedule
     }

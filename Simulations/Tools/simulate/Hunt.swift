@@ -41,7 +41,7 @@ enum Hunt {
         let profile = profiles[Int((number - 1) % UInt64(profiles.count))]
         var schedule = profile.schedule(seed: number, seconds: profile == .elections || profile == .takeovers ? 12 : 6)
         if bug.hasPrefix("keys.") {
-            schedule.conditions.isAudited = !schedule.conditions.crawls && !schedule.hasWallJumps
+            schedule.conditions.isAudited = !schedule.hasWallJumps
         }
         return schedule
     }

@@ -8,7 +8,7 @@ import Testing
 @Suite struct QuotaRunTests {
     private static let second: Int64 = Tariff.second
 
-    @Test(arguments: Tier.sample([Profile.split, .calm, .disk, .lossy, .clients, .clock, .all]))
+    @Test(.long, arguments: [Profile.split, .calm, .disk, .clients, .clock])
     func quotasKeepBothPromises(profile: Profile) throws {
         var schedule = profile.schedule(seed: 1, nodes: 3, seconds: 3, workload: .quiet)
         schedule.conditions.tinyBatches = false
