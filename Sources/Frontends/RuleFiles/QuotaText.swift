@@ -13,6 +13,7 @@ package enum QuotaText {
 
     /// Parses a period. A unit alone follows the calendar, in UTC, and a number with a unit is a duration.
     static func parse(period text: Substring) -> Period? {
+        let text: String = text.split(separator: " ").joined(separator: " ")
         let word: String = text.lowercased()
         if let unit = CalendarUnit(name: word) ?? words[word] { return .calendar(unit) }
         // Seconds begin at the same time in all zones.

@@ -111,7 +111,7 @@ extension RuleReader {
     }
 
     private mutating func startDay(_ node: Document, of unit: CalendarUnit, path: String) -> Int? {
-        let word: String = text(node)?.lowercased() ?? ""
+        let word: String = node.scalar?.lowercased() ?? ""
         let expected: String
         switch unit {
         case .week:

@@ -15,7 +15,8 @@ private let second: Int64 = 1_000_000_000
         arguments: [
             ("5/month", .calendar(.month)), ("5 per Day", .calendar(.day)), ("5/min", .calendar(.minute)),
             ("5 requests a year", .calendar(.year)), ("5/h", .calendar(.hour)), ("5/s", .aligned(second)),
-            ("5/15m", .duration(900 * second)), ("5/1h", .duration(3_600 * second)),
+            ("{tokens: 5, per: ' month '}", .calendar(.month)), ("5/15m", .duration(900 * second)),
+            ("5/1h", .duration(3_600 * second)),
             ("[{tokens: 5, per: monthly, startDay: last}]", .calendar(.month, startDay: 31)),
             ("{tokens: 5, per: week, startDay: Sun, timeZone: utc}", .calendar(.week, startDay: 7)),
             ("{tokens: 5, per: 2 weeks, aligned: true}", .aligned(14 * 86_400 * second)),
