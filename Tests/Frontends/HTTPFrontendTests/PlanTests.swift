@@ -54,6 +54,17 @@ import Testing
         }
     }
 
+    @Test func theDebtOfAQuotaLastsUntilItsWindowEnds() async throws {
+        try await Bench.run { (bench) async throws in
+            let quota: Quota = try Quota(tokens: 5, per: .duration(60 * Self.second))
+            _ = try await bench.control.apply([Self.rule().with(quotas: [quota])], by: "test")
+            for debt in [0, 60_000] {
+                let answer: Answer = try await bench.call("POST", "/v1/charge", #"{"rule":"sold","key":"k","cost":5}"#)
+                #expect(answer.body.contains(#""debtMs":\#(debt),"#), "\(answer)")
+            }
+        }
+    }
+
     @Test func aVisitorsPlanNeverCausesAnError() async throws {
         try await run { (bench) async throws in
             for (values, plan): ([String], PlanID) in [
@@ -131,7 +142,7 @@ import Testing
         #expect(blocked.contains("Retry-After: 3600") && blocked.last?.hasSuffix(#","blocked":true}"#) == true)
         let never: [String] = try lines(
             Decision(outcome: .limited, limit: 100, remaining: 100), .init(plan: "free", limits: limits(used: (0, 0))))
-        #expect(never[0].contains("422") && never.last?.contains("the 100 tokens that the plan 'free' admits") == true)
+        #expect(never[0].contains("422") && never.last?.contains("the 100 tokens that the plan 'free' gets") == true)
     }
 
     @Test func noFieldDescribesALimitThatIsNotKnown() throws {

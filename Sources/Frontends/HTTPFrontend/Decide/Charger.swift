@@ -20,12 +20,16 @@ struct Charger: Sendable {
         if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }
         // The debt would be too large.
         guard decision.isAllowed else { return resolved.answer.response(decision, to: head) }
+        // A quota's debt ends with its window.
+        let overdrawn: [LimitStanding] =
+            decision.account?.limits.filter { $0.kind == .quota && $0.used > $0.limit } ?? []
+        let debt: Int64 = overdrawn.reduce(decision.dueIn) { max($0, $1.resetAfter) }
         var json = JSONText()
         json.object { json in
             json.field("charged", request.cost)
             json.field("limit", decision.limit)
             json.field("remaining", decision.remaining)
-            json.field("debtMs", DecisionAnswer.ceiling(decision.dueIn, 1_000_000))
+            json.field("debtMs", DecisionAnswer.ceiling(debt, 1_000_000))
             json.field("resetAfterMs", DecisionAnswer.ceiling(decision.resetAfter, 1_000_000))
         }
         return AdminRoutes.ok(json)

@@ -36,9 +36,9 @@ struct DecisionAnswer {
         guard decision.outcome == .limited, decision.retryAfter < 0, visitorRefusal == nil,
             let account = decision.account
         else { return nil }
-        let limits: String = account.plan.map { "the plan '\($0)' admits" } ?? "the rule admits without a plan"
+        let who: String = account.plan.map { "the plan '\($0)'" } ?? "a key without a plan"
         return .neverPasses(
-            "the cost is above the \(decision.limit) tokens that \(limits) at a time", raise: "the key's limits")
+            "the cost is above the \(decision.limit) tokens that \(who) gets at a time", raise: "the key's limits")
     }
 
     /// The response to a request. A refusal is a problem (RFC 9457) if the request accepts that.

@@ -40,13 +40,14 @@ struct LimitList {
             let seconds: Int64 = decision.isAllowed ? LimitList.seconds(decision.resetAfter) : retrySeconds
             write(rule, remaining: decision.remaining, seconds: seconds)
         }
-        let isClosed: Bool = !decision.isAllowed && (decision.hasNoRoom || decision.account?.blockedUntil != nil)
-        let refusing: Int? = refusing
+        let isClosed: Bool = decision.hasNoRoom || decision.account?.blockedUntil != nil
+        let (refusing, isRefused): (Int?, Bool) = (refusing, !decision.isAllowed)
         for (i, limit) in limits.enumerated() {
             if i > 0 { value.add(", ") }
             write(
                 name(of: limit), remaining: isClosed ? 0 : limit.remaining,
-                seconds: isClosed || i == refusing ? retrySeconds : LimitList.seconds(timeUntilMore(of: limit)))
+                seconds: isClosed && isRefused || i == refusing
+                    ? retrySeconds : LimitList.seconds(timeUntilMore(of: limit)))
         }
     }
 

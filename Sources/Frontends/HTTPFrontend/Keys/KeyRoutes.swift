@@ -83,7 +83,7 @@ struct KeyRoutes: Sendable {
 
     private func submit(_ request: KeyRequest, by caller: Caller) async throws(Problem) -> KeyState? {
         guard Rule.isName(request.rule) else { throw .unknownRule(request.rule, near: []) }
-        if let fault = request.fault { throw AdminRoutes.problem(ControlError(.refused, fault)) }
+        if let fault = request.fault { throw Self.refusal(fault) }
         let answer: KeyAnswer = await withCheckedContinuation { continuation in
             control.submit(request, by: caller.name) { continuation.resume(returning: $0) }
         }
@@ -92,7 +92,7 @@ struct KeyRoutes: Sendable {
         case .noSuchRule:
             let names: [String] = await control.rules().map(\.rule.name)
             throw .unknownRule(request.rule, near: NearestName.near(request.rule, among: names, limit: 5))
-        case .refused(let reason): throw AdminRoutes.problem(ControlError(.refused, reason))
+        case .refused(let reason): throw Self.refusal(reason)
         case .unavailable(let reason): throw AdminRoutes.problem(ControlError(.unavailable, reason))
         case .unknown where request.isReadOnly:
             throw .unavailable("the state of the key could not be read in time", remedy: "try again")
@@ -102,6 +102,12 @@ struct KeyRoutes: Sendable {
                 remedy:
                     "look at GET \(Route.keyHistory.rawValue) before you repeat a grant; other changes can be repeated")
         }
+    }
+
+    private static func refusal(_ reason: String) -> Problem {
+        Problem(
+            status: .unprocessableContent, name: "refused", title: "The request is refused", detail: reason,
+            remedy: "correct it; nothing was changed")
     }
 
     private static func scan<Value>(
