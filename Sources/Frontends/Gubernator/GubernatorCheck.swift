@@ -30,7 +30,7 @@ struct GubernatorCheck: Sendable {
     }
 
     /// Whether it may take several steps, between which no other request for its key should come.
-    var isExclusive: Bool { request.behavior.contains(.resetRemaining) || drainsBucket }
+    var isExclusive: Bool { !request.behavior.isDisjoint(with: [.resetRemaining, .drainOverLimit]) }
 
     /// A window drains by itself.
     private var drainsBucket: Bool { request.behavior.contains(.drainOverLimit) && !bucket.isAccount }
