@@ -58,7 +58,8 @@ struct Contender {
 
     /// Reads the last line of `redis-benchmark --csv`: the command, the rate, and six latencies with p99 as the fifth.
     private static func figures(_ output: String) throws -> (perSecond: Double, p99: Double) {
-        let last: Substring = output.split(separator: "\n").last ?? ""
+        let lines: [Substring] = output.split(separator: "\n")
+        let last: Substring = lines.first { $0.hasPrefix("Error") } ?? lines.last ?? ""
         let numbers: [Double] = last.split(separator: "\"").compactMap { Double($0) }
         // It stops at the first error. A run that is too short for its clock has an infinite rate.
         guard numbers.count == 7 else { throw StartFailure(.failed, String(last.prefix(200))) }
