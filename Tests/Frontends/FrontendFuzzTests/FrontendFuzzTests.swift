@@ -14,6 +14,9 @@ import Testing
         "GCRA k4 9 10 1.5 TOKENS 2\r\n", "MR.ACQUIRE r k1\r\nMR.ACQUIRE r k1 20\r\nMR.ACQUIRE r k1 0\r\n",
         "MR.ACQUIRE r k2 5 CRITICAL\r\n", "MR.ACQUIRE yearly k1\r\nMR.ACQUIRE yearly k1 0\r\n",
         "*3\r\n$10\r\nMR.ACQUIRE\r\n$1\r\nr\r\n$2\r\nk3\r\n",
+    ]
+    /// Windows, resets and plans.
+    private static let accountCommands: [String] = [
         "INCREX k1 BYINT 2 UBOUND 9 PX 300 ENX\r\nGET k1\r\n",
         "INCREX k2 BYINT 7 UBOUND 9 SATURATE EX 1\r\nPTTL k2\r\n",
         "INCREX k1 BYINT -1 LBOUND 0\r\nINCREX k3 UBOUND 1 EXAT 4000000000\r\n", "DEL k1 k2\r\nTTL k1\r\n",
@@ -26,25 +29,30 @@ import Testing
         #"{"rule":"r","key":"k2","cost":5,"ttlMs":900}"#, #"{"rule":"r","key":"k3","cost":300000}"#,
     ]
 
-    @Test("Nodes survive what clients write through a failover, and then serve everybody")
-    func changedRequests() throws {
+    @Test("Nodes survive what clients write through a failover, and then serve everybody", arguments: [false, true])
+    func changedRequests(toAccounts: Bool) throws {
+        let corpus: [String] = toAccounts ? Self.accountCommands : Self.commands
         var decisions = 0
         for number in FuzzRun("clusters with changed commands and bodies", usually: 4) {
             let seed = UInt64(number)
             let nodes = try AttackedNodes(
                 seed: seed,
-                commands: Mutator(corpus: Self.commands, words: ["\r\n", " ", "k1", "r", "yearly"], seed: seed),
+                commands: Mutator(corpus: corpus, words: ["\r\n", " ", "k1", "r", "yearly"], seed: seed),
                 bodies: Mutator(corpus: Self.bodies, words: ["k1", "\"", ",", "r", "yearly"], seed: seed, nests: true))
             nodes.attack(for: 300 * millisecond)
             nodes.cluster.crash(Int(seed % 3), restartingAfter: 900 * millisecond)
             nodes.attack(for: 1_500 * millisecond)
             decisions += nodes.decisions
             #expect(nodes.cluster.run(atMost: 5 * second) { $0.isServedOnce }, "seed \(seed)")
+            // The cluster's ledgers take each request for one to a token bucket, so they cannot judge accounts.
+            let problems: [String] = toAccounts ? nodes.cluster.failures : nodes.cluster.problems()
             for node in nodes.cluster.living {
                 let reply = nodes.reply(to: "MR.ACQUIRE r new-\(node)", at: node)
                 #expect(reply.hasPrefix("*5\r\n:0\r\n"), "seed \(seed): node \(node + 1) answers \(reply)")
+                let counted: String = nodes.reply(to: "INCREX new-\(node) UBOUND 1 EX 9 ENX", at: node)
+                #expect(counted == "*2\r\n:1\r\n:1\r\n", "seed \(seed): node \(node + 1) answers \(counted)")
             }
-            #expect(nodes.cluster.problems().isEmpty, "seed \(seed): \(nodes.cluster.problems())")
+            #expect(problems.isEmpty, "seed \(seed): \(problems)")
         }
         #expect(decisions > FuzzRun.share(of: 1_000), "too few of the changed requests reach a node")
     }

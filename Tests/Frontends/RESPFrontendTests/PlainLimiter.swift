@@ -17,6 +17,8 @@ final class TestClock: Sendable {
 final class PlainLimiter: PendingRequestHandler, SlotHandler {
     private struct State {
         var tats: [BucketID: Int64] = [:]
+        /// The buckets of each key that brings its own limit. A reset forgets all of them.
+        var bucketsOfKey: [[UInt8]: Set<BucketID>] = [:]
         var windows: PlainWindows = PlainWindows()
         var isHolding = false
         var held: [(request: PendingRequest, sink: any DecisionSink)] = []
@@ -66,11 +68,13 @@ final class PlainLimiter: PendingRequestHandler, SlotHandler {
         let now = clock.read().ns
         let bucket = request.bucket
         if case .window(let window) = bucket.accountLimits { return state.windows.decide(request, window, now: now) }
-        let tat = max(now, state.tats[request.bucket.id] ?? now)
         guard request.purpose != .reset else {
-            state.tats[bucket.id] = nil
-            return Decision(outcome: .allowed, limit: bucket.burst, resetAfter: tat - now)
+            let ids: Set<BucketID> = state.bucketsOfKey.removeValue(forKey: request.key) ?? []
+            let last: Int64 = ids.compactMap { state.tats.removeValue(forKey: $0) }.reduce(now, max)
+            return Decision(outcome: .allowed, limit: bucket.burst, resetAfter: last - now)
         }
+        if bucket.ruleIndex < 0 { state.bucketsOfKey[request.key, default: []].insert(bucket.id) }
+        let tat = max(now, state.tats[request.bucket.id] ?? now)
         let time = request.time ?? 0
         let after = request.purpose == .giveBack ? max(now, tat - time) : tat + time
         // A request for 0 tokens is never refused.
