@@ -655,7 +655,7 @@ async function changeKey(method, suffix, body, done) {
     const response = await fetch(pathOf(subject) + suffix, {method, body: JSON.stringify(body),
       headers: {...other ? {Authorization: 'Bearer ' + other} : headers(), 'Content-Type': 'application/json'}});
     const answer = await response.json();
-    if ([401, 403].includes(response.status) && token) $('key-token-label').hidden = false;
+    if ([401, 403].includes(response.status) && token) $('key-token-form').hidden = false;
     if (!response.ok) result = ['That did not work: ' + shown(answer.detail), 'wrong'];
     else if (answer.limits) Object.assign(subject, {status: answer, changes: (subject.changes ?? 0) + 1});
   } catch {
@@ -773,6 +773,7 @@ on('follow-key', 'input', () => {
   if (option && !view.hasChosenRule) option.selected = true;
 });
 on('stop', 'click', () => follow());
+on('key-token-form', 'submit', () => put('key-result', 'Changes use this token now. Try again.', 'note'));
 on('reset', 'click', () => changeKey('POST', '/reset', undefined, 'Its usage is forgotten, and it is not blocked.'));
 on('block-form', 'submit', () => changeKey('PUT', '', {blockFor: $('block-for').value.trim()}, 'It is blocked.'));
 on('unblock', 'click', () => changeKey('PUT', '', {blockFor: null}, 'It is no longer blocked. Its usage stays.'));
