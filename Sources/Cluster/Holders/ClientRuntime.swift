@@ -183,6 +183,8 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             slots.probe(now: now)
             outputs.keyAnswers += keyRequests.giveUp(now: now)
             holder.probesNode = !keyRequests.isEmpty || holder.accounts.unansweredSince != nil
+            // A client that has asked only about accounts has no conversation yet.
+            if holder.probesNode, let node { _ = holder.conversation(with: node, now: now) }
             // Usage costs a message, so it is not reported with every tick.
             holder.tick(
                 store: store, collectsUsage: isLeaving || goesAt != nil || ticks % configuration.usageTicks == 0,
