@@ -31,8 +31,9 @@ package final class AccountView: Sendable {
         var decision: Decision =
             rate ?? Decision(outcome: .allowed, limit: Quota.maximumTokens, remaining: Quota.maximumTokens)
         var isNearestKnown: Bool = rate != nil
-        for window in answer.windows where decision.isAllowed {
-            let standing: LimitStanding = standing(of: window, after: spent, now: now)
+        // In a debug build, an array's iterator allocates memory.
+        for i in 0..<answer.windows.count where decision.isAllowed {
+            let standing: LimitStanding = standing(of: answer.windows[i], after: spent, now: now)
             guard !isNearestKnown || standing.remaining < decision.remaining else { continue }
             isNearestKnown = true
             (decision.limit, decision.remaining) = (standing.limit, standing.remaining)

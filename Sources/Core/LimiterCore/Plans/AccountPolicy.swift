@@ -31,7 +31,11 @@ package final class AccountPolicy: Sendable {
     }
 
     /// The index of a plan in ``tiers``; nil if the rule has no such plan.
-    package func index(of plan: PlanID) -> Int? { tiers.firstIndex { $0.id == plan } }
+    package func index(of plan: PlanID) -> Int? {
+        // In a debug build, `firstIndex` allocates memory.
+        for i in 0..<tiers.count where tiers[i].id == plan { return i }
+        return nil
+    }
 
     /// The plan of a key that is an address in one of the plans' ranges.
     package func plan(ofAddress key: [UInt8]) -> PlanID {
