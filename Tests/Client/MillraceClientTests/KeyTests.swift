@@ -23,7 +23,7 @@ extension SystemTests {
                     ) async throws {
                         for client in [other, caller] {
                             _ = try await eventually {
-                                for _ in 0..<20 { _ = try await client.tryAcquire(name, key: "k") }
+                                _ = try await admissions { try await client.tryAcquire(name, key: "k").isAllowed }
                                 guard try client.tryAcquireNow(name, key: "k") == nil else { return true }
                                 return try await client.peek(name, key: "k").isBlocked
                             }

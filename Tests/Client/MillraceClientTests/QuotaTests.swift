@@ -37,18 +37,28 @@ func withPatientClient(
     try await withClient(of: cluster, { ($0.silence, $0.token) = (.seconds(8), token) }, body)
 }
 
-extension TestCluster {
-    /// Takes a token at a node, as its front ends do.
-    func decide(_ rule: String, key: String, at index: Int) async throws -> LimiterCore.Decision {
-        let (node, bytes): (Node, [UInt8]) = (nodes[index], Array(key.utf8))
-        let directory: RuleDirectory = try #require(node.path.directory)
+/// Makes enough requests at once for their key to be busy, however slow the log is. Returns how many have passed.
+func admissions(of request: @escaping @Sendable () async throws -> Bool) async throws -> Int {
+    try await withThrowingTaskGroup(of: Bool.self) { group in
+        for _ in 0..<64 { group.addTask { try await request() } }
+        var count: Int = 0
+        while let isAllowed: Bool = try await group.next() { count += isAllowed ? 1 : 0 }
+        return count
+    }
+}
+
+extension Node {
+    /// Takes a token, as its front ends do.
+    fileprivate func decide(_ rule: String, key: String) async throws -> LimiterCore.Decision {
+        let bytes: [UInt8] = Array(key.utf8)
+        let directory: RuleDirectory = try #require(path.directory)
         let found: RequestedBucket? = directory.bucket(rule: Array(rule.utf8).span.bytes, key: bytes.span.bytes)
         let bucket: RequestedBucket = try #require(found)
-        if let decision = node.path.decide(bucket, cost: 1, drift: directory.drift, now: node.path.clock()) {
+        if let decision = path.decide(bucket, cost: 1, drift: directory.drift, now: path.clock()) {
             return decision
         }
         return await withCheckedContinuation { continuation in
-            node.driver.submit([PendingRequest(bucket: bucket, key: bytes, cost: 1, number: 1)], to: Sink(continuation))
+            driver.submit([PendingRequest(bucket: bucket, key: bytes, cost: 1, number: 1)], to: Sink(continuation))
         }
     }
 
@@ -67,7 +77,7 @@ extension SystemTests {
     @Test("Two clients and a node's own callers together get exactly a busy key's quota")
     func aQuotaIsExact() async throws {
         let fast: Limit = try Limit(tokens: 1_000_000, per: second, burst: 1_000_000)
-        let rules: [Rule] = [try rule("quota", quota: 3_000), try rule("both", quota: 3_000, rate: fast)]
+        let rules: [Rule] = [try rule("quota", quota: 6_000), try rule("both", quota: 6_000, rate: fast)]
         try await TestCluster.with(rules) { cluster in
             try await withPatientClient(of: cluster) { first in
                 try await withPatientClient(of: cluster) { other in
@@ -76,24 +86,22 @@ extension SystemTests {
                         // It ends with a refusal until the window's end: no holder has tokens that may come back.
                         let isUsedUp: Bool = try await eventually {
                             for client in [first, other] {
-                                for _ in 0..<100 {
-                                    if let decision = try client.tryAcquireNow(name, key: "k") {
-                                        if decision.isAllowed { local += 1 }
-                                    } else if try await client.tryAcquire(name, key: "k").isAllowed {
-                                        admitted += 1
-                                    }
+                                admitted += try await admissions {
+                                    try await client.tryAcquire(name, key: "k").isAllowed
+                                }
+                                for _ in 0..<20 where try client.tryAcquireNow(name, key: "k")?.isAllowed == true {
+                                    local += 1
                                 }
                             }
-                            var last: LimiterCore.Decision?
-                            for _ in 0..<100 {
-                                last = try await cluster.decide(name, key: "k", at: 1)
-                                if last?.isAllowed == true { admitted += 1 }
-                            }
-                            return last?.retryAfter ?? 0 > 3_600 * second
+                            let node: Node = cluster.nodes[1]
+                            admitted += try await admissions { try await node.decide(name, key: "k").isAllowed }
+                            let last: LimiterCore.Decision = try await node.decide(name, key: "k")
+                            if last.isAllowed { admitted += 1 }
+                            return last.retryAfter > 3_600 * second
                         }
-                        #expect(isUsedUp && admitted + local == 3_000, "\(name): \(admitted) + \(local)")
+                        #expect(isUsedUp && admitted + local == 6_000, "\(name): \(admitted) + \(local)")
                         #expect(local > 0, "\(name): no client has had an allowance")
-                        #expect(try await first.keyState(name, key: "k").limits.last?.used == 3_000)
+                        #expect(try await first.keyState(name, key: "k").limits.last?.used == 6_000)
                     }
                 }
             }
