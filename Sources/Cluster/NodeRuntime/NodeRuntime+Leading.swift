@@ -64,7 +64,7 @@ extension NodeRuntime {
         rest.end(at: ticks)
     }
 
-    private var ownStatus: NodeStatus {
+    var ownStatus: NodeStatus {
         var status = NodeStatus(
             incarnation: configuration.incarnation, applied: state.applied, served: owner.held, isDraining: isDraining,
             address: configuration.address)

@@ -63,7 +63,7 @@ struct CommandCodingTests {
                 == "log entries of format 2 were written by an earlier version of Millrace, and this one reads format 11: run "
                 + "that version; a single node of a running cluster may be given an empty data folder instead (docs/operating/upgrades.md)"
         )
-        #expect(failure([4, 11]) == "log entries of kind 11 are not known to this version of Millrace: upgrade it")
+        #expect(failure([4, 12]) == "log entries of kind 12 are not known to this version of Millrace: upgrade it")
         #expect(failure([]).hasPrefix("1 bytes expected"))
     }
 

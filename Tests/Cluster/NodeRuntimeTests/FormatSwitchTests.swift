@@ -51,7 +51,7 @@ struct FormatSwitchTests {
         let bucket = RequestedBucket(id: BucketID(high: 1, low: 1), range: RangeID(0), limit: terms)
         _ = try self.format(of: Membership(voters: voters), [2: .newest, 3: format]) { node in
             node.submit([PendingRequest(bucket: bucket, key: [], cost: 0, number: 0)], sink: 0, now: ClockTime(ns: 0))
-            reported = NodeStatus(decoding: node.raft.heartbeatContext)?.misses ?? 0
+            reported = node.ownStatus.misses
         }
         #expect(reported == (format == .newest ? 100 : 0))
     }
