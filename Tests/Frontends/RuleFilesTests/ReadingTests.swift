@@ -95,7 +95,8 @@ import TestSupport
                 + #"{"rate":{"tokens":1,"per":"7d"},"burst":2}}}"#)
     }
 
-    @Test(arguments: 0..<40) func rulesSurviveARoundTrip(seed: UInt64) throws {
+    @Test(arguments: Tier.sample(UInt64(0)..<40, first: 12))
+    func rulesSurviveARoundTrip(seed: UInt64) throws {
         var generator = SplitMix64(seed: seed)
         for _ in 0..<10 {
             let rules = generator.rules()
