@@ -198,6 +198,7 @@ public struct Gathering: Sendable {
     private static func isWorse(_ a: Decision, _ b: Decision) -> Bool {
         // An undecided permit is worse than a wait.
         if (a.outcome == .unavailable) != (b.outcome == .unavailable) { return a.outcome == .unavailable }
-        return a.retryAfter > b.retryAfter
+        // A request that can never pass has a wait of -1, which is the longest.
+        return UInt64(bitPattern: a.retryAfter) > UInt64(bitPattern: b.retryAfter)
     }
 }
