@@ -46,7 +46,7 @@ import Testing
         #expect(Double(model.admitted) > 0.8 * (3_000 + 50 * (swaps ? 38 : 30)))
     }
 
-    @Test(arguments: [(30, 1), (1_000, 1), (600, 20)] as [(Int64, Int64)], [1, 3])
+    @Test(arguments: Tier.sample([(30, 1), (600, 20), (1_000, 1)] as [(Int64, Int64)], first: 2), [1, 3])
     func windowsAreUsedAndDividedByDemand(limit: (tokens: Int64, seconds: Int64), nodes: Int) throws {
         for load in [0.7, 3] {
             var model = Model(
