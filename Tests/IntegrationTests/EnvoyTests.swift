@@ -8,11 +8,14 @@ extension SystemTests {
     @Suite(.timeLimit(.minutes(5)))
     struct EnvoyTests {
         /// As envoyproxy/ratelimit reads it.
-        private static func rules(_ requests: Int, per unit: String, in folder: TemporaryFolder) throws -> String {
+        private static func rules(
+            _ requests: Int, per unit: String, counting: String? = nil, in folder: TemporaryFolder
+        ) throws -> String {
             try folder.write(
                 "envoy-rules.yaml",
                 """
                 domain: web
+                \(counting.map { "counting: \($0)" } ?? "")
                 descriptors:
                   - key: user
                     rate_limit: {unit: \(unit), requests_per_unit: \(requests)}
@@ -103,7 +106,8 @@ extension SystemTests {
         func quotas() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
                 let rate = 30
-                try Self.apply(try Self.rules(rate, per: "second", in: cluster.folder), at: cluster.nodes[0])
+                try Self.apply(
+                    try Self.rules(rate, per: "second", counting: "buckets", in: cluster.folder), at: cluster.nodes[0])
                 let envoys = try cluster.nodes.map { try Envoy(.quota, asking: [$0.grpcPort], in: cluster.folder) }
                 defer { for envoy in envoys { envoy.destroy() } }
                 for envoy in envoys { try envoy.waitFor(200, user: "first") }
