@@ -65,7 +65,7 @@ package struct Sweep: Sendable {
             [
                 .election, .takeover, .compaction, .snapshotAdopted, .crashOfLeader, .crashDuringWrite, .tornWrite,
                 .crashWithCoversInFlight, .crashWithWaitersAtOwner, .zombie, .handOver, .ruleChange, .denied, .delayed,
-                .keyRefused, .allowanceLost, .repeatedReport,
+                .keyRefused, .repeatedReport,
             ]
         case .beyond: []
         }
