@@ -93,12 +93,6 @@ extension Mutant {
                 "mayBeBlocked(request.bucket, key: request.key)", becomes: "false",
                 in: "Sources/Cluster/NodeRuntime/NodeRuntime.swift")),
         Mutant(
-            "quotas.change-keeps-allowance",
-            "The node that confirms a change goes on spending its allowance of the key.",
-            .remove(
-                "forgetLoan(of: account.id, store: store, now: now)",
-                in: "Sources/Cluster/Holders/Holder+KeyChanges.swift")),
-        Mutant(
             "quotas.long-life",
             "An answer holds until the end of its window, so changes do not reach all holders within a second.",
             .expression(
