@@ -13,8 +13,8 @@ import Wire
 
 @testable import MillraceClient
 
-/// Clients and nodes of earlier versions of their protocol. Version 2 knew no accounts, and version 1 knew neither rules
-/// that are tried nor recordings.
+/// Clients and nodes of earlier versions of their protocol. Version 2 knew no accounts, and version 1 knew neither
+/// rules that are tried nor recordings.
 @Suite(.inRealTime, .timeLimit(.minutes(5))) struct OlderVersionTests {
     @Test("An older client stays connected when a rule is tried and somebody records")
     func olderClient() async throws {
