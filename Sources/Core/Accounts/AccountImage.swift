@@ -56,7 +56,7 @@ extension AccountTable {
         return AccountImage(
             clock: clock, counters: counters.all { !$0.isOver(at: clock) },
             blocks: blocks.all { $0.until > clock.time },
-            plans: plans.all(), changes: changes.suffix(PastKeyChange.maximumCount), proposers: proposers)
+            plans: plans.all(), changes: history.all, proposers: proposers)
     }
 
     /// Reads what ``AccountImage/encode(into:)`` has written into an empty table.
@@ -80,13 +80,14 @@ extension AccountTable {
         for _ in 0..<(try reader.readCount(bytesEach: 24)) {
             plans.set(try reader.readBucketID(), to: PlanID(rawValue: try reader.read()))
         }
-        changes = try reader.readEach(limit: PastKeyChange.maximumCount, bytesEach: 30) {
+        let changes: [PastKeyChange] = try reader.readEach(limit: 2 * PastKeyChange.maximumCount, bytesEach: 30) {
             (reader: inout ByteReader) throws(DecodingFailure) -> PastKeyChange in
             PastKeyChange(
                 version: try reader.read(), rule: try reader.readString(limit: Rule.maximumNameLength),
                 item: try reader.readKeyItem(), others: Int(try reader.read(UInt32.self)),
                 origin: try reader.readOrigin())
         }
+        for change in changes { history.add(change) }
         proposers = try reader.readEach(limit: AccountTable.maximumProposers, bytesEach: 28) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Proposer in
             Proposer(process: try reader.readTenant(), number: try reader.read(), since: try reader.read())

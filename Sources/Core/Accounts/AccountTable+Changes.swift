@@ -5,10 +5,7 @@ package import LimiterCore
 
 extension AccountTable {
     /// The last changes of keys, newest first.
-    package var pastChanges: [PastKeyChange] { changes.suffix(PastKeyChange.maximumCount).reversed() }
-
-    /// A request with more changes has only its first one in the history, so that it does not push all others out.
-    private static let fewChanges: Int = 16
+    package var pastChanges: [PastKeyChange] { history.all.reversed() }
 
     /// The account of a key of the rule with this hash.
     private func account(of key: [UInt8], rule: UInt64) -> BucketID {
@@ -33,7 +30,7 @@ extension AccountTable {
                 for terms in quotas(of: account, for: request, rule: rule, policy) { grant(tokens, to: terms) }
             }
         }
-        remember(request, by: origin, at: index)
+        history.add(request, by: origin, version: index)
         return .done(nil)
     }
 
@@ -85,19 +82,6 @@ extension AccountTable {
             (counter.used, counter.granted, counter.start) = (0, 0, clock.time)
             // Any other window begins anew with the next request.
             store(terms.isFixed && counter.previousUsed > 0 ? terms.stored(counter) : nil, as: terms.id)
-        }
-    }
-
-    private mutating func remember(_ request: KeyRequest, by origin: ChangeOrigin, at index: LogIndex) {
-        let items: [KeyRequest.Item] = request.items.filter { $0.action != .show }
-        let isLong: Bool = items.count > AccountTable.fewChanges
-        for item in items.prefix(isLong ? 1 : items.count) {
-            let others: Int = isLong ? items.count - 1 : 0
-            changes.append(
-                PastKeyChange(version: index, rule: request.rule, item: item, others: others, origin: origin))
-        }
-        if changes.count > 2 * PastKeyChange.maximumCount {
-            changes.removeFirst(changes.count - PastKeyChange.maximumCount)
         }
     }
 }

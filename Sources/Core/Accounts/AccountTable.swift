@@ -16,8 +16,7 @@ package struct AccountTable: ~Copyable {
     var counters: ShardedTable<Counter> = ShardedTable()
     var blocks: ShardedTable<Block> = ShardedTable()
     var plans: ShardedTable<PlanID> = ShardedTable()
-    /// The last changes of keys, oldest first. There may be up to twice as many as are remembered.
-    var changes: [PastKeyChange] = []
+    var history: KeyHistory = KeyHistory()
     /// The most recent one comes last.
     var proposers: [Proposer] = []
     /// The rules in force, by their hashes.

@@ -51,6 +51,13 @@ struct CounterTerms {
         if options.contains(.followsEnd), let start = known?.start, time < known!.end {
             known!.end = end(ofWindowAt: start)
         }
+        // After a change of the time zone or the start day, the window ends at the nearest boundary of the new
+        // calendar. Otherwise the time between the old boundary and the new one would be a window with a whole quota.
+        if case .calendar(let unit, _, _)? = period, unit.seconds >= CalendarUnit.day.seconds, !limit.isOfCaller,
+            let last = known?.end
+        {
+            known!.end = end(ofWindowAt: max(0, last - period!.length / 2))
+        }
         if let known, time < known.end { return (known, true) }
         var new: Counter = Counter(start: time, end: end(ofWindowAt: time), limit: limit)
         if let known, !limit.isOfCaller, time < end(ofWindowAt: known.end) { new.previousUsed = known.used }

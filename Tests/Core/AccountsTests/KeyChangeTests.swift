@@ -52,6 +52,15 @@ struct KeyChangeTests {
         #expect(ledger.ask(2).admitted == 2)
     }
 
+    @Test func aShadowRuleLocksNobodyOut() {
+        var shadow = rule(quota(1), blockFor: hour)
+        shadow.shadow = true
+        var ledger = Ledger(shadow)
+        #expect(ledger.ask(2).admitted == 1)
+        ledger.follow([rule(quota(5), blockFor: hour)])
+        #expect(ledger.ask().admitted == 1)
+    }
+
     @Test func tokensThatAreLentLockNobodyOut() {
         var ledger = Ledger(rule(quota(81), blockFor: hour))
         let loan = ledger.ask(want: 10)
@@ -68,7 +77,8 @@ struct KeyChangeTests {
         #expect(first.map(\.others) == [99])
         for i in 0...2 * PastKeyChange.maximumCount { ledger.change(.reset, key: "\(i)") }
         let last = ledger.table.pastChanges
-        #expect(last.count == PastKeyChange.maximumCount && last[0].key == Array("8192".utf8))
+        #expect(
+            last.count == PastKeyChange.maximumCount + 1 && last.last == first[0] && last[0].key == Array("8192".utf8))
         #expect(last[0].origin.author == "support")
     }
 

@@ -30,6 +30,20 @@ struct WindowTests {
         #expect(ledger.ask(3).admitted == 2)
     }
 
+    @Test(arguments: [-5, 1] as [Int64])
+    func anotherTimeZoneMovesTheEndAndOpensNoExtraWindow(hoursEast: Int64) throws {
+        var ledger = Ledger(rule(quota(5)))
+        #expect(ledger.ask(9).admitted == 5)
+        let zone = try TimeZoneRules(name: "Other", offset: Int32(hoursEast * 3_600), changes: [])
+        ledger.follow([rule(quota(5, .calendar(.month, zone: zone)))])
+        ledger.wait(31 * day - hoursEast * hour - second)
+        #expect(ledger.ask().admitted == 0)
+        ledger.wait(2 * second)
+        #expect(ledger.ask(9).admitted == 5)
+        ledger.wait(day)
+        #expect(ledger.ask().admitted == 0)
+    }
+
     @Test func severalQuotasCountAllOrNothing() {
         var ledger = Ledger(rule(quota(5, .calendar(.day)), quota(8)))
         #expect(ledger.ask(9).admitted == 5)

@@ -65,7 +65,7 @@ public struct KeyRequest: Hashable, Sendable {
             return "a request can have 1 to \(KeyRequest.maximumItems) changes, with "
                 + "\(KeyRequest.maximumKeyBytes >> 10) KiB of keys and plans: split it"
         }
-        if let plan, !Rule.isName(plan) { return "there is no plan '\(plan.prefix(80))'" }
+        if let plan, !Rule.isName(plan) { return KeyRequest.fault(ofPlan: plan) }
         for item in items {
             guard (1...Rule.maximumKeyBytes).contains(item.key.count) else {
                 return "a key must have 1 to \(Rule.maximumKeyBytes) bytes"
@@ -74,13 +74,17 @@ public struct KeyRequest: Hashable, Sendable {
             case .reset where items.count > 1: return "a reset must be a request of its own"
             case .block(let time?) where !Rule.blockTimes.contains(time):
                 return "a block must last from 1 ms to 36 years"
-            case .plan(let name?) where !Rule.isName(name): return "there is no plan '\(name.prefix(80))'"
+            case .plan(let name?) where !Rule.isName(name): return KeyRequest.fault(ofPlan: name)
             case .grant(let tokens) where !(1...Quota.maximumTokens).contains(tokens):
                 return "a grant must have 1 to \(Quota.maximumTokens) tokens, not \(tokens)"
             case .show, .reset, .block, .plan, .grant: continue
             }
         }
         return nil
+    }
+
+    private static func fault(ofPlan name: String) -> String {
+        "there is no plan '\(name.prefix(80))': the names of plans have only a-z, 0-9, '.', '_' and '-'"
     }
 }
 

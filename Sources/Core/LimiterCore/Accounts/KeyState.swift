@@ -31,7 +31,7 @@ public struct PastKeyChange: Hashable, Sendable {
 
     /// How much of a key is remembered.
     public static let maximumKeyBytes: Int = 256
-    /// How many changes are remembered.
+    /// How many resets are remembered, and how many other changes.
     public static let maximumCount: Int = 4_096
 
     public init(

@@ -14,6 +14,7 @@ package final class AccountPolicy: Sendable {
     package let tiers: [Tier]
     /// The periods of all plans. A key's usage is counted in each, so that it stays when its plan changes.
     package let periods: [Period]
+    /// Nil for a shadow rule, whose lock-outs would act as soon as it is enforced.
     package let blockFor: Int64?
     /// The narrowest ranges come first.
     private let addresses: [(range: AddressRange, plan: PlanID)]
@@ -25,7 +26,7 @@ package final class AccountPolicy: Sendable {
                 id: PlanID(name: plan.name), name: plan.name, limit: plan.isUnlimited ? nil : plan.limit ?? own.limit,
                 quotas: plan.isUnlimited ? [] : plan.quotas ?? own.quotas, isUnlimited: plan.isUnlimited)
         }
-        (tiers, periods, blockFor) = ([own] + others, rule.periods, rule.blockFor)
+        (tiers, periods, blockFor) = ([own] + others, rule.periods, rule.shadow ? nil : rule.blockFor)
         addresses = rule.plans.flatMap { plan in plan.addresses.map { (range: $0, plan: PlanID(name: plan.name)) } }
             .sorted { $0.range.length > $1.range.length }
     }

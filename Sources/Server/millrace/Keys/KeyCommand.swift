@@ -149,7 +149,8 @@ struct KeyCommand: AsyncParsableCommand {
         static let configuration: CommandConfiguration = CommandConfiguration(
             abstract: "Show who changed which key and when, newest first.",
             discussion: """
-                The cluster remembers the last \(PastKeyChange.maximumCount) changes. Of a request with many keys, it \
+                The cluster remembers the last \(PastKeyChange.maximumCount) resets, and as many other changes. Of a \
+                request with many keys, it \
                 remembers the first.
                 """)
 

@@ -1,0 +1,30 @@
+import LimiterCore
+
+/// The last changes of keys. Applications reset keys all the time, so resets do not push the other changes out.
+struct KeyHistory: Sendable {
+    /// The resets and the other changes, oldest first. There may be up to twice as many as are remembered.
+    private var lists: [[PastKeyChange]] = [[], []]
+
+    /// A request with more changes has only its first one here, so that it does not push all others out.
+    private static let fewChanges: Int = 16
+
+    /// All that is remembered, oldest first.
+    var all: [PastKeyChange] {
+        lists.flatMap { $0.suffix(PastKeyChange.maximumCount) }.sorted { $0.version < $1.version }
+    }
+
+    mutating func add(_ request: KeyRequest, by origin: ChangeOrigin, version: UInt64) {
+        let items: [KeyRequest.Item] = request.items.filter { $0.action != .show }
+        let others: Int = items.count > KeyHistory.fewChanges ? items.count - 1 : 0
+        for item in items.dropLast(others) {
+            add(PastKeyChange(version: version, rule: request.rule, item: item, others: others, origin: origin))
+        }
+    }
+
+    mutating func add(_ change: PastKeyChange) {
+        let list: Int = change.action == .reset ? 0 : 1
+        lists[list].append(change)
+        guard lists[list].count > 2 * PastKeyChange.maximumCount else { return }
+        lists[list].removeFirst(lists[list].count - PastKeyChange.maximumCount)
+    }
+}
