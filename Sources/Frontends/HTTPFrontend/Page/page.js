@@ -252,7 +252,7 @@ function showFigures() {
   put('requests-note', !now ? '\u00a0'
     : `at ${now.nodes < members ? now.nodes + ' of ' : ''}${plural(members, 'node')}`);
   figure('refused', now && count(now.limitedPerSecond) + '/s');
-  put('refused-note', now ? percent(now.limitedPerSecond, requests) + ' of requests' : '\u00a0');
+  put('refused-note', now && requests > 0 ? percent(now.limitedPerSecond, requests) + ' of requests' : '\u00a0');
   const failed = samples.findLast(sample => sample.unavailablePerSecond > 0);
   const isFailing = now?.unavailablePerSecond > 0;
   figure('errors', now && count(now.unavailablePerSecond) + '/s');

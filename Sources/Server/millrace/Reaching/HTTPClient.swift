@@ -142,8 +142,25 @@ struct HTTPClient {
                 }
                 throw StartFailure(.failed, lines.joined(separator: "\n  "))
             }
-            try await Task.sleep(for: .milliseconds(200))
+            // A node that has just opened its port has no leader yet.
+            repeat {
+                try await Task.sleep(for: .milliseconds(200))
+            } while await !hasStarted() && NIODeadline.now() < deadline
         }
+    }
+
+    /// Whether one of the nodes answers, and does not say that it is not ready.
+    private func hasStarted() async -> Bool {
+        for node in nodes {
+            do {
+                let status: HTTPResponseStatus = try await exchange(with: node, silence: HTTPClient.choiceTimeout)
+                    .run(method: .GET, path: node.prefix + "/readyz") { head, _ in head.status }
+                if status != .serviceUnavailable { return true }
+            } catch {
+                if !HTTPClient.mayBeStarting(error) { return true }
+            }
+        }
+        return false
     }
 
     private struct Failure {
