@@ -66,7 +66,7 @@ extension Mutant {
             "A holder counts the life of an allowance from the answer, and not from its question.",
             .expression(
                 "asked.since", becomes: "now", within: "let until: ClockTime = asked.since + answer.life",
-                in: accountLoans)),
+                in: accountLoans), regression: "late-allowance-of-a-quota.json"),
         Mutant(
             "quotas.allowance-never-ends",
             "A holder spends an allowance until it has the next one.",
@@ -74,7 +74,8 @@ extension Mutant {
         Mutant(
             "quotas.distrust-keeps-allowances",
             "The allowances of accounts stay although the clock is no longer trusted.",
-            .remove("accounts.expireAll()", in: "Sources/Core/LimiterCore/Table/AllowanceTable.swift")),
+            .remove("accounts.expireAll()", in: "Sources/Core/LimiterCore/Table/AllowanceTable.swift"),
+            regression: "suspended-holder-of-a-quota.json"),
     ]
 
     // MARK: - Changes of keys
