@@ -42,7 +42,7 @@ struct HeldTokens: Sendable {
         if used > 0, let takenAt { store.spent(used, of: rate, at: takenAt) }
         store.withTable(for: rate.id) { table in
             if used > 0, takenAt != nil { table.noteUse(of: used, rate.id) }
-            guard let span, let time = rate.time(of: used), !table.wasReset(rate.id, since: since) else { return }
+            guard let span, let time = rate.time(of: used), !table.wasForgotten(rate.id, since: since) else { return }
             var settled = SettledReservation(bucket: rate, key: key, span: span, used: time)
             // The owner keeps a receipt until it is settled, even if nothing is left.
             guard used < cost || span.receipt != nil else { return table.settle(spent: settled, scaled: scaled) }

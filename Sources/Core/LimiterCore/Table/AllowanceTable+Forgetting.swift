@@ -1,11 +1,11 @@
 // A key was reset or blocked, so what a holder has of its bucket is void.
 
 extension AllowanceTable {
-    /// The maximum number of resets that a shard remembers. Then it forgets the older half.
-    static let maximumResets: Int = 1_024
+    /// The maximum number of such buckets that a shard remembers. Then it forgets the older half.
+    static let maximumForgotten: Int = 1_024
 
-    /// Drops a bucket's allowances and its known `tat`. After a reset, tokens that were held before do not go back:
-    /// the reset has returned them already.
+    /// Drops a bucket's allowances and its known `tat`. Tokens that were held before do not go back: a reset has
+    /// returned them already, and a blocked key must not spend them.
     package mutating func forget(_ id: BucketID, isReset: Bool, now: ClockTime) {
         if let at = table.find(id) {
             (table[at].end, table[at].tat) = (table[at].start, AxisTime.never.ns)
@@ -15,14 +15,15 @@ extension AllowanceTable {
                 index = extras[Int(index) - 1].next
             }
         }
-        guard isReset else { return }
-        settled.removeAll { $0.bucket.id == id }
-        if resets.count >= AllowanceTable.maximumResets {
-            let median: ClockTime = resets.values.sorted()[resets.count / 2]
-            resets = resets.filter { $0.value > median }
+        if isReset { settled.removeAll { $0.bucket.id == id } }
+        if forgotten.count >= AllowanceTable.maximumForgotten {
+            let median: ClockTime = forgotten.values.sorted()[forgotten.count / 2]
+            forgotten = forgotten.filter { $0.value > median }
         }
-        resets[id] = now
+        forgotten[id] = now
     }
 
-    func wasReset(_ id: BucketID, since: ClockTime) -> Bool { !resets.isEmpty && resets[id].map { $0 > since } == true }
+    func wasForgotten(_ id: BucketID, since: ClockTime) -> Bool {
+        !forgotten.isEmpty && forgotten[id].map { $0 > since } == true
+    }
 }

@@ -87,8 +87,8 @@ public struct AllowanceTable: ~Copyable, Sendable {
     public var decisions = DecisionCounts()
     /// The allowances of quotas.
     package var accounts = AccountAllowances()
-    /// When buckets were last reset: see ``forget(_:isReset:now:)``.
-    var resets: [BucketID: ClockTime] = [:]
+    /// When buckets were last reset or blocked: see ``forget(_:isReset:now:)``.
+    var forgotten: [BucketID: ClockTime] = [:]
     /// How many times everything was discarded.
     var generation: UInt32 = 0
     /// Buckets with something to report, each listed once. The ring is as large as the table, so that all get their
