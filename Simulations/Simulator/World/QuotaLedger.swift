@@ -1,7 +1,7 @@
 import LimiterCore
 
-/// What the callers of one key with quotas have asked for and heard, in true time. Nothing in it comes from the state of
-/// a node.
+/// What the callers of one key with quotas have asked for and heard, in true time. Nothing in it comes from the state
+/// of a node.
 final class QuotaLedger {
     /// A request for tokens, or a look.
     final class Request {

@@ -59,8 +59,8 @@ extension Schedule {
 
         package init() {}
 
-        /// Whether entries go to slow disks one at a time. That is a fault which never heals: with a lot to write, a node
-        /// lags, loses its ranges, and learns late who owns them.
+        /// Whether entries go to slow disks one at a time. That is a fault which never heals: with a lot to write, a
+        /// node lags, loses its ranges, and learns late who owns them.
         package var crawls: Bool { tinyBatches && syncNanoseconds > 5_000_000 }
     }
 }

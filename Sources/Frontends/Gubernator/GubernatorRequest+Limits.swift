@@ -1,6 +1,7 @@
 import LimiterCore
 
-// The limits that requests bring. The errors are for the answer's field `error`, in gubernator's words where it has any.
+// The limits that requests bring. The errors are for the answer's field `error`, in gubernator's words where it has
+// any.
 
 extension GubernatorRequest {
     static let millisecond: Int64 = 1_000_000

@@ -16,7 +16,8 @@ extension RuleFile {
 
     /// One rule as a JSON object with all its fields on one line.
     ///
-    /// `JSONEncoder` cannot write it: it would merge the overrides of keys that differ only in how they compose accents.
+    /// `JSONEncoder` cannot write it: it would merge the overrides of keys that differ only in how they compose
+    /// accents.
     public static func json(_ rule: Rule) -> String {
         var fields = ["\"name\":\(quoted(rule.name))"]
         if rule.limitsRate {

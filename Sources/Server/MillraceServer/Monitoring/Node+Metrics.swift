@@ -16,7 +16,7 @@ extension Node {
     public func metricsText() async -> String {
         guard
             let (view, accounts) = try? await driver.withRuntime({ runtime, _ in (runtime.view, runtime.accountFigures)
-                }),
+            }),
             let (transport, connected) = try? await driver.transportStatistics(),
             let traffic = try? await driver.trafficFigures()
         else { return "" }
