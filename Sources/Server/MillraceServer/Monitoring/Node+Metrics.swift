@@ -14,9 +14,8 @@ import WriteAheadLog
 
 extension Node {
     public func metricsText() async -> String {
-        guard
-            let (view, accounts) = try? await driver.withRuntime({ runtime, _ in (runtime.view, runtime.accountFigures)
-            }),
+        let figures = try? await driver.withRuntime { runtime, _ in (runtime.view, runtime.accountFigures) }
+        guard let (view, accounts) = figures,
             let (transport, connected) = try? await driver.transportStatistics(),
             let traffic = try? await driver.trafficFigures()
         else { return "" }
