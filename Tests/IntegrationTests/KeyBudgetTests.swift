@@ -12,7 +12,7 @@ extension SystemTests {
                 cluster in
                 let node = cluster.nodes[0]
                 try cluster.apply(#"{"rules":[{"name":"signup","rate":{"tokens":2,"per":"1d"}}]}"#)
-                try cluster.apply(#"{"domain":"web","descriptors":[{"key":"other"}]}"#)
+                try cluster.apply(#"{"domain":"web","counting":"buckets","descriptors":[{"key":"other"}]}"#)
                 try #require(try eventually(within: 20) { try node.metric("millrace_key_budget") == 16_384 })
                 let client = try node.client()
 
@@ -41,7 +41,8 @@ extension SystemTests {
 
         /// The same numbers are the same limit in all front ends.
         private func expectReasonForOwnLimits(at node: ClusterHarness.Node) throws {
-            let request = #"{"name":"api","uniqueKey":"new","hits":"1","limit":"1","duration":"86400000"}"#
+            let request =
+                #"{"name":"api","uniqueKey":"new","hits":"1","limit":"1","duration":"86400000","algorithm":1}"#
             let limits = try HTTPCall.send(
                 "POST /v1/GetRateLimits", port: node.httpPort, body: #"{"requests":[\#(request)]}"#)
             let answer = try #require((limits.json["responses"] as? [[String: Any]])?.first, "\(limits)")

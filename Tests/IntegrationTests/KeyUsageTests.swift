@@ -62,7 +62,8 @@ extension SystemTests {
         private func expectUsageOverEnvoy(_ cluster: ClusterHarness) throws {
             func apply(_ requests: Int, per unit: String) throws {
                 let limit = #"{"unit":"\#(unit)","requests_per_unit":\#(requests)}"#
-                try cluster.apply(#"{"domain":"web","descriptors":[{"key":"user","rate_limit":\#(limit)}]}"#)
+                try cluster.apply(
+                    #"{"domain":"web","counting":"buckets","descriptors":[{"key":"user","rate_limit":\#(limit)}]}"#)
             }
             func remaining(hits: Int, limit: String = "") throws -> Int? {
                 let descriptor = #"{"entries":[{"key":"user","value":"ann"}]\#(limit)}"#
