@@ -26,7 +26,7 @@ final class SpanDisjointness: Invariant {
     ) {
         guard end > start, !cluster.books.reusesSpans(of: id) else { return }
         let common = spans[id, default: HandedOut()].add(start, end)
-        if common > 0 {
+        if common > 0, !cluster.books.mayReturnToVersion(of: id) {
             violated(
                 "node \(node + 1) \(how) [\(start), \(end)) of \(id), of which \(common) ns had been handed out before",
                 at: cluster.time)

@@ -63,6 +63,16 @@ struct Books {
         !reused.isEmpty && (reused.contains(record(of: id)) || reused.contains(id))
     }
 
+    /// Whether the key may have been converted to another rate and back to that of this bucket. A deleted rule decides
+    /// the requests that it has left behind, each by its own version.
+    func mayReturnToVersion(of id: BucketID) -> Bool {
+        guard let ledger = places[id].map({ ledgers[$0] }), ledger.rule != nil else { return false }
+        let versions: [Version] = versions(of: ledger)
+        guard let change = versions.first(where: { $0.terms.emissionInterval != versions[0].terms.emissionInterval })
+        else { return false }
+        return directories.contains { $0.since >= change.since && $0.directory.bucket(of: ledger) == nil }
+    }
+
     private func record(of id: BucketID) -> BucketID { places[id].flatMap { ledgers[$0].record } ?? id }
 
     /// The indexes of a key's ledgers.

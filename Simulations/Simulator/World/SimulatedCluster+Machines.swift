@@ -34,7 +34,8 @@ extension SimulatedCluster {
         } catch {
             preconditionFailure("node \(i + 1) does not start: \(error)")
         }
-        nodes[i].pausedUntil = 0
+        // A restart that was under way may bring back a node that was meant to stay dead.
+        (nodes[i].pausedUntil, nodes[i].isLost) = (0, false)
         nodes[i].starts += 1
         trace.note("start", at: time, node: i, [("incarnation", .int(Int64(nodes[i].starts)))])
         for invariant in invariants { invariant.started(i, self) }

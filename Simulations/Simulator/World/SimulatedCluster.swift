@@ -236,7 +236,7 @@ package final class SimulatedCluster {
             guard let process = nodes[i].process, process.incarnation == incarnation, !isPaused(i, event) else {
                 return
             }
-            act(i) { runtime, _ in runtime.encoded(image.encoded(), through: image.applied) }
+            act(i) { runtime, _ in runtime.encoded(EncodedImage(image)) }
         case .saved(let snapshot, let i, let incarnation):
             guard let process = nodes[i].process, process.incarnation == incarnation else { return }
             guard nodes[i].disk.save(snapshot) else { return diskRefused(i) }

@@ -6,6 +6,7 @@ extension Mutant {
     private static let holderOwners = "Sources/Cluster/Holders/Holder+Owners.swift"
     private static let holderRequests = "Sources/Cluster/Holders/Holder+Requests.swift"
     private static let holderTime = "Sources/Cluster/Holders/Holder+Time.swift"
+    private static let notes = "Sources/Cluster/Owners/Tenure+Notes.swift"
     private static let owner = "Sources/Cluster/Owners/Owner.swift"
     private static let ownerLog = "Sources/Cluster/Owners/Owner+Log.swift"
     private static let records = "Sources/Cluster/Owners/Tenure+Records.swift"
@@ -57,11 +58,14 @@ extension Mutant {
         Mutant(
             "coordination.takeover-forgets-bound",
             "A new owner ignores the bounds of earlier tenures (section 3).",
-            .insert("return nil", before: "guard !isLegacy, let bound = log.bounds[id]", in: records)),
+            .expression(
+                "note?.record(of: bound, axis: axis)",
+                becomes: "note?.record(of: bound, axis: axis) ?? (BucketRecord(tat: axis) as BucketRecord?)", in: notes)
+        ),
         Mutant(
             "coordination.takeover-forgets-margin",
             "A new owner adds no margin for the drift of a zombie's clock (section 3).",
-            .expression("parameters.margin", becomes: "0", within: "tat: bound.time + parameters.margin,", in: records),
+            .expression("parameters.margin", becomes: "0", within: "tat: bound.time + parameters.margin,", in: notes),
             .expression(
                 "parameters.margin", becomes: "0", within: "log.wideFloor + wide) + parameters.margin", in: records),
             .expression(

@@ -2,6 +2,7 @@ extension Mutant {
     private static let activity = "Sources/Cluster/Owners/Tenure+Activity.swift"
     private static let bounds = "Sources/Cluster/Owners/Tenure+Bounds.swift"
     private static let granting = "Sources/Cluster/Owners/Tenure+Granting.swift"
+    private static let notes = "Sources/Cluster/Owners/Tenure+Notes.swift"
     private static let outages = "Sources/Cluster/NodeRuntime/NodeRuntime+Outages.swift"
     private static let ownerLog = "Sources/Cluster/Owners/Owner+Log.swift"
     private static let parameters = "Sources/Cluster/ClusterState/ClusterParameters.swift"
@@ -39,6 +40,10 @@ extension Mutant {
             .expression(
                 "record.tat", becomes: "record.tat - 1_000_000_000", within: "append(record.tat, of: id, &record)",
                 in: bounds)),
+        Mutant(
+            "keys.note-takes-too-much-off",
+            "A record that is made from a note has a lower `tat` than the record that the note replaced.",
+            .expression("bound.time - lookAhead", becomes: "bound.time - 2 * lookAhead", in: notes)),
     ]
 
     // MARK: - Rates that change

@@ -8,14 +8,51 @@ package import LimiterCore
 /// tolerance class to their bounds: from then on, each bucket of that class that is not in the table counts as handed
 /// out up to the floor. What is forgotten depends only on the contents, not on the table's layout, so all replicas
 /// agree.
-package struct BoundTable: ~Copyable {
-    struct Entry: BitwiseCopyable {
+///
+/// A copy shares its memory with the table.
+package struct BoundTable: Sendable {
+    /// With its identity, it takes 32 bytes.
+    struct Entry: BitwiseCopyable, Sendable {
         var time: AxisTime
+        /// The note, and below it the tag. A range never has 2^26 keys, so it has fewer tags.
+        private var word: UInt64
+
+        init(time: AxisTime, tag: UInt32) { (self.time, word) = (time, UInt64(tag)) }
+
+        private static let tagBits: Int = 64 - BoundTable.noteBits
+        private static let tagMask: UInt64 = 1 << tagBits - 1
+
         /// An index into ``BoundTable/tags``.
-        var tag: UInt32
+        var tag: UInt32 { UInt32(word & Entry.tagMask) }
+
+        var note: UInt64 {
+            get { word >> Entry.tagBits }
+            set { word = word & Entry.tagMask | newValue << Entry.tagBits }
+        }
     }
 
-    private var table = KeyedTable<Entry>(capacity: .max)
+    /// What is known of all notes together.
+    package struct Notes: Sendable {
+        /// The tenure that has taken them.
+        package let epoch: UInt64
+        package private(set) var count: Int = 0
+        /// The tags of their bounds.
+        package private(set) var tags: LimitTags = LimitTags()
+
+        fileprivate init(epoch: UInt64) { self.epoch = epoch }
+
+        fileprivate mutating func add(_ tag: LimitTag) {
+            _ = tags.add(tag)
+            count += 1
+        }
+
+        fileprivate mutating func remove(_ tag: LimitTag) {
+            tags.remove(tag)
+            count -= 1
+        }
+    }
+
+    private var table: PagedTable<Entry> = PagedTable()
     /// The number of bounds at which ``raise(_:to:axis:)`` forgets some.
     private let capacity: Int
     package private(set) var tags = LimitTags()
@@ -26,60 +63,51 @@ package struct BoundTable: ~Copyable {
     /// No bound in the table is lower.
     package private(set) var lowest = AxisTime(ns: .max)
 
+    package private(set) var notes: Notes = Notes(epoch: 0)
+
     init(capacity: Int) { self.capacity = capacity }
 
     package var count: Int { table.count }
 
     /// The bound of a bucket, or the floor of its class if the bucket is not in the table.
     package func bound(_ id: BucketID) -> AxisTime {
-        let floor = floors[id.toleranceClass]
-        guard let at = table.find(id) else { return floor }
-        return max(table[at].time, floor)
+        max(table[id]?.time ?? .never, floors[id.toleranceClass])
     }
 
     /// The bound of a key with its tag; nil if it has none.
-    package subscript(id: BucketID) -> Bound? {
-        table.find(id).map { Bound(id: id, time: table[$0].time, tag: tags[table[$0].tag]) }
-    }
+    package subscript(id: BucketID) -> Bound? { noted(id)?.bound }
 
     package func prefetch(_ id: BucketID) { table.prefetch(id) }
 
     /// Replaces a key's bound. Bounds up to `axis` are no longer needed: nobody can hand out anything before it.
     mutating func set(_ bound: Bound, axis: AxisTime) {
-        let known = table.find(bound.id)
-        guard bound.time > axis else { return known.map { remove(at: $0) } ?? () }
-        (lowest, highest) = (min(lowest, bound.time), max(highest, bound.time))
-        let entry = Entry(time: bound.time, tag: tags.add(bound.tag))
-        guard let known else {
-            _ = table.insert(bound.id, entry)
-            return
+        var entry: Entry?
+        if bound.time > axis {
+            (lowest, highest) = (min(lowest, bound.time), max(highest, bound.time))
+            entry = Entry(time: bound.time, tag: tags.add(bound.tag))
         }
-        tags.remove(table[known].tag)
-        table[known] = entry
-    }
-
-    private mutating func remove(at position: Int) {
-        tags.remove(table[position].tag)
-        table.remove(at: position)
+        guard let old = table.set(bound.id, to: entry) else { return }
+        if old.note != 0 { notes.remove(tags[old.tag]) }
+        tags.remove(old.tag)
     }
 
     /// Drops the bounds that the axis has passed, which are no longer needed.
     mutating func dropPassed(_ axis: AxisTime) {
         guard lowest <= axis else { return }
-        var (low, high, tags) = (AxisTime(ns: .max), AxisTime.never, LimitTags())
-        swap(&tags, &self.tags)
-        _ = table.sweep(.max) { _, entry in
-            guard entry.time > axis else {
-                tags.remove(entry.tag)
-                return true
-            }
-            (low, high) = (min(low, entry.time), max(high, entry.time))
-            return false
+        var (low, high) = (AxisTime(ns: .max), AxisTime.never)
+        var table: PagedTable<Entry> = PagedTable()
+        swap(&table, &self.table)
+        table.sweep { entry in
+            if entry.time > axis { (low, high) = (min(low, entry.time), max(high, entry.time)) }
+            return entry.time <= axis
+        } removed: { entry in
+            if entry.note != 0 { notes.remove(tags[entry.tag]) }
+            tags.remove(entry.tag)
         }
-        (lowest, highest, self.tags) = (low, high, tags)
+        (lowest, highest, self.table) = (low, high, table)
     }
 
-    /// The bounds after `axis`, in any order.
+    /// The bounds after `axis`, sorted by identity.
     package func all(after axis: AxisTime = .never) -> [Bound] {
         var all: [Bound] = []
         all.reserveCapacity(count)
@@ -89,7 +117,7 @@ package struct BoundTable: ~Copyable {
         return all
     }
 
-    /// The keys whose tags match, in any order.
+    /// The keys whose tags match.
     package func keys(where isMatch: (LimitTag) -> Bool) -> [BucketID] {
         let matches = tags.matching(isMatch)
         var keys: [BucketID] = []
@@ -99,17 +127,51 @@ package struct BoundTable: ~Copyable {
 
     /// Empties the table. An empty list of floors means that no bucket was forgotten.
     mutating func reset(floors: [AxisTime]) {
-        table.removeAll()
+        (table, notes) = (PagedTable(), Notes(epoch: 0))
         (tags, lowest, highest) = (LimitTags(), AxisTime(ns: .max), .never)
         self.floors = floors.isEmpty ? Array(repeating: .never, count: BucketID.classes) : floors
+    }
+
+    /// Fills an empty table from a snapshot.
+    mutating func load(_ bounds: [Bound]) {
+        table.reserve(bounds.count)
+        for bound in bounds { set(bound, axis: .never) }
+    }
+
+    // MARK: Notes
+
+    // A range's owner may keep a few bits beside a bound, in place of the key's record. Notes are no part of the
+    // replicated state: other replicas and snapshots do not have them, and each ends with its bound.
+
+    /// The width of a note. A note of 0 is none.
+    package static let noteBits: Int = 38
+
+    /// The bound of a key with its note; nil if it has no bound.
+    package func noted(_ id: BucketID) -> (bound: Bound, note: UInt64)? {
+        table[id].map { (Bound(id: id, time: $0.time, tag: tags[$0.tag]), $0.note) }
+    }
+
+    /// Replaces the note of a key's bound, if it has one.
+    mutating func setNote(_ note: UInt64, of id: BucketID) {
+        var old: Entry?
+        table.update(id) { (old, $0.note) = ($0, note) }
+        guard let old else { return }
+        if note != 0 { notes.add(tags[old.tag]) }
+        if old.note != 0 { notes.remove(tags[old.tag]) }
+    }
+
+    /// Drops the notes of an earlier tenure. That takes a few milliseconds in a large table.
+    mutating func beginNotes(of epoch: UInt64) {
+        if notes.count > 0 { table.updateAll { $0.note = 0 } }
+        notes = Notes(epoch: epoch)
     }
 
     // MARK: Tenures from before format 11
 
     /// Raises a bucket's bound, and makes room for it.
     mutating func raise(_ id: BucketID, to time: AxisTime, axis: AxisTime) {
-        if let at = table.find(id) {
-            table[at].time = max(table[at].time, time)
+        if table[id] != nil {
+            table.update(id) { $0.time = max($0.time, time) }
             highest = max(highest, time)
             return
         }
@@ -135,7 +197,7 @@ package struct BoundTable: ~Copyable {
         for (_, bound) in ranked.prefix(max(1, capacity / 4)) {
             let kind = bound.id.toleranceClass
             floors[kind] = max(floors[kind], bound.time)
-            if let at = table.find(bound.id) { remove(at: at) }
+            set(bound, axis: bound.time)
         }
     }
 }

@@ -95,6 +95,9 @@ package struct LimitTags: Sendable {
         return last
     }
 
+    /// Counts a key less. There must be one with this tag.
+    package mutating func remove(_ tag: LimitTag) { remove(index(of: tag)!) }
+
     /// Counts a key less.
     package mutating func remove(_ index: UInt32) {
         entries[Int(index)].keys -= 1

@@ -46,8 +46,8 @@ package struct RangeState: ~Copyable {
 
     func image() -> StateImage.Range {
         StateImage.Range(
-            epoch: epoch, owner: owner, floor: floor, stamp: stamp, horizon: horizon, bounds: bounds.all(),
-            boundFloors: bounds.floors, release: release, wideFloor: wideFloor, isLegacy: isLegacy,
+            epoch: epoch, owner: owner, floor: floor, stamp: stamp, horizon: horizon, bounds: bounds, release: release,
+            wideFloor: wideFloor, isLegacy: isLegacy,
             appliedBounds: appliedBounds, estimates: estimates)
     }
 

@@ -88,10 +88,16 @@ public struct ReplicatedState: ~Copyable {
     /// The floors of forgotten buckets, by tolerance class.
     public func boundFloors(of range: RangeID) -> [AxisTime] { ranges[range].bounds.floors }
     /// All bounds after `axis`, sorted by identity.
-    public func bounds(of range: RangeID, after axis: AxisTime) -> [Bound] {
-        ranges[range].bounds.all(after: axis).sorted { $0.id < $1.id }
-    }
+    public func bounds(of range: RangeID, after axis: AxisTime) -> [Bound] { ranges[range].bounds.all(after: axis) }
     public func boundCount(of range: RangeID) -> Int { ranges[range].bounds.count }
+
+    /// Replaces the owner's note beside a key's bound. No other replica and no snapshot has it.
+    package mutating func setNote(_ note: UInt64, of id: BucketID, in range: RangeID) {
+        ranges[range].bounds.setNote(note, of: id)
+    }
+
+    /// Drops the notes of a range's earlier tenures.
+    package mutating func beginNotes(in range: RangeID) { ranges[range].bounds.beginNotes(of: ranges[range].epoch) }
 
     /// How long a bound counts after the axis has reached it. The first format forgot bounds at once.
     private var margin: Int64 { format >= .members ? parameters.margin : 0 }

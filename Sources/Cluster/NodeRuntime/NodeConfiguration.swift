@@ -19,7 +19,7 @@ public struct NodeConfiguration: Sendable {
     /// The log is compacted when this many entries have been applied since the last snapshot.
     public var compactAfterEntries: UInt64 = 50_000
     /// The log is also compacted when the entries since the last snapshot have this many bytes.
-    public var compactAfterBytes: Int = 64 << 20
+    public var compactAfterBytes: Int = 16 << 20
     /// A node with nearly all of the cluster's misses gets all ranges, if it has at least this many a second.
     public var minimumMissesOfSoleOwner: UInt32 = 2_000
     /// The memory for keys, in bytes; nil to leave the budget to the other nodes.
@@ -75,5 +75,6 @@ public struct NodeConfiguration: Sendable {
             electionTicks: timing.ticks(timing.election), heartbeatTicks: timing.ticks(timing.heartbeat))
         // The most keys take 840 MB, and the most counters of accounts as much again.
         raft.maximumSnapshotBytes = 2 << 30
+        raft.keepsSnapshotState = false
     }
 }

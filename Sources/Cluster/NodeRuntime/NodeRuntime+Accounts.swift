@@ -9,14 +9,6 @@ import Raft
 // The operations on accounts of this node's holder and of its clients, and the clock that a leader stamps them with
 // (design, section 10).
 
-/// Who waits for the outcome of an operation.
-enum AccountCaller: Sendable {
-    case holder(UInt64)
-    case client(ClientID, UInt64)
-    /// A request about keys, by its number in ``KeyRequests``.
-    case keyRequest(UInt64)
-}
-
 /// What a node knows of one client's operations on accounts.
 struct AccountClient {
     /// Operations with lower numbers are copies.
@@ -104,16 +96,16 @@ extension NodeRuntime {
         for (number, operation) in zip(first..., operations) {
             accountClients[client]!.pending += 1
             if accountClients[client]!.pending > AccountClient.maximumPending {
-                deliver(.answer(AccountAnswer(.overloaded)), to: .client(client, number), now: now)
+                deliver(.answer(AccountAnswer(.overloaded)), to: .client(id: client.rawValue, number: number), now: now)
             } else {
-                submit(operation, for: .client(client, number), now: now)
+                submit(operation, for: .client(id: client.rawValue, number: number), now: now)
             }
         }
     }
 
-    mutating func submit(_ operation: AccountOperation, for caller: AccountCaller, now: ClockTime) {
+    mutating func submit(_ operation: AccountOperation, for caller: AccountBatcher.Caller, now: ClockTime) {
         guard state.format >= .keys else { return deliver(.answer(AccountAnswer(.notUpgraded)), to: caller, now: now) }
-        let context = AccountBatcher<AccountCaller>.Context(
+        let context = AccountBatcher.Context(
             budget: accountBudget, drift: state.parameters.drift,
             isCurrent: raft.leader != nil && state.applied >= raft.commitIndex)
         if let outcome = accountBatcher.submit(
@@ -124,7 +116,7 @@ extension NodeRuntime {
     }
 
     /// Passes the holder's operations on, and proposes the batches that are due. Returns whether there were any.
-    mutating func proposeAccounts(now: ClockTime) -> Bool {
+    mutating func proposeAccounts(now: ClockTime, isTick: Bool) -> Bool {
         holder.serveAccounts(store: store, now: now)
         let own = holder.takeAccountOperations()
         if let own {
@@ -132,7 +124,7 @@ extension NodeRuntime {
                 submit(operation, for: .holder(number), now: now)
             }
         }
-        var batches: [AccountBatch] = accountBatcher.flush(applied: state.applied, now: now)
+        var batches: [AccountBatch] = accountBatcher.flush(applied: state.applied, now: now, isTick: isTick)
         // A batch that is not appended is lost. The batcher repeats it later.
         for i in batches.indices where raft.role != .leader || stamp(&batches[i], now: now) {
             _ = propose(.accounts(batches[i]))
@@ -152,7 +144,7 @@ extension NodeRuntime {
 
     /// Handles a batch that has counted, in the order of its operations.
     mutating func applied(_ batch: AccountBatch, outcomes: [AccountOutcome], now: ClockTime) {
-        let callers: [AccountCaller] =
+        let callers: [AccountBatcher.Caller] =
             batch.proposer == owner.tenant
             ? accountBatcher.applied(batch.number, outcomes: outcomes, clock: state.accounts.clock, now: now) : []
         for (i, outcome) in outcomes.enumerated() {
@@ -163,10 +155,11 @@ extension NodeRuntime {
         }
     }
 
-    mutating func deliver(_ outcome: AccountOutcome, to caller: AccountCaller, now: ClockTime) {
+    mutating func deliver(_ outcome: AccountOutcome, to caller: AccountBatcher.Caller, now: ClockTime) {
         switch (caller, outcome) {
         case (.holder(let number), .answer(let answer)): holder.receive(answer, to: number, store: store, now: now)
-        case (.client(let client, let number), .answer(let answer)):
+        case (.client(let id, let number), .answer(let answer)):
+            let client: ClientID = ClientID(id)
             // Expected: the client may have disconnected.
             guard let at = accountClients.index(forKey: client) else { return }
             accountClients.values[at].pending -= 1

@@ -4,7 +4,7 @@ import Descriptors
 import Holders
 public import LimiterCore
 import Owners
-public import Raft
+import Raft
 import Slots
 
 // The work that follows from a batch of events.
@@ -28,6 +28,7 @@ extension NodeRuntime {
             followOutages(now: now)
             if isDraining { holder.stopBorrowing(store: store, now: now) }
             holder.tick(store: store, now: now)
+            owner.sweep(state: &state, now: now)
             lender.tick()
             slotBatcher.tick(table: state.slots, now: now)
             for (caller, outcome) in accountBatcher.expire(now: now) { deliver(outcome, to: caller, now: now) }
@@ -42,7 +43,7 @@ extension NodeRuntime {
             // The leader works in the first round, so that its proposals leave with this batch and not at the next
             // tick.
             if round == 0, isTick { didSomething = lead(now: now) || didSomething }
-            didSomething = proposeAccounts(now: now) || didSomething
+            didSomething = proposeAccounts(now: now, isTick: isTick && round == 0) || didSomething
             didSomething = exchangeReports(now: now) || didSomething
             didSomething = flushOwner(now: now, isTick: isTick && round == 0) || didSomething
             didSomething = proposeSlots(now: now) || didSomething
@@ -101,16 +102,7 @@ extension NodeRuntime {
                 lastWrite = write.number
                 outputs.writes.append(write)
             }
-            if let snapshot = ready.snapshot {
-                do {
-                    state = try ReplicatedState(snapshot: snapshot.data, upTo: snapshot.index)
-                    (appliedBytes, snapshotBytes) = (0, snapshot.data.count)
-                    adopted(now: now)
-                    outputs.events.append(.adoptedSnapshot(snapshot.index))
-                } catch {
-                    outputs.events.append(.unreadable("the leader's snapshot at entry \(snapshot.index): \(error)"))
-                }
-            }
+            if let snapshot = ready.snapshot { adopt(snapshot, now: now) }
             for entry in ready.committed { apply(entry, now: now) }
             for read in ready.reads { complete(reads.removeValue(forKey: read)!, .applied(state.applied)) }
             for read in ready.expiredReads {
@@ -279,8 +271,14 @@ extension NodeRuntime {
     mutating func propose(_ command: Command) -> ProposalOutcome {
         if let index = pendingIndex(of: command) { return .appended(index: index, term: raft.term) }
         let outcome = raft.propose(command.encoded(as: state.format))
-        if case .appended(let index, let term) = outcome { pendingProposals.appended(command, at: index, in: term) }
+        if case .appended = outcome { appended(command, by: configuration.node) }
         return outcome
+    }
+
+    /// Notes the entry that this leader has just appended.
+    mutating func appended(_ command: Command, by proposer: NodeID) {
+        pendingProposals.appended(command, at: raft.lastIndex, in: raft.term)
+        if command.isRoutine { raft.batchLastEntry(of: proposer) }
     }
 
     /// The entry that a proposal repeats, if this node leads and has not applied that entry yet.
@@ -358,26 +356,17 @@ extension NodeRuntime {
     /// How long this node's replica has had work but made no progress, in nanoseconds.
     var stalledTime: Int64 { Int64(ticks - progress.tick) * configuration.timing.tick }
 
-    /// In bytes.
-    private static var smallSnapshot: Int { 4 << 20 }
+}
 
-    private mutating func compactIfDue() {
-        // A large snapshot costs more than the entries that it would replace.
-        guard !isEncoding, appliedBytes >= (snapshotBytes - NodeRuntime.smallSnapshot) / 4,
-            state.applied >= raft.snapshotIndex + configuration.compactAfterEntries
-                || appliedBytes >= configuration.compactAfterBytes
-        else { return }
-        appliedBytes = 0
-        isEncoding = true
-        outputs.image = state.image()
-    }
-
-    /// Takes the bytes of the ``Outputs/image`` that ended with the entry `index`, and compacts the log.
-    public mutating func encoded(_ bytes: [UInt8], through index: LogIndex) {
-        isEncoding = false
-        // Expected: a newer snapshot may have come from the leader.
-        guard let snapshot = raft.compact(through: index, state: bytes) else { return }
-        (outputs.snapshot, snapshotBytes) = (snapshot, bytes.count)
-        outputs.events.append(.compacted(snapshot.index, bytes: snapshot.data.count))
+extension Command {
+    /// Whether it is a part of the steady load, and other nodes lose nothing if they hear of it a tick later.
+    fileprivate var isRoutine: Bool {
+        switch self {
+        case .covers: true
+        // A lone caller may look at the key through another node next.
+        case .accounts(let batch):
+            batch.operations.count > 1 && !batch.operations.contains { if case .change = $0 { true } else { false } }
+        default: false
+        }
     }
 }

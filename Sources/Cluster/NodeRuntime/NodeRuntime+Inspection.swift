@@ -95,7 +95,6 @@ extension NodeRuntime {
         return ids.sorted()
     }
 
-    package var bucketCount: Int { owner.bucketCount }
     package var boundCount: Int { RangeID.all.reduce(0) { $0 + state.boundCount(of: $1) } }
     package var ownerCounters: Owner.Counters { owner.counters }
     package var holderCounters: Holder.Counters { holder.counters }

@@ -47,7 +47,7 @@ extension NodeRuntime {
     ) {
         let open = KeyRequests.Open(
             request: request, origin: origin, client: client, number: number,
-            deadline: now + AccountBatcher<AccountCaller>.changeTimeout)
+            deadline: now + AccountBatcher.changeTimeout)
         if let refusal = refusal(of: request) { return tell(refusal, about: open) }
         let own: UInt64 = keyRequests.nextNumber
         keyRequests.nextNumber += 1

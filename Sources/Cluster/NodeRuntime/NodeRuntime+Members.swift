@@ -128,7 +128,7 @@ extension NodeRuntime {
     // MARK: What operators ask for
 
     /// A copy of the rules and of what was spent; nil if there is no cluster yet.
-    public func backup() -> Backup? { state.genesis == nil ? nil : Backup(of: state) }
+    public func image() -> StateImage? { state.genesis == nil ? nil : state.image() }
 
     /// Proposes to add and remove members. The ``Completion`` will have the returned number.
     public mutating func change(members: [MemberChange]) -> UInt64 {

@@ -33,8 +33,7 @@ extension NodeRuntime {
     /// Whether other nodes own all ranges and may grant.
     var isEverythingElsewhere: Bool {
         RangeID.all.allSatisfy { range in
-            state.owner(of: range).map { $0.node != configuration.node } ?? false
-                && owner.coveredEpoch(of: range) == state.epoch(of: range)
+            state.owner(of: range).map { $0.node != configuration.node } ?? false && owner.hasBegun(range, state: state)
         }
     }
 }

@@ -22,7 +22,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var slotBatcher: SlotBatcher
     var slotClients = SlotClients()
     var slotDecisions = SlotDecisions()
-    var accountBatcher: AccountBatcher<AccountCaller>
+    var accountBatcher: AccountBatcher
     var accountClients: [ClientID: AccountClient] = [:]
     /// The clients that have answers to send.
     var answeredClients: [ClientID] = []
@@ -215,7 +215,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             throw error
         }
         if let proposal, raft.lastIndex > lastIndex {
-            pendingProposals.appended(proposal, at: raft.lastIndex, in: raft.term)
+            appended(proposal, by: peer)
         }
     }
 

@@ -60,7 +60,7 @@ extension NodeRuntime {
             ranges: RangeID.all.map {
                 NodeView.Range(range: $0, owner: state.owner(of: $0)?.node, epoch: state.epoch(of: $0))
             },
-            served: owner.served, buckets: owner.bucketCount,
+            served: owner.served, buckets: owner.bucketCount(state: state),
             bounds: RangeID.all.reduce(0) { $0 + state.boundCount(of: $1) }, maximumKeys: state.maximumKeys,
             keyBudgetUsed: Double(owner.mostLiveKeys(state: state) * RangeID.count) / Double(max(1, state.maximumKeys)),
             waitingAtOwner: owner.waitingGroups,

@@ -80,8 +80,8 @@ public struct Outgoing: Equatable, Sendable {
 public struct Outputs: Sendable {
     /// Writes to make durable, in this order. Call ``NodeRuntime/written(_:now:)`` when one is durable.
     public var writes: [Write] = []
-    /// A copy of this node's state. Encode it on another thread, and return the bytes to
-    /// ``NodeRuntime/encoded(_:through:)``.
+    /// A copy of this node's state. Encode it on another thread, and pass the result to
+    /// ``NodeRuntime/encoded(_:)``.
     public var image: StateImage?
     /// A snapshot of this node's own state. Save it when there is time.
     public var snapshot: Snapshot?

@@ -7,7 +7,10 @@ struct Anchors {
     private struct Anchor {
         var epoch: UInt64
         var stamp: AxisTime
+        /// A time at which the axis had reached the stamp.
         var clock: ClockTime
+        /// When the stamp's cover was applied; nil if it came in another way.
+        var appliedAt: ClockTime?
     }
 
     private var anchors: [Anchor?] = Array(repeating: nil, count: RangeID.count)
@@ -19,14 +22,20 @@ struct Anchors {
     private(set) var changes: UInt64 = 0
 
     /// A cover of `epoch` was applied; `stamp` is the range's newest one, and `clock` was read after the entry arrived.
-    mutating func covered(_ range: RangeID, epoch: UInt64, stamp: AxisTime, clock: ClockTime) {
+    mutating func covered(_ range: RangeID, epoch: UInt64, stamp: AxisTime, clock: ClockTime, drift: DriftBound) {
         // A cover of a newer tenure replaces the anchor even if the stamp is the same. The new axis may have fallen
         // back, so what our clock has counted since the old anchor proves nothing.
         if let known = anchors[range.index], known.stamp >= stamp, known.epoch == epoch { return }
         // An anchor from an entry that was applied late is behind by as much.
         let lag = anchors[range.index].map { stamp - $0.stamp - (clock - $0.clock) } ?? 0
         if anchors[range.index]?.epoch != epoch || lag > Anchors.maximumLag { changes += 1 }
-        anchors[range.index] = Anchor(epoch: epoch, stamp: stamp, clock: clock)
+        var anchor: Anchor = Anchor(epoch: epoch, stamp: stamp, clock: clock, appliedAt: clock)
+        // The last cover of a leader that has died is applied only after an election. The one before it says better
+        // when the axis reached this stamp.
+        if let known = anchors[range.index], known.epoch == epoch, let appliedAt = known.appliedAt {
+            anchor.clock = min(clock, appliedAt + drift.longest(stamp - known.stamp))
+        }
+        anchors[range.index] = anchor
     }
 
     /// The log has learnt how long an outage lasted. A process that ran through it knows better.

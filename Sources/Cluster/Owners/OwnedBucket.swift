@@ -50,6 +50,8 @@ struct OwnedBucket: Sendable {
     let id: BucketID
     let terms: BucketTerms
     var record: BucketRecord
+    /// Its bound in this node's replica.
+    var bound: AxisTime = .never
     /// Whether requests have just begun to wait for its bound.
     var isAwaited = false
 

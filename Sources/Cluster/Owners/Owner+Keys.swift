@@ -77,9 +77,10 @@ extension Owner {
         guard tenures[range].phase == .serving, let id = tenures[range].recordID(of: named) else { return nil }
         let (axis, tag) = (tenures[range].axis(at: now), LimitTag(rule: key?.rule ?? 0, terms: bucket.terms))
         guard let at = tenures[range].buckets.find(id) else {
-            // After a takeover, only the log knows a key until it is used.
-            guard !tenures[range].isLegacy, let bound = state[range].bounds[id], bound.time > axis else { return nil }
-            return (axis + bound.tag.convert(bound.time - axis, to: tag), axis, 0)
+            guard let logged = tenures[range].loggedRecord(of: id, log: state[range], axis: axis) else { return nil }
+            // An owner would add the margin, which is no usage.
+            let tat: AxisTime = min(logged.record.tat, logged.record.proposed)
+            return tat > axis ? (axis + logged.tag.convert(tat - axis, to: tag), axis, 0) : nil
         }
         let owned = OwnedBucket(id: id, terms: bucket.terms, record: tenures[range].buckets[at])
         let tat =

@@ -19,7 +19,8 @@ extension Owner {
             servePendingReturns(state: state, now: now)
             flushDeferred(now: now)
         }
-        proposeCovers(state: state, now: now)
+        // Between ticks, bounds wait for the batch in flight, so that batches grow with the load.
+        if inFlight.count < (isTick ? Owner.maximumBatches : 1) { proposeCovers(state: state, now: now) }
         for (holder, conversation, batch) in conversations.takePending() {
             outbox.append((holder, .verdicts(conversation: conversation, batch)))
         }
@@ -45,14 +46,14 @@ extension Owner {
             tenures[range].expireReturns(axis: axis)
             tenures[range].reviewActivities(log: state[range], axis: axis)
             if !tenures[range].pendingBounds.isEmpty { deferredRanges |= range.bit }
-            if tenures[range].buckets.count > 0 { tenures[range].sweep(16, log: state[range], axis: axis) }
         }
     }
 
-    /// Whether keys that have refilled may take places that new keys will need. Only a cover drops their bounds.
+    /// Whether keys that have refilled may take places that new keys will need, or much memory. Only a cover drops
+    /// their bounds.
     private func holdsMuchPassed(_ range: RangeID, state: borrowing ReplicatedState, axis: AxisTime) -> Bool {
         state[range].bounds.lowest < axis - parameters.margin && state[range].dropsBounds(at: axis, in: range)
-            && 4 * state[range].bounds.count > state.maximumKeys / RangeID.count
+            && state[range].bounds.count > min(Command.maximumBounds, state.maximumKeys / RangeID.count / 4)
     }
 
     /// Lets bounds that are not urgent wait for a batch, but not for long.
@@ -81,7 +82,7 @@ extension Owner {
     }
 
     private mutating func proposeCovers(state: borrowing ReplicatedState, now: ClockTime) {
-        guard dirtyRanges != 0, inFlight.count < Owner.maximumBatches else { return }
+        guard dirtyRanges != 0 else { return }
         piggyback(state: state, now: now)
         var covers: [Cover] = []
         var room = maximumBounds

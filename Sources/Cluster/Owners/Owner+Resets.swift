@@ -21,7 +21,7 @@ extension Tenure {
             pendingBounds.append(Bound(id: id, time: axis))
             proposedBounds += 1
         }
-        if !legacy.isEmpty || max(old.proposed, log.bounds.bound(bucket.id)) > axis {
+        if !legacy.isEmpty || max(old.proposed, bucket.bound) > axis {
             lowerBound(of: bucket.id, &bucket.record)
         }
         return bucket.record.loweredAt

@@ -219,11 +219,16 @@ extension Owner {
         state: borrowing ReplicatedState, now: ClockTime
     ) {
         var asking = waiter
-        asking.hasAsked = true
+        (asking.hasAsked, asking.neededBounds) = (true, 0)
         guard enqueue(asking, in: range, now: now) else { return }
+        let axis: AxisTime = tenures[range].axis(at: now)
+        let isFirst: Bool =
+            !tenures[range].isLegacy && !tenures[range].awaitsBound(bucket, log: state[range], axis: axis)
+        let proposed: UInt64 = tenures[range].proposedBounds
         tenures[range].requestBound(
-            upTo: end, for: &bucket, isNew: !waiter.hasAsked, log: state[range], axis: tenures[range].axis(at: now),
-            commitTime: commitTime)
+            upTo: end, for: &bucket, isNew: !waiter.hasAsked, log: state[range], axis: axis, commitTime: commitTime)
+        guard isFirst, tenures[range].proposedBounds > proposed, parameters.slack(of: bucket.terms) == 0 else { return }
+        tenures[range].waiting[tenures[range].waiting.count - 1].neededBounds = tenures[range].proposedBounds
     }
 
     /// Lets requests wait for the range's next cover. Returns false if they had to be turned away.
@@ -284,7 +289,13 @@ extension Owner {
     /// Serves the requests that waited for the log, after a cover was applied.
     mutating func serveWaiting(_ range: RangeID, state: borrowing ReplicatedState, now: ClockTime) {
         guard !tenures[range].waiting.isEmpty else { return }
-        let waiting = tenures[range].waiting.takeAll()
+        var waiting = tenures[range].waiting.takeAll()
+        // Those behind the first one that cannot pass yet keep their order.
+        let applied: UInt64 = state[range].appliedBounds
+        let due: Int = waiting.firstIndex { $0.neededBounds > applied } ?? waiting.count
+        let later: [Tenure.Waiter] = due < waiting.count ? Array(waiting[due...]) : []
+        waiting.removeLast(later.count)
+        defer { tenures[range].waiting += later }
         waitingCount -= waiting.count
         // Those that have a bound come first. The others would change their keys' rates, and make the bounds useless.
         for waiter in waiting where waiter.hasAsked { decideAgain(waiter, in: range, state: state, now: now) }

@@ -32,6 +32,8 @@ public struct Owner: ~Copyable {
     /// How long a commit takes, in nanoseconds: a slowly falling maximum.
     var commitTime: Int64 = 2_000_000
     var waitingCount = 0
+    /// When records were last swept.
+    var sweptAt: ClockTime = ClockTime(ns: 0)
     /// Requests that give back more than is known to be spent. They wait for the holders' next reports.
     var pendingReturns: [(range: RangeID, waiter: Tenure.Waiter)] = []
     /// When the current stall began: proposals have been in flight since then, and none has been applied.
@@ -172,19 +174,20 @@ public struct Owner: ~Copyable {
     /// The range that comes first in the next batch.
     var nextRange = RangeID(0)
 
-    /// The epoch of the newest tenure of a range, of any process, whose cover this process saw applied; nil or 0 if
-    /// there is none.
-    package func coveredEpoch(of range: RangeID) -> UInt64? { anchors.epoch(of: range) }
+    /// Whether the current tenure of a range, of any process, has had a cover. This process may have no anchor of it,
+    /// after a snapshot or a jump of its clock. But only such a cover raises the horizon above the floor.
+    package func hasBegun(_ range: RangeID, state: borrowing ReplicatedState) -> Bool {
+        anchors.epoch(of: range) == state.epoch(of: range) || state.horizon(of: range) > state.floor(of: range)
+    }
 
     /// How far the axes have come at least, for those ranges whose current epoch this process has an anchor for.
     package func stamps(state: borrowing ReplicatedState, now: ClockTime) -> [Stamp] {
         RangeID.all.compactMap { range in
             let epoch = state.epoch(of: range)
             // An epoch that has no cover yet may begin below our anchor.
-            let hasBegun =
-                anchors.epoch(of: range) == epoch || state.horizon(of: range) > state.floor(of: range)
-                || state.owner(of: range) == nil
-            guard hasBegun, anchors.epoch(of: range) != nil else { return nil }
+            guard hasBegun(range, state: state) || state.owner(of: range) == nil, anchors.epoch(of: range) != nil else {
+                return nil
+            }
             let axis = anchors.axis(of: range, stamp: state.stamp(of: range), at: now, drift: drift)
             return Stamp(range: range, epoch: epoch, axis: axis)
         }
@@ -196,9 +199,6 @@ public struct Owner: ~Copyable {
     public func axis(of range: RangeID, at now: ClockTime) -> AxisTime? {
         tenures[range].phase == .serving ? tenures[range].axis(at: now) : nil
     }
-
-    /// The number of buckets of all tenures.
-    public var bucketCount: Int { RangeID.all.reduce(0) { $0 + tenures[$1].buckets.count } }
 
     public var waitingGroups: Int { waitingCount }
     /// The number of cover batches in flight.
@@ -218,7 +218,8 @@ public struct Owner: ~Copyable {
                 if isOurs(state.owner(of: range)) { takeOver(range, state: state, now: now) }
                 mayHaveNewPeers = true
             case .covered(let range):
-                anchors.covered(range, epoch: state.epoch(of: range), stamp: state.stamp(of: range), clock: now)
+                anchors.covered(
+                    range, epoch: state.epoch(of: range), stamp: state.stamp(of: range), clock: now, drift: drift)
                 // Only covers of the current epoch take effect. So this one is for our tenure, if we have one.
                 guard tenures[range].phase == .serving else { continue }
                 noteCover(of: range, now: now)

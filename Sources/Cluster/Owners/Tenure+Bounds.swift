@@ -31,7 +31,7 @@ extension Tenure {
 
     /// Whether the last bound that was proposed for a bucket is not applied yet.
     func awaitsBound(_ bucket: OwnedBucket, log: borrowing RangeState, axis: AxisTime) -> Bool {
-        bucket.record.loweredAt > log.appliedBounds || bucket.record.proposed > max(axis, log.bounds.bound(bucket.id))
+        bucket.record.loweredAt > log.appliedBounds || bucket.record.proposed > max(axis, bucket.bound)
     }
 
     /// Asks for the next bound of a bucket that is being drained, before it is needed.

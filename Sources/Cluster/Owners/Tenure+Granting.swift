@@ -22,7 +22,7 @@ extension Tenure {
     /// The second inequality: how far the log covers a bucket now; `.never` if nothing may be handed out at all.
     func coveredEnd(of bucket: OwnedBucket, log: borrowing RangeState, axis: AxisTime) -> AxisTime {
         guard isCovered, axis <= log.horizon + parameters.grace else { return .never }
-        let bound = bucket.record.loweredAt <= log.appliedBounds ? log.bounds.bound(bucket.id) : .never
+        let bound = bucket.record.loweredAt <= log.appliedBounds ? bucket.bound : .never
         return max(bound, min(axis, log.horizon) + parameters.slack(of: bucket.terms))
     }
 

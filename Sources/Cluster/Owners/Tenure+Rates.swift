@@ -29,7 +29,7 @@ extension Tenure {
         bucket.record = new
         returned.forget(bucket.id)
         if let at = activities.find(bucket.id) { activities.remove(at: at) }
-        let hasBound = max(old.proposed, log.bounds.bound(bucket.id)) > axis - parameters.margin
+        let hasBound = max(old.proposed, bucket.bound) > axis - parameters.margin
         // The next bound is not its first one.
         if hasBound { bucket.record.proposed = max(old.proposed, axis) }
         if hasBound || new.tat > axis + parameters.slack(of: bucket.terms) { lowerBound(of: bucket.id, &bucket.record) }
@@ -59,7 +59,7 @@ extension Tenure {
             guard let terms = rules.terms(of: id, limit: old.limit) else { continue }
             let tag = LimitTag(rule: old.limit, terms: terms)
             guard !tag.hasSameRate(as: old) else { continue }
-            var bucket = OwnedBucket(id: id, terms: terms, record: record)
+            var bucket = OwnedBucket(id: id, terms: terms, record: record, bound: log.bounds.bound(id))
             convert(&bucket, to: tag, log: log, axis: axis)
         }
         return taken

@@ -39,7 +39,7 @@ extension Tenure {
         guard let record = known ?? add(named, id, tag, budget, log: log, axis: axis) else {
             return .noRoom(tat: start(of: named, log: log))
         }
-        var bucket = OwnedBucket(id: id, terms: named.terms, record: record)
+        var bucket = OwnedBucket(id: id, terms: named.terms, record: record, bound: log.bounds.bound(id))
         if !isLegacy, !tags[record.tag].hasSameRate(as: tag) {
             // Two rates whose requests wait for the log would displace each other for ever.
             guard intent == .change, !(awaitsBound(bucket, log: log, axis: axis) && hasWaiters(id)) else {
@@ -75,18 +75,23 @@ extension Tenure {
                 || named.predecessors.contains(where: { isLive($0.id) })
         else { return nil }
         (record.tag, record.isEstimate) = (tags.add(tag), record.tat > axis)
-        _ = buckets.insert(id, record)
+        insert(record, of: id)
         return record
     }
 
-    /// The record of a live key; nil for any other. After a takeover, it is created from the key's bound, which
-    /// includes what was carried over.
+    private mutating func insert(_ record: BucketRecord, of id: BucketID) {
+        _ = buckets.insert(id, record)
+        addedRecords += 1
+    }
+
+    /// The record of a live key; nil for any other. If only the log's replica knows the key, it is created from that.
     mutating func record(of id: BucketID, log: borrowing RangeState, axis: AxisTime) -> BucketRecord? {
         if let at = buckets.find(id) { return buckets[at] }
-        guard !isLegacy, let bound = log.bounds[id], bound.time + parameters.margin > axis else { return nil }
-        var record = BucketRecord(tat: bound.time + parameters.margin, proposed: bound.time)
-        (record.tag, record.isEstimate, record.carriedOver) = (tags.add(bound.tag), true, AxisTime(ns: 0))
-        _ = buckets.insert(bound.id, record)
+        guard let logged = loggedRecord(of: id, log: log, axis: axis) else { return nil }
+        var record: BucketRecord = logged.record
+        record.tag = tags.add(logged.tag)
+        insert(record, of: id)
+        if logged.isNoted { revived.append(id) }
         return record
     }
 
@@ -118,7 +123,7 @@ extension Tenure {
 
     /// The number of live keys, as far as the budget is concerned.
     func liveKeys(log: borrowing RangeState) -> Int {
-        max(buckets.count, log.bounds.count + firstBounds.count)
+        max(buckets.count + notedKeys(log: log), log.bounds.count + firstBounds.count)
     }
 
     private func hasRoom(for tag: LimitTag, _ budget: Int, log: borrowing RangeState) -> Bool {
@@ -126,7 +131,8 @@ extension Tenure {
         guard free < budget / 2 else { return free > 0 }
         // Each key of a flood may bring other numbers. Rules must still find room.
         guard !tag.isOfCaller || free > budget / Tenure.partOfRules else { return false }
-        return max(tags.keys(of: tag), log.bounds.tags.keys(of: tag)) < Tenure.keysPerFreePlace * free
+        let noted: Int = log.bounds.notes.epoch == epoch ? log.bounds.notes.tags.keys(of: tag) : 0
+        return max(tags.keys(of: tag) + noted, log.bounds.tags.keys(of: tag)) < Tenure.keysPerFreePlace * free
     }
 
     private mutating func makeRoom(
@@ -141,27 +147,44 @@ extension Tenure {
     }
 
     private mutating func sweepAll(log: borrowing RangeState, axis: AxisTime) {
-        sweep(.max, log: log, axis: axis)
+        _ = sweep(.max, takesNotes: false, log: log, axis: axis)
         sweepsAtCount = max(Tenure.fewBuckets, 2 * buckets.count)
     }
 
-    /// Removes full buckets from the next `steps` cells. A full bucket needs no record.
-    mutating func sweep(_ steps: Int, log: borrowing RangeState, axis: AxisTime) {
-        let passed = axis - parameters.margin
-        let quiet: AxisTime = axis - 1_000_000_000
-        var tags = LimitTags()
-        swap(&tags, &self.tags)
-        _ = buckets.sweep(steps) { id, record in
-            // While a bound lies ahead or has been proposed, a bucket without a record would start at the bound. So
-            // keep the record, which is more exact.
-            guard record.tat <= axis, max(record.proposed, record.carriedOver) <= axis,
-                record.loweredAt <= log.appliedBounds, log.bounds.bound(id) <= passed,
-                // Returns keep a bucket full, so keep its record while lending is paused.
-                record.lendingPause == 0 || record.tat <= quiet
-            else { return false }
-            tags.remove(record.tag)
-            return true
+    /// Removes full buckets from the next `steps` cells, since they need no record. If it `takesNotes`, it also removes
+    /// the records of quiet keys. It returns their notes, which must be stored at once.
+    mutating func sweep(
+        _ steps: Int, takesNotes: Bool, log: borrowing RangeState, axis: AxisTime
+    ) -> [(id: BucketID, note: UInt64)] {
+        var notes: [(id: BucketID, note: UInt64)] = []
+        var full: [BucketID] = []
+        let cells: Int = min(steps, buckets.size)
+        buckets.forEach(inCells: sweptCells..<sweptCells + cells) { id, record in
+            if isFull(record, of: id, log: log, axis: axis) {
+                full.append(id)
+            } else if takesNotes, let note = note(for: record, of: id, log: log, axis: axis) {
+                notes.append((id, note))
+            }
         }
-        self.tags = tags
+        sweptCells += cells
+        for id in full { remove(id) }
+        for (id, _) in notes { remove(id) }
+        buckets.shrink()
+        return notes
+    }
+
+    private mutating func remove(_ id: BucketID) {
+        let at: Int = buckets.find(id)!
+        tags.remove(buckets[at].tag)
+        buckets.remove(at: at)
+    }
+
+    private func isFull(_ record: BucketRecord, of id: BucketID, log: borrowing RangeState, axis: AxisTime) -> Bool {
+        // While a bound lies ahead or has been proposed, a bucket without a record would start at the bound. So keep
+        // the record, which is more exact.
+        record.tat <= axis && max(record.proposed, record.carriedOver) <= axis && record.loweredAt <= log.appliedBounds
+            && log.bounds.bound(id) <= axis - parameters.margin
+            // Returns keep a bucket full, so keep its record while lending is paused.
+            && (record.lendingPause == 0 || record.tat <= axis - 1_000_000_000)
     }
 }

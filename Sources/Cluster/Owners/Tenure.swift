@@ -24,6 +24,8 @@ struct Tenure: ~Copyable {
         var since: ClockTime
         /// Whether a bound has been asked for them.
         var hasAsked = false
+        /// They cannot pass before the log has taken this many of the tenure's bounds; 0 if that is not known.
+        var neededBounds: UInt64 = 0
         /// For a reset that was carried out: the virtual time that the key had used, and the number of bounds that make
         /// the reset last.
         var reset: (used: Int64, bounds: UInt64)?
@@ -43,6 +45,12 @@ struct Tenure: ~Copyable {
     var isCovered = false
     var buckets = KeyedTable<BucketRecord>(capacity: .max)
     var tags = LimitTags()
+    /// The number of cells of ``buckets`` that sweeps have looked at, which says where the next one begins.
+    var sweptCells: Int = 0
+    /// The records that were added since the last tick.
+    var addedRecords: Int = 0
+    /// The keys whose records were made from their notes since the last tick. Those notes are out of date.
+    var revived: [BucketID] = []
     /// The full buckets are removed when there are this many records.
     var sweepsAtCount = Tenure.fewBuckets
     /// When they were last removed to make room for a new key.
@@ -100,9 +108,16 @@ struct Tenure: ~Copyable {
         let margin = parameters.margin
         // Without a record, a bucket starts at its bound.
         var tats = isLegacy ? log.bounds.all(after: axis - margin).filter { buckets.find($0.id) == nil } : []
-        buckets.forEach { id, record in
-            guard isLegacy ? record.tat > axis : !hasExactBound(id, record, log: log, axis: axis) else { return }
-            tats.append(Bound(id: id, time: max(.never, record.tat - margin), tag: tags[record.tag]))
+        let isLarge: Bool = liveKeys(log: log) > Command.maximumBounds
+        func list(_ id: BucketID, _ record: BucketRecord, _ tag: LimitTag, log: borrowing RangeState) {
+            guard isLegacy ? record.tat > axis : !hasExactBound(id, record, isLarge: isLarge, log: log, axis: axis)
+            else { return }
+            tats.append(Bound(id: id, time: max(.never, record.tat - margin), tag: tag))
+        }
+        buckets.forEach { id, record in list(id, record, tags[record.tag], log: log) }
+        for bound in isLarge || notedKeys(log: log) == 0 ? [] : log.bounds.all() where buckets.find(bound.id) == nil {
+            guard case (let record, let tag, true)? = loggedRecord(of: bound.id, log: log, axis: axis) else { continue }
+            list(bound.id, record, tag, log: log)
         }
         tats.sort { $0.id < $1.id }
         return (tats, isLegacy ? log.bounds.floors : [])
@@ -110,16 +125,16 @@ struct Tenure: ~Copyable {
 
     /// The bound of a quiet, slow key is at most this far ahead, in nanoseconds. A large table does not correct that in
     /// its release, which would otherwise list millions of keys and not end in time.
-    private static let negligibleLookAhead: Int64 = 2 * Owner.maximumCommitTime
+    static let negligibleLookAhead: Int64 = 2 * Owner.maximumCommitTime
 
     /// Most keys of a large table are quiet, and the log has their `tat` already.
     private func hasExactBound(
-        _ id: BucketID, _ record: BucketRecord, log: borrowing RangeState, axis: AxisTime
+        _ id: BucketID, _ record: BucketRecord, isLarge: Bool, log: borrowing RangeState, axis: AxisTime
     ) -> Bool {
         guard record.loweredAt <= log.appliedBounds else { return false }
         let bound = log.bounds.bound(id)
         guard record.tat > axis else { return max(bound, record.proposed) <= axis - parameters.margin }
-        let ahead = buckets.count > Command.maximumBounds ? Tenure.negligibleLookAhead : 0
+        let ahead = isLarge ? Tenure.negligibleLookAhead : 0
         return record.proposed == bound && (-parameters.margin...ahead).contains(bound - record.tat)
     }
 }

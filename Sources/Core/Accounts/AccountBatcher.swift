@@ -1,11 +1,19 @@
 package import Basics
 package import LimiterCore
 
-/// A node's operations on accounts, on their way to the log. `Caller` says who waits for each outcome.
+/// A node's operations on accounts, on their way to the log.
 ///
 /// It answers what changes nothing from the node's own replica, and puts the rest into batches. Each operation gets
 /// exactly one outcome, and the log applies it at most once.
-package struct AccountBatcher<Caller: Sendable>: Sendable {
+package struct AccountBatcher: Sendable {
+    /// Who waits for the outcome of an operation. Each numbers its operations.
+    package enum Caller: Hashable, Sendable {
+        case holder(UInt64)
+        case client(id: UInt64, number: UInt64)
+        /// A request about keys.
+        case keyRequest(UInt64)
+    }
+
     /// What the node knows beside its accounts.
     package struct Context {
         /// The maximum number of counters, blocks and stored plans.
@@ -121,8 +129,10 @@ package struct AccountBatcher<Caller: Sendable>: Sendable {
     }
 
     /// The batches to propose: new ones, and repeats of those that may be lost. `applied` is the last applied entry.
-    package mutating func flush(applied: LogIndex, now: ClockTime) -> [AccountBatch] {
-        while !queue.isEmpty, inFlight.count < Self.maximumBatches {
+    ///
+    /// Between ticks, operations wait for the batch in flight, so that batches grow with the load.
+    package mutating func flush(applied: LogIndex, now: ClockTime, isTick: Bool) -> [AccountBatch] {
+        while !queue.isEmpty, inFlight.count < (isTick ? Self.maximumBatches : 1) {
             var (count, bytes): (Int, Int) = (0, 0)
             for pending in queue.prefix(AccountOperation.maximumPerBatch) {
                 bytes += pending.operation.maximumBytes

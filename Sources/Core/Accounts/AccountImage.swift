@@ -1,21 +1,22 @@
 package import Basics
 import LimiterCore
 
-/// A copy of all accounts, for a snapshot. It has nothing that is over, so equal states give equal bytes.
+/// A copy of all accounts, for a snapshot. Nothing that is over is encoded, so equal states give equal bytes.
 package struct AccountImage: Sendable {
     fileprivate var clock: ClusterClock
-    fileprivate var counters: [(id: BucketID, value: Counter)]
-    fileprivate var blocks: [(id: BucketID, value: Block)]
-    fileprivate var plans: [(id: BucketID, value: PlanID)]
+    fileprivate var counters: ShardedTable<Counter>
+    fileprivate var blocks: ShardedTable<Block>
+    fileprivate var plans: ShardedTable<PlanID>
     fileprivate var changes: [PastKeyChange]
     fileprivate var proposers: [AccountTable.Proposer]
+
+    /// About the size of its encoding, and rather more.
+    package var expectedBytes: Int { 56 * counters.count + 28 * blocks.count + 24 * plans.count }
 
     package func encode(into writer: inout ByteWriter) {
         writer.write(clock.time)
         writer.write(clock.steady)
-        writer.write(each: counters.sorted { $0.id < $1.id }) { writer, entry in
-            writer.write(entry.id)
-            let counter: Counter = entry.value
+        writer.write(counters, where: { !$0.isOver(at: clock) }) { writer, counter in
             writer.write(counter.start)
             writer.write(counter.end)
             writer.write(counter.keptUntil)
@@ -26,15 +27,11 @@ package struct AccountImage: Sendable {
             writer.write(varying: counter.previousUsed)
             writer.write(varying: counter.lentUntil)
         }
-        writer.write(each: blocks.sorted { $0.id < $1.id }) { writer, entry in
-            writer.write(entry.id)
-            writer.write(entry.value.until)
-            writer.write(entry.value.limit.rawValue)
+        writer.write(blocks, where: { $0.until > clock.time }) { writer, block in
+            writer.write(block.until)
+            writer.write(block.limit.rawValue)
         }
-        writer.write(each: plans.sorted { $0.id < $1.id }) { writer, entry in
-            writer.write(entry.id)
-            writer.write(entry.value.rawValue)
-        }
+        writer.write(plans, where: { _ in true }) { writer, plan in writer.write(plan.rawValue) }
         writer.write(each: changes) { writer, change in
             writer.write(change.version)
             writer.write(change.rule)
@@ -50,19 +47,36 @@ package struct AccountImage: Sendable {
     }
 }
 
+extension ByteWriter {
+    /// Writes the number of the values that match, and then each one after its identity.
+    fileprivate mutating func write<Value>(
+        _ table: ShardedTable<Value>, where isKept: (Value) -> Bool, _ body: (inout ByteWriter, Value) -> Void
+    ) {
+        let start: Int = count
+        var kept: UInt32 = 0
+        write(kept)
+        table.forEach { id, value in
+            guard isKept(value) else { return }
+            kept += 1
+            write(id)
+            body(&self, value)
+        }
+        patch(kept, at: start)
+    }
+}
+
 extension AccountTable {
     package func image() -> AccountImage {
-        let clock: ClusterClock = clock
-        return AccountImage(
-            clock: clock, counters: counters.all { !$0.isOver(at: clock) },
-            blocks: blocks.all { $0.until > clock.time },
-            plans: plans.all(), changes: history.all, proposers: proposers)
+        AccountImage(
+            clock: clock, counters: counters, blocks: blocks, plans: plans, changes: history.all, proposers: proposers)
     }
 
     /// Reads what ``AccountImage/encode(into:)`` has written into an empty table.
     package mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
         clock = ClusterClock(time: try reader.readTime(), steady: try reader.readTime())
-        for _ in 0..<(try reader.readCount(bytesEach: 44)) {
+        var count: Int = try reader.readCount(bytesEach: 44)
+        counters.reserve(count)
+        for _ in 0..<count {
             let (id, start, end) = (try reader.readBucketID(), try reader.readTime(), try reader.readTime())
             var counter: Counter = Counter(
                 start: start, end: end, keptUntil: try reader.read(), limit: LimitNumber(rawValue: try reader.read()))
@@ -73,11 +87,15 @@ extension AccountTable {
             counter.lentUntil = try reader.readVarying(upTo: ByteReader.latestEnd)
             store(counter, as: id)
         }
-        for _ in 0..<(try reader.readCount(bytesEach: 28)) {
+        count = try reader.readCount(bytesEach: 28)
+        blocks.reserve(count)
+        for _ in 0..<count {
             let id: BucketID = try reader.readBucketID()
             store(Block(until: try reader.readTime(), limit: LimitNumber(rawValue: try reader.read())), as: id)
         }
-        for _ in 0..<(try reader.readCount(bytesEach: 24)) {
+        count = try reader.readCount(bytesEach: 24)
+        plans.reserve(count)
+        for _ in 0..<count {
             plans.set(try reader.readBucketID(), to: PlanID(rawValue: try reader.read()))
         }
         let changes: [PastKeyChange] = try reader.readEach(limit: 2 * PastKeyChange.maximumCount, bytesEach: 30) {

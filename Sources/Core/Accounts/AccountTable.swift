@@ -49,7 +49,7 @@ package struct AccountTable: ~Copyable {
     package mutating func apply(_ batch: AccountBatch, at index: LogIndex, drift: DriftBound) -> [AccountOutcome]? {
         let before: Int64 = clock.time
         clock.advance(by: batch.clock)
-        // About 250,000 cells a second, and more than new keys can fill.
+        // About 250,000 values a second, and more than new keys can add.
         sweep(4 * batch.operations.count + Int(min(1 << 18, (clock.time - before) >> 12)))
         guard accept(batch, at: index) else { return nil }
         return batch.operations.map { operation in
@@ -163,14 +163,8 @@ package struct AccountTable: ~Copyable {
     private mutating func sweep(_ steps: Int) {
         let clock: ClusterClock = clock
         var freed: [LimitNumber] = []
-        counters.sweep(steps) { counter in
-            if counter.isOver(at: clock) { freed.append(counter.limit) }
-            return counter.isOver(at: clock)
-        }
-        blocks.sweep(steps) { block in
-            if block.until <= clock.time { freed.append(block.limit) }
-            return block.until <= clock.time
-        }
+        counters.sweep(steps, where: { $0.isOver(at: clock) }, removed: { freed.append($0.limit) })
+        blocks.sweep(steps, where: { $0.until <= clock.time }, removed: { freed.append($0.limit) })
         for limit in freed { recount(from: limit, to: nil) }
     }
 

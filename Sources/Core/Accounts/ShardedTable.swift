@@ -1,53 +1,43 @@
 import LimiterCore
 
-/// A hash table in 64 parts, so that growing stalls a node only for a moment.
-struct ShardedTable<Value: BitwiseCopyable & Sendable>: ~Copyable {
-    private var shards: RangeMap<KeyedTable<Value>> = RangeMap { _ in KeyedTable(capacity: .max) }
+/// A ``PagedTable`` in 64 parts, so that no list of pages gets long. A copy shares its memory.
+struct ShardedTable<Value: BitwiseCopyable & Sendable>: Sendable {
+    private var shards: [PagedTable<Value>] = Array(repeating: PagedTable(commonBits: 6), count: 64)
     private(set) var count: Int = 0
     /// The shard that is swept next.
     private var hand: Int = 0
+    /// The values that sweeps were asked to look at and have not. They wait until that is worth a few pages.
+    private var owedSteps: Int = 0
 
-    private static func shard(of id: BucketID) -> RangeID { RangeID(Int(id.high >> 58)) }
+    private static func shard(of id: BucketID) -> Int { Int(id.high >> 58) }
+    private static var stepsPerShard: Int { 256 }
 
-    subscript(id: BucketID) -> Value? {
-        guard count > 0, let at = shards[Self.shard(of: id)].find(id) else { return nil }
-        return shards[Self.shard(of: id)][at]
-    }
+    subscript(id: BucketID) -> Value? { count > 0 ? shards[Self.shard(of: id)][id] : nil }
+
+    /// Makes room for this many values.
+    mutating func reserve(_ count: Int) { for i in shards.indices { shards[i].reserve(count / shards.count) } }
 
     /// Stores or removes a value, and returns the one that was there.
     @discardableResult
     mutating func set(_ id: BucketID, to value: Value?) -> Value? {
-        let shard: RangeID = Self.shard(of: id)
-        guard let at = shards[shard].find(id) else {
-            if let value, shards[shard].insert(id, value) != nil { count += 1 }
-            return nil
-        }
-        let old: Value = shards[shard][at]
-        if let value {
-            shards[shard][at] = value
-        } else {
-            shards[shard].remove(at: at)
-            count -= 1
-        }
+        let old: Value? = shards[Self.shard(of: id)].set(id, to: value)
+        count += (value == nil ? 0 : 1) - (old == nil ? 0 : 1)
         return old
     }
 
-    /// Looks at about `steps` cells, and removes the values for which `removing` is true.
-    mutating func sweep(_ steps: Int, removing: (Value) -> Bool) {
-        let stepsEach: Int = max(16, steps / RangeID.count)
-        for _ in 0..<min(RangeID.count, steps / stepsEach + 1) where count > 0 {
-            hand = (hand + 1) % RangeID.count
-            let before: Int = shards[RangeID(hand)].count
-            _ = shards[RangeID(hand)].sweep(stepsEach) { _, value in removing(value) }
-            count -= before - shards[RangeID(hand)].count
+    /// Looks at about `steps` values. It removes those for which `isRemoved` is true, and passes each to `removed`.
+    mutating func sweep(_ steps: Int, where isRemoved: (Value) -> Bool, removed: (Value) -> Void) {
+        guard count > 0 else { return }
+        owedSteps = min(owedSteps + steps, count)
+        while owedSteps > 0, owedSteps >= min(Self.stepsPerShard, shards[hand].count), count > 0 {
+            let before: Int = shards[hand].count
+            shards[hand].sweep(Self.stepsPerShard, where: isRemoved, removed: removed)
+            count -= before - shards[hand].count
+            owedSteps -= min(Self.stepsPerShard, before)
+            hand = (hand + 1) % shards.count
         }
     }
 
-    /// The entries that match, in any order.
-    func all(where isKept: (Value) -> Bool = { _ in true }) -> [(id: BucketID, value: Value)] {
-        var all: [(id: BucketID, value: Value)] = []
-        all.reserveCapacity(count)
-        for shard in RangeID.all { shards[shard].forEach { id, value in if isKept(value) { all.append((id, value)) } } }
-        return all
-    }
+    /// Calls `body` with each identity and value, in ascending order.
+    func forEach(_ body: (BucketID, Value) -> Void) { for shard in shards { shard.forEach(body) } }
 }

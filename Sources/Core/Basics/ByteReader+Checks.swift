@@ -1,6 +1,6 @@
 extension ByteReader {
     /// Reads a value that is written only if it differs from `defaultValue`. This way, each message has one encoding.
-    package mutating func read<T: FixedWidthInteger>(
+    @inlinable package mutating func read<T: FixedWidthInteger>(
         _ type: T.Type, otherThan defaultValue: T
     ) throws(DecodingFailure) -> T {
         let value = try read(T.self)

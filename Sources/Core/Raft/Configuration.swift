@@ -27,6 +27,9 @@ extension RaftNode {
         /// The maximum size of the entries that a compaction keeps although the snapshot includes them, in bytes.
         /// Followers that are a little behind get them instead of the whole snapshot.
         public var maximumRetainedBytes = 1 << 20
+        /// Whether the newest snapshot's data stays in memory. If not, the driver must watch
+        /// ``RaftNode/needsSnapshot``.
+        package var keepsSnapshotState: Bool = true
         /// The maximum number of disk writes in flight. ``RaftNode/takeReady()`` holds back the next one.
         public var maximumWritesInFlight = 16
         /// The maximum number of committed entries in one ``Ready``.

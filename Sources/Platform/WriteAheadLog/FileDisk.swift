@@ -105,6 +105,10 @@ public final class FileDisk: Disk {
         return bytes
     }
 
+    /// Linux caches a file in units as large as the writes that made it. Each small write and sync later walks over a
+    /// whole unit.
+    private static let maximumWrite: Int = 32 << 10
+
     /// Writes all of `bytes` at `offset`. The file stays open until ``release(_:)``.
     public func write(_ bytes: [UInt8], to file: String, at offset: Int) throws(DiskError) {
         let descriptor = try descriptor(file, create: true)
@@ -112,7 +116,8 @@ public final class FileDisk: Disk {
         bytes.withUnsafeBytes { buffer in
             var done = 0
             while done < buffer.count {
-                let count = pwrite(descriptor, buffer.baseAddress! + done, buffer.count - done, off_t(offset + done))
+                let length: Int = min(buffer.count - done, FileDisk.maximumWrite)
+                let count = pwrite(descriptor, buffer.baseAddress! + done, length, off_t(offset + done))
                 if count > 0 {
                     done += count
                 } else if count == 0 || errno != EINTR {

@@ -92,10 +92,13 @@ extension Node {
         guard await catchUp() else {
             throw ControlError(.unavailable, "this node cannot reach a majority, so its copy may be out of date")
         }
-        guard let backup = try? await driver.withRuntime({ runtime, _ in runtime.backup() }) else {
+        guard let image = try? await driver.withRuntime({ runtime, _ in runtime.image() }) else {
             throw ControlError(.unavailable, "there is no cluster yet, so there is nothing to save")
         }
-        return backup.encoded
+        guard let backup = await blocking({ Backup(of: image).encoded }) else {
+            throw ControlError(.unavailable, "this node is stopping: ask another one")
+        }
+        return backup
     }
 
     public func transferLeadership(to target: NodeID?) async throws(ControlError) -> NodeID {

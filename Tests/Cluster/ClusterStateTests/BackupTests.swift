@@ -24,7 +24,7 @@ struct BackupTests {
 
     @Test func theNewClusterHasRulesAndQuotasAndAnotherNumber() throws {
         let member = ClusterMember(node: NodeID(7), address: Address(host: "new", port: 7100))
-        let disk = try Backup(decoding: Backup(of: try state()).encoded).newCluster(99, of: member, disk: 11)
+        let disk = try Backup(decoding: Backup(of: try state().image()).encoded).newCluster(99, of: member, disk: 11)
         let snapshot = try #require(disk.snapshot)
         #expect(snapshot.index == 4 && disk.hardState.disk == 11)
         #expect(snapshot.members.voters == [Member(id: NodeID(7), disk: 11)])
@@ -37,7 +37,7 @@ struct BackupTests {
     }
 
     @Test func aDamagedFileIsRefused() throws {
-        let bytes = Backup(of: try state()).encoded
+        let bytes = Backup(of: try state().image()).encoded
         for at in stride(from: 0, to: bytes.count, by: 7) {
             var damaged = bytes
             damaged[at] ^= 1

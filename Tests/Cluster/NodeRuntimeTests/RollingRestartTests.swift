@@ -33,6 +33,16 @@ struct RollingRestartTests {
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
 
+    @Test("A leader that has lost its anchors still leaves an idle cluster when it is removed")
+    func leaderWithoutAnchors() throws {
+        let cluster = cluster(seed: 1, [try Rule(name: "r", limit: limit(2, burst: 120))])
+        let leader = cluster.leader!
+        cluster.act(leader) { runtime, now in runtime.distrustClock(now: now) }
+        cluster.run(for: second)
+        cluster.act(leader) { runtime, _ in _ = runtime.change(members: [.remove(NodeID(UInt32(leader + 1)))]) }
+        #expect(cluster.run(atMost: 3 * second) { $0.nodes[(leader + 1) % 3].process!.runtime.electors.count == 2 })
+    }
+
     @Test(
         "No slow key pauses for more than 100 ms while one of five nodes takes the lead and leaves",
         arguments: Tier.sample(1...2 as ClosedRange<UInt64>))

@@ -25,7 +25,7 @@ struct AnchorsTests {
     @Test("With an anchor, the time that our clock has counted since then counts too, less the drift")
     func continued() {
         var anchors = Anchors()
-        anchors.covered(Self.range, epoch: 5, stamp: axis(100), clock: at(20))
+        anchors.covered(Self.range, epoch: 5, stamp: axis(100), clock: at(20), drift: .standard)
         #expect(anchors.axis(of: Self.range, stamp: axis(100), at: at(20), drift: Self.drift) <= axis(100))
         let later = anchors.axis(of: Self.range, stamp: axis(100), at: at(30), drift: Self.drift)
         #expect(later == axis(100) + elapsed(10))
@@ -38,29 +38,41 @@ struct AnchorsTests {
     @Test("The newest stamp of an epoch's covers is the anchor; late and repeated covers change nothing")
     func newest() {
         var anchors = Anchors()
-        anchors.covered(Self.range, epoch: 5, stamp: axis(100), clock: at(20))
-        anchors.covered(Self.range, epoch: 5, stamp: axis(100), clock: at(25))
-        anchors.covered(Self.range, epoch: 5, stamp: axis(90), clock: at(26))
+        anchors.covered(Self.range, epoch: 5, stamp: axis(100), clock: at(20), drift: .standard)
+        anchors.covered(Self.range, epoch: 5, stamp: axis(100), clock: at(25), drift: .standard)
+        anchors.covered(Self.range, epoch: 5, stamp: axis(90), clock: at(26), drift: .standard)
         #expect(
             anchors.axis(of: Self.range, stamp: axis(100), at: at(30), drift: Self.drift) == axis(100) + elapsed(10))
-        anchors.covered(Self.range, epoch: 5, stamp: axis(104), clock: at(27))
-        #expect(anchors.axis(of: Self.range, stamp: axis(104), at: at(30), drift: Self.drift) == axis(104) + elapsed(3))
+        anchors.covered(Self.range, epoch: 5, stamp: axis(108), clock: at(27), drift: .standard)
+        #expect(anchors.axis(of: Self.range, stamp: axis(108), at: at(30), drift: Self.drift) == axis(108) + elapsed(3))
+    }
+
+    @Test("A cover that is applied late does not set the anchor back, but two in a row do")
+    func late() {
+        var anchors = Anchors()
+        anchors.covered(Self.range, epoch: 5, stamp: axis(100), clock: at(20), drift: Self.drift)
+        anchors.covered(Self.range, epoch: 5, stamp: axis(101), clock: at(25), drift: Self.drift)
+        let behind = axis(110) - anchors.axis(of: Self.range, stamp: axis(101), at: at(30), drift: Self.drift)
+        #expect((5_000_000..<5_100_000).contains(behind))
+        // So the error of a bad clock cannot add up.
+        anchors.covered(Self.range, epoch: 5, stamp: axis(102), clock: at(26), drift: Self.drift)
+        #expect(anchors.axis(of: Self.range, stamp: axis(102), at: at(30), drift: Self.drift) == axis(102) + elapsed(4))
     }
 
     @Test("A cover of a newer epoch replaces the anchor even with an equal stamp, since the axis may have fallen back")
     func newerEpoch() {
         var anchors = Anchors()
-        anchors.covered(Self.range, epoch: 5, stamp: axis(100), clock: at(20))
+        anchors.covered(Self.range, epoch: 5, stamp: axis(100), clock: at(20), drift: .standard)
         // A new owner knew only the stamp and continued from there, nine seconds later. What our clock has counted
         // since the old anchor says nothing about the new axis.
-        anchors.covered(Self.range, epoch: 9, stamp: axis(100), clock: at(29))
+        anchors.covered(Self.range, epoch: 9, stamp: axis(100), clock: at(29), drift: .standard)
         #expect(anchors.axis(of: Self.range, stamp: axis(100), at: at(30), drift: Self.drift) == axis(100) + elapsed(1))
     }
 
     @Test("The range's stamp counts if it is ahead of the time that the anchor proves")
     func stampAhead() {
         var anchors = Anchors()
-        anchors.covered(Self.range, epoch: 5, stamp: axis(100), clock: at(20))
+        anchors.covered(Self.range, epoch: 5, stamp: axis(100), clock: at(20), drift: .standard)
         #expect(anchors.axis(of: Self.range, stamp: axis(150), at: at(30), drift: Self.drift) == axis(150))
         // A clock reading from before the anchor proves nothing.
         #expect(anchors.axis(of: Self.range, stamp: axis(100), at: at(10), drift: Self.drift) <= axis(100))
@@ -69,7 +81,7 @@ struct AnchorsTests {
     @Test("A snapshot with the known epoch and stamp keeps the anchor; any other replaces it")
     func snapshot() {
         var anchors = Anchors()
-        anchors.covered(Self.range, epoch: 5, stamp: axis(100), clock: at(20))
+        anchors.covered(Self.range, epoch: 5, stamp: axis(100), clock: at(20), drift: .standard)
         anchors.restored(Self.range, epoch: 5, stamp: axis(100), clock: at(28))
         #expect(
             anchors.axis(of: Self.range, stamp: axis(100), at: at(30), drift: Self.drift) == axis(100) + elapsed(10))
@@ -84,14 +96,14 @@ struct AnchorsTests {
         // The snapshot shows epoch 7, whose owner has covered nothing yet. So the stamp is that of epoch 5, and our
         // clock starts to count here. Epoch 7 then begins at this very stamp, eight seconds later.
         anchors.restored(Self.range, epoch: 7, stamp: axis(100), clock: at(20))
-        anchors.covered(Self.range, epoch: 7, stamp: axis(100), clock: at(28))
+        anchors.covered(Self.range, epoch: 7, stamp: axis(100), clock: at(28), drift: .standard)
         #expect(anchors.axis(of: Self.range, stamp: axis(100), at: at(30), drift: Self.drift) == axis(100) + elapsed(2))
     }
 
     @Test("After a clock has stood still or jumped, only the log counts")
     func forgotten() {
         var anchors = Anchors()
-        anchors.covered(Self.range, epoch: 5, stamp: axis(100), clock: at(20))
+        anchors.covered(Self.range, epoch: 5, stamp: axis(100), clock: at(20), drift: .standard)
         anchors.forgetAll()
         #expect(anchors.axis(of: Self.range, stamp: axis(100), at: at(30), drift: Self.drift) == axis(100))
     }
@@ -117,7 +129,8 @@ struct AnchorsTests {
                 default:
                     stamp = max(stamp, AxisTime(ns: now + offset))
                     if generator.chance(oneIn: 2) {
-                        anchors.covered(Self.range, epoch: epoch, stamp: stamp, clock: ClockTime(ns: now))
+                        anchors.covered(
+                            Self.range, epoch: epoch, stamp: stamp, clock: ClockTime(ns: now), drift: .standard)
                     } else {
                         // This node was behind, and gets it by a snapshot.
                         anchors.restored(Self.range, epoch: epoch, stamp: stamp, clock: ClockTime(ns: now))

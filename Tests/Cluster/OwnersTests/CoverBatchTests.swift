@@ -57,6 +57,19 @@ struct CoverBatchTests {
         }
     }
 
+    @Test("Between ticks, bounds wait for the batch in flight, and then leave together")
+    func growing() {
+        let world = World()
+        world.ask(3, 1, exact: true)
+        let first = world.flush()
+        for key in 2...5 as ClosedRange<UInt64> {
+            world.ask(3, key, exact: true)
+            #expect(world.flush().isEmpty)
+        }
+        for command in first { world.apply(command) }
+        #expect(covers(world.flush()).map(\.bounds.count) == [4])
+    }
+
     @Test("If there is no room for all bounds, the ranges take turns")
     func turns() {
         let world = World()
@@ -196,7 +209,7 @@ struct CoverBatchTests {
         let first = world.flush()
         #expect(covers(first).map(\.range.index) == [3])
         world.owner.needCover(RangeID(3))
-        let second = world.flush()
+        let second = world.flush(isTick: true)
         #expect(second.isEmpty)
         // It also needs none after the cover has arrived.
         for command in first { world.apply(command) }
@@ -209,7 +222,7 @@ struct CoverBatchTests {
         world.apply(.assign([Assignment(range: RangeID(3), replaces: epoch, node: NodeID(2), incarnation: 9)]))
         let away = world.state.epoch(of: RangeID(3))
         world.apply(.assign([Assignment(range: RangeID(3), replaces: away, node: NodeID(1), incarnation: 7)]))
-        let new = world.flush()
+        let new = world.flush(isTick: true)
         #expect(covers(new).map(\.range.index) == [3])
         for command in old + new { world.apply(command) }
         #expect(world.isCovered(3))

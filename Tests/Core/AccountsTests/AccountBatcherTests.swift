@@ -8,23 +8,27 @@ struct AccountBatcherTests {
     /// A node with its batcher. Callers are numbers.
     private struct Node: ~Copyable {
         var ledger = Ledger(rule(quota(2)))
-        var batcher = AccountBatcher<Int>(process: Ledger.process)
+        var batcher = AccountBatcher(process: Ledger.process)
         var now = ClockTime(ns: 0)
 
         /// Returns how many requests were admitted, if that is known at once.
         mutating func ask(_ caller: Int, key: String = "k", isCurrent: Bool = true) -> UInt32? {
-            let context = AccountBatcher<Int>.Context(budget: 1_000, drift: .standard, isCurrent: isCurrent)
+            let context = AccountBatcher.Context(budget: 1_000, drift: .standard, isCurrent: isCurrent)
             let outcome = batcher.submit(
-                .request(ledger.request(key: key)), for: caller, table: ledger.table, context: context, now: now)
+                .request(ledger.request(key: key)), for: .holder(UInt64(caller)), table: ledger.table, context: context,
+                now: now)
             return if case .answer(let answer)? = outcome { answer.admitted } else { nil }
         }
 
-        mutating func flush() -> [AccountBatch] { batcher.flush(applied: ledger.index, now: now) }
+        mutating func flush(isTick: Bool = true) -> [AccountBatch] {
+            batcher.flush(applied: ledger.index, now: now, isTick: isTick)
+        }
 
         /// Returns the callers that the batch has answered.
         mutating func commit(_ batch: AccountBatch) -> [Int] {
             guard let outcomes = ledger.apply(batch) else { return [] }
             return batcher.applied(batch.number, outcomes: outcomes, clock: ledger.table.clock, now: now)
+                .map { if case .holder(let number) = $0 { Int(number) } else { -1 } }
         }
     }
 
@@ -38,7 +42,21 @@ struct AccountBatcherTests {
         #expect(early == [[2], [], []])
         let third = node.flush()[0]
         #expect(node.commit(third) == [1])
-        #expect(node.ledger.table.counters.all().map(\.value.used) as [Int64] == [2])
+        var used: [Int64] = []
+        node.ledger.table.counters.forEach { used.append($1.used) }
+        #expect(used == [2])
+    }
+
+    @Test func betweenTicksOperationsWaitForTheBatchInFlight() {
+        var node = Node()
+        _ = node.ask(1, key: "a")
+        let first = node.flush(isTick: false)[0]
+        _ = node.ask(2, key: "b")
+        #expect(node.flush(isTick: false).isEmpty)
+        _ = node.ask(3, key: "c")
+        _ = node.commit(first)
+        let second = node.flush(isTick: false)[0]
+        #expect(node.commit(second) == [2, 3])
     }
 
     @Test func aLateCopyFromAnEarlierProcessDoesNotCount() {

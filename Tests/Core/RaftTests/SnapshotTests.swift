@@ -6,8 +6,9 @@ struct SnapshotTests {
     private static let state = (0..<50).map { UInt8($0) }
 
     /// Node 3 was down while the others wrote entries up to 6 and compacted them. The snapshot has four chunks.
-    private func lagging(retainedBytes: Int = 0) throws -> Cluster {
+    private func lagging(retainedBytes: Int = 0, keepsState: Bool = true) throws -> Cluster {
         var configuration = RaftNode.Configuration.bare
+        configuration.keepsSnapshotState = keepsState
         configuration.maximumSnapshotChunk = 15
         configuration.maximumRetainedBytes = retainedBytes
         var cluster = Cluster(size: 3, configuration)
@@ -24,6 +25,23 @@ struct SnapshotTests {
         cluster.delivered.compactMap { message in
             if case .snapshotChunk(let chunk) = message.body { chunk.offset } else { nil }
         }
+    }
+
+    @Test(
+        "A leader that has dropped its snapshot's data asks for a new one when a follower needs it", arguments: [0, 1])
+    func onDemand(laterEntries: Int) throws {
+        var cluster = try lagging(keepsState: false)
+        for _ in 0..<laterEntries { _ = try cluster.propose(1, [5]) }
+        try cluster.tick(1)
+        #expect(cluster[1].snapshot?.data == [] && !cluster[1].needsSnapshot)
+        cluster.heal()
+        try cluster.tick(1, 4)
+        #expect(cluster[1].needsSnapshot && chunks(cluster).isEmpty)
+        cluster.compact(1, state: Self.state)
+        try cluster.tick(1, 2)
+        #expect(cluster.snapshots[2].map(\.data) == [Self.state])
+        #expect(cluster[3].durableIndex == cluster[1].lastIndex)
+        #expect(cluster[1].snapshot?.data == [] && !cluster[1].needsSnapshot)
     }
 
     @Test("A follower that lags behind the log gets the snapshot in chunks, and then the rest")

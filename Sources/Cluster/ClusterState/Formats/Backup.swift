@@ -12,7 +12,8 @@ public struct Backup: Equatable, Sendable {
     /// The snapshot.
     private let state: [UInt8]
 
-    public init(of state: borrowing ReplicatedState) { self.state = state.snapshot() }
+    /// Takes seconds for millions of keys.
+    public init(of image: StateImage) { state = image.encoded() }
 
     public var encoded: [UInt8] {
         var writer = ByteWriter(capacity: Backup.title.count + 4 + state.count)

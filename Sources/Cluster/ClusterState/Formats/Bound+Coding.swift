@@ -11,15 +11,20 @@ extension ByteWriter {
             writer.write(bound.time.ns)
         }
         guard format >= .keys, !bounds.isEmpty else { return }
+        guard bounds.contains(where: { $0.tag != bounds[0].tag }) else {
+            write(UInt32(1))
+            return write(bounds[0].tag)
+        }
         var tags = LimitTags()
         let indexes = bounds.map { tags.add($0.tag) }
-        let count = indexes.max()! + 1
-        write(each: (0..<count).map { tags[$0] }) { writer, tag in
-            writer.write(tag.limit)
-            writer.write(tag.emissionInterval)
-            writer.write(tag.unit)
-        }
-        if count > 1 { for index in indexes { write(index) } }
+        write(each: (0...indexes.max()!).map { tags[$0] }) { $0.write($1) }
+        for index in indexes { write(index) }
+    }
+
+    private mutating func write(_ tag: LimitTag) {
+        write(tag.limit)
+        write(tag.emissionInterval)
+        write(tag.unit)
     }
 
     package mutating func write(_ stamps: [Stamp]) {
@@ -54,7 +59,7 @@ extension ByteReader {
             used = max(used, index + 1)
             bounds[i].tag = tags[index]
         }
-        guard Set(tags).count == used, used == tags.count else {
+        guard used == tags.count, used == 1 || Set(tags).count == used else {
             throw DecodingFailure("a limit is listed that no bound needs, before offset \(consumed)")
         }
         return bounds

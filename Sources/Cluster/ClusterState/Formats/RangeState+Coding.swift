@@ -9,7 +9,7 @@ extension RangeState {
         owner = node == 0 ? nil : Tenant(node: NodeID(node), incarnation: incarnation)
         (floor, stamp, horizon) = (try reader.readPoint(), try reader.readPoint(), try reader.readPoint())
         bounds.reset(floors: try reader.readFloors())
-        for bound in try reader.readBounds(format) { bounds.set(bound, axis: .never) }
+        bounds.load(try reader.readBounds(format))
         let count = try reader.read(UInt32.self)
         let received = try reader.readEach(limit: Int(count), bytesEach: 4) {
             (reader: inout ByteReader) throws(DecodingFailure) -> UInt32 in try reader.read()

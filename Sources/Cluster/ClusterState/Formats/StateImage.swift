@@ -5,8 +5,8 @@ import Slots
 
 /// A copy of the whole state after one entry, for a snapshot.
 ///
-/// Sorting and encoding it can take most of a second, so a node does that on another thread. Making the copy takes tens
-/// of milliseconds.
+/// The copy shares the pages of its tables with the state, so making it takes no time. Encoding it can take seconds,
+/// and a node does that on another thread.
 public struct StateImage: Sendable {
     struct Range: Sendable {
         var epoch: UInt64
@@ -14,9 +14,7 @@ public struct StateImage: Sendable {
         var floor: AxisTime
         var stamp: AxisTime
         var horizon: AxisTime
-        /// In any order.
-        var bounds: [Bound]
-        var boundFloors: [AxisTime]
+        var bounds: BoundTable
         var release: RangeState.PartialRelease?
         var wideFloor: AxisTime
         var isLegacy: Bool
@@ -44,7 +42,7 @@ public struct StateImage: Sendable {
     /// Bounds that the axis has passed are included as long as they are in the tables. A node that started from a
     /// snapshot without them would have room where the others must forget, and would not raise the same floors.
     public func encoded() -> [UInt8] {
-        var writer = ByteWriter(capacity: 1 << 16)
+        var writer = ByteWriter(capacity: ranges.reduce(1 << 16 + accounts.expectedBytes) { $0 + 29 * $1.bounds.count })
         writer.write(format.snapshotNumber)
         if format >= .members { writer.write(each: members.all) { $0.write($1) } }
         writer.write(applied)
@@ -82,8 +80,8 @@ public struct StateImage: Sendable {
         writer.write(range.floor.ns)
         writer.write(range.stamp.ns)
         writer.write(range.horizon.ns)
-        writer.write(floors: range.boundFloors)
-        writer.write(range.bounds.sorted { $0.id < $1.id }, as: format)
+        writer.write(floors: range.bounds.floors)
+        writer.write(range.bounds.all(), as: format)
         writer.write(range.release?.count ?? 0)
         writer.write(each: range.release?.received ?? []) { $0.write($1) }
         writer.write(range.release?.tats ?? [], as: format)

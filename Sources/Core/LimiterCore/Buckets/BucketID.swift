@@ -53,7 +53,9 @@ public struct BucketID: Hashable, Comparable, Sendable, BitwiseCopyable, CustomS
     /// One word of a keyed hash is enough to tell buckets apart in a dictionary.
     @inlinable public func hash(into hasher: inout Hasher) { hasher.combine(low) }
 
-    public static func < (a: BucketID, b: BucketID) -> Bool { a.high != b.high ? a.high < b.high : a.low < b.low }
+    @inlinable public static func < (a: BucketID, b: BucketID) -> Bool {
+        a.high != b.high ? a.high < b.high : a.low < b.low
+    }
 
     public var description: String { high.hexadecimal() + low.hexadecimal() }
 }

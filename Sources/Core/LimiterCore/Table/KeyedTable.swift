@@ -91,7 +91,7 @@ public struct KeyedTable<Value: BitwiseCopyable>: ~Copyable {
     @inlinable
     public mutating func insert(_ id: BucketID, _ value: Value) -> Int? {
         guard count < capacity else { return nil }
-        if count >= (mask + 1) / 4 * 3 { grow() }
+        if count >= (mask + 1) / 4 * 3 { resize(to: 2 * (mask + 1)) }
         used += 1
         return place(id, value)
     }
@@ -107,12 +107,18 @@ public struct KeyedTable<Value: BitwiseCopyable>: ~Copyable {
         return i
     }
 
+    /// Frees three quarters of the cells, if the table is nearly empty.
     @inlinable
-    mutating func grow() {
+    public mutating func shrink() {
+        if mask >= 255, count < mask / 16 { resize(to: (mask + 1) / 4) }
+    }
+
+    @inlinable
+    mutating func resize(to newSize: Int) {
         let old = cells
         let size = mask + 1
-        cells = KeyedTable.emptyCells(size * 2)
-        mask = size * 2 - 1
+        cells = KeyedTable.emptyCells(newSize)
+        mask = newSize - 1
         for i in 0..<size where old[i].id.high != 0 { _ = place(old[i].id, old[i].value) }
         UnsafeMutableRawPointer(old).deallocate()
     }
@@ -167,6 +173,12 @@ public struct KeyedTable<Value: BitwiseCopyable>: ~Copyable {
     @inlinable
     public func forEach(_ body: (BucketID, Value) -> Void) {
         for i in 0...mask where cells[i].id.high != 0 { body(cells[i].id, cells[i].value) }
+    }
+
+    /// Does the same for up to ``size`` cells. Positions beyond the end continue at the beginning.
+    @inlinable
+    public func forEach(inCells positions: Range<Int>, _ body: (BucketID, Value) -> Void) {
+        for i in positions where cells[i & mask].id.high != 0 { body(cells[i & mask].id, cells[i & mask].value) }
     }
 
     /// Traps unless every value can be found from its home and the count is right; for tests.

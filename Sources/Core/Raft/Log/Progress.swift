@@ -31,6 +31,8 @@ struct Progress: Sendable {
     var learnerSince: LogIndex
     /// The commit index that the last append carried.
     var commitSent: LogIndex = 0
+    /// The last batched entry that it has proposed.
+    var awaited: LogIndex = 0
     /// `match` when the last heartbeat was answered: if it has not moved since, an append may have been lost.
     var matchAtHeartbeat: LogIndex = 0
     /// The newest heartbeat that it answered.

@@ -8,6 +8,8 @@ package struct RaftLog: Sendable {
     private var baseTerm: Term
     private var entries: [Entry]
     package private(set) var snapshot: Snapshot?
+    /// False once the snapshot's data was dropped.
+    package private(set) var hasSnapshotState: Bool
     /// ``Snapshot/checksum``, once a follower has needed it.
     private var knownChecksum: UInt64?
     package private(set) var memberships: MembershipHistory
@@ -22,6 +24,7 @@ package struct RaftLog: Sendable {
         baseIndex = snapshot?.index ?? 0
         baseTerm = snapshot?.term ?? 0
         self.snapshot = snapshot
+        hasSnapshotState = snapshot != nil
         self.entries = []
         append(entries)
     }
@@ -106,7 +109,7 @@ package struct RaftLog: Sendable {
 
     /// Replaces entries by a snapshot of this node's own state machine. The last entries that it includes are kept if
     /// they fit into `retainedBytes`. Linear in the number of entries that stay.
-    package mutating func compact(to snapshot: Snapshot, retainedBytes: Int) {
+    package mutating func compact(to snapshot: Snapshot, checksum: UInt64? = nil, retainedBytes: Int) {
         var retained = 0
         var base = snapshot.index
         while base > baseIndex {
@@ -120,6 +123,7 @@ package struct RaftLog: Sendable {
         baseTerm = term
         memberships.forget(before: base)
         adopt(snapshot)
+        knownChecksum = checksum
     }
 
     /// Replaces everything by a received snapshot.
@@ -134,7 +138,14 @@ package struct RaftLog: Sendable {
 
     private mutating func adopt(_ snapshot: Snapshot) {
         self.snapshot = snapshot
+        hasSnapshotState = true
         knownChecksum = nil
+    }
+
+    /// Frees the snapshot's data.
+    package mutating func dropSnapshotState() {
+        snapshot?.data = []
+        hasSnapshotState = false
     }
 
     /// The ``Snapshot/checksum`` of the snapshot. The first call takes a while if that is large.

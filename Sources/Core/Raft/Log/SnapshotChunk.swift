@@ -33,7 +33,9 @@ public struct SnapshotChunk: Codable, Equatable, Sendable {
 extension Snapshot {
     /// A 64-bit digest of `data`. It finds pieces that do not belong together, but does not protect against attackers.
     /// Linear in the size.
-    public var checksum: UInt64 {
+    public var checksum: UInt64 { Snapshot.checksum(of: data) }
+
+    package static func checksum(of data: [UInt8]) -> UInt64 {
         var hash = UInt64(data.count) &* 0x9E37_79B9_7F4A_7C15
         data.withUnsafeBytes { bytes in
             var offset = 0

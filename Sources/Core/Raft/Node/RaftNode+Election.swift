@@ -132,6 +132,7 @@ extension RaftNode {
         replacedDisks = []
         readRequests = []
         answers = []
+        (batched, needsSnapshot) = (nil, false)
         replicationDue = false
         drawElectionTimeout()
     }

@@ -60,7 +60,7 @@ extension RaftNode {
     /// Messages that depend on writes in flight get an empty write of their own, which completes after those.
     private var isWriteDue: Bool {
         durability.canWrite
-            && (durability.mustWrite(hardState, lastIndex: log.lastIndex)
+            && (durability.mustWrite(hardState, lastIndex: holdsEntries ? 0 : log.lastIndex)
                 || (hasMessagesAfterSync && durability.hasFlights))
     }
 

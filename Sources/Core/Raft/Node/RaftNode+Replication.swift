@@ -43,8 +43,7 @@ extension RaftNode {
             }
             if case .probe(awaiting: true) = progress[position].state { return }
             if progress[position].next < log.firstIndex {
-                guard let snapshot = log.snapshot else { preconditionFailure("a log is only compacted to a snapshot") }
-                progress[position].send(snapshot, checksum: log.snapshotChecksum())
+                guard beginSnapshot(to: position) else { return }
                 continue
             }
             if case .probe = progress[position].state {
@@ -58,7 +57,9 @@ extension RaftNode {
         }
         // There are no more entries to send, or no room for them. So a new commit index is sent alone.
         let known = min(commitIndex, progress[position].next - 1)
-        if progress[position].commitSent < known { sendAppend([], to: position) }
+        if progress[position].commitSent < known, awaitsCommit(position, through: known) {
+            sendAppend([], to: position)
+        }
     }
 
     /// Sends the next entries to a follower in ``Progress/State/replicate``. Returns false if there are none or the
@@ -66,6 +67,7 @@ extension RaftNode {
     private mutating func sendNextAppend(to position: Int) -> Bool {
         let next = progress[position].next
         guard next <= log.lastIndex, !progress[position].inflights.isFull else { return false }
+        guard next < durability.firstUnwritten || !holdsEntries else { return false }
         let room = progress[position].inflights.remainingBytes
         let entries = log.entries(
             from: next, bytes: min(configuration.maximumBytesPerAppend, room),

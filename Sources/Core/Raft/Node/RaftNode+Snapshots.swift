@@ -5,6 +5,26 @@
 extension RaftNode {
     // MARK: - The leader's side
 
+    /// Begins to send the snapshot, or asks the driver for a new one. Returns whether it has begun.
+    mutating func beginSnapshot(to position: Int) -> Bool {
+        guard log.hasSnapshotState, let snapshot = log.snapshot else {
+            needsSnapshot = true
+            return false
+        }
+        progress[position].send(snapshot, checksum: log.snapshotChecksum())
+        return true
+    }
+
+    /// Frees the newest snapshot's data, unless it is being sent. Then other followers get the same one: with a new
+    /// snapshot for each, they could keep compacting away the entries that the others need next.
+    mutating func dropSnapshotState() {
+        guard !configuration.keepsSnapshotState, log.hasSnapshotState, !replicationDue else { return }
+        for case .snapshot(let transfer) in progress.map(\.state) where transfer.snapshot.index == log.snapshotIndex {
+            return
+        }
+        log.dropSnapshotState()
+    }
+
     mutating func sendChunk(to position: Int) {
         guard case .snapshot(var transfer) = progress[position].state, transfer.sentAt == nil else { return }
         let snapshot = transfer.snapshot

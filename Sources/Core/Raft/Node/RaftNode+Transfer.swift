@@ -38,6 +38,7 @@ extension RaftNode {
         guard role != .follower else { return }
         if role == .leader, let successor = bestSuccessor {
             // Replicate first, so that pending proposals survive this leader's term.
+            endBatching()
             if replicationDue { replicate() }
             send(.timeoutNow, to: successor)
         }

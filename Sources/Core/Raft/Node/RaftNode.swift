@@ -58,6 +58,10 @@ public struct RaftNode: Sendable {
     /// Whether there may be something to send to followers. Appends are only made in ``takeReady()``, so that the
     /// proposals of one batch travel together.
     var replicationDue = false
+    /// The entries since the last tick that only their proposers wait for, if no other entry lies between them.
+    var batched: ClosedRange<LogIndex>?
+    /// Whether a follower waits for a snapshot whose state this node has dropped. Compact the log again.
+    package internal(set) var needsSnapshot: Bool = false
     var transfer: LeadershipTransfer?
     /// The first entry of this leader's term, which it appended when it was elected.
     var firstOwnIndex: LogIndex = 0
@@ -183,7 +187,9 @@ public struct RaftNode: Sendable {
     public mutating func tick() {
         now += 1
         expireReads()
+        dropSnapshotState()
         if role == .leader {
+            endBatching()
             expireTransfer()
             catchUpMark.tick(now, lastIndex: log.lastIndex)
             advanceChange()
@@ -301,15 +307,22 @@ public struct RaftNode: Sendable {
     ///   and has not yet applied an entry that names the members. Try again after later entries.
     @discardableResult
     public mutating func compact(through index: LogIndex, state: [UInt8]) -> Snapshot? {
+        compact(through: index, state: state, checksum: nil)
+    }
+
+    /// Does the same, but a driver may have computed ``Snapshot/checksum(of:)`` on another thread.
+    package mutating func compact(through index: LogIndex, state: [UInt8], checksum: UInt64?) -> Snapshot? {
         precondition(index <= appliedIndex, "only applied entries can be compacted, \(index) is not yet")
+        let isNew: Bool = index > log.snapshotIndex
         // A snapshot may have arrived from the leader while the state machine wrote this one.
-        guard index > log.snapshotIndex, let term = log.term(at: index) else { return nil }
+        guard isNew || needsSnapshot && index == log.snapshotIndex, let term = log.term(at: index) else { return nil }
         let members = membership(at: index)
         // A snapshot must name the members, because other nodes may get it in place of their log.
         guard !members.isUnknown else { return nil }
         let snapshot = Snapshot(index: index, term: term, members: members, data: state)
-        log.compact(to: snapshot, retainedBytes: configuration.maximumRetainedBytes)
-        return snapshot
+        log.compact(to: snapshot, checksum: checksum, retainedBytes: configuration.maximumRetainedBytes)
+        if needsSnapshot { (needsSnapshot, replicationDue) = (false, true) }
+        return isNew ? snapshot : nil
     }
 
     /// Reports that the last messages to `peer` are probably lost, for example because a connection was closed.

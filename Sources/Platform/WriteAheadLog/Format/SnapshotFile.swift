@@ -11,6 +11,15 @@ package enum SnapshotFile {
     /// The bytes of the file in the data folder `folder`. Copies the snapshot's data once.
     package static func encode(_ snapshot: Snapshot, folder: UInt64) -> [UInt8] {
         var writer = ByteWriter(capacity: snapshot.data.count + 256)
+        writer.write(raw: header(of: snapshot, folder: folder))
+        writer.write(raw: snapshot.data)
+        writer.write(CRC32C.checksum(writer.bytes))
+        return writer.bytes
+    }
+
+    /// What comes before the snapshot's data. After the data comes the checksum of both.
+    static func header(of snapshot: Snapshot, folder: UInt64) -> [UInt8] {
+        var writer = ByteWriter()
         writer.write(magic)
         writer.write(version)
         writer.write(folder)
@@ -18,8 +27,6 @@ package enum SnapshotFile {
         writer.write(snapshot.term)
         writer.write(counted: snapshot.members.encoded)
         writer.write(UInt64(snapshot.data.count))
-        writer.write(raw: snapshot.data)
-        writer.write(CRC32C.checksum(writer.bytes))
         return writer.bytes
     }
 

@@ -371,9 +371,9 @@ final class NodeDriver: @unchecked Sendable {
 
     /// Encodes a copy of the state on another thread, since a large one takes longer than an election.
     private func encode(_ image: StateImage) {
-        let bytes = NIOThreadPool.singleton.runIfActive(eventLoop: loop) { image.encoded() }
-        encoding = bytes.assumeIsolated().map { [self] bytes in
-            runtime.encoded(bytes, through: image.applied)
+        let encoded = NIOThreadPool.singleton.runIfActive(eventLoop: loop) { EncodedImage(image) }
+        encoding = encoded.assumeIsolated().map { [self] encoded in
+            runtime.encoded(encoded)
             finish(SystemClock.now())
         }.nonisolated()
     }
@@ -624,7 +624,9 @@ extension NodeDriver: PeerTransportDelegate {
         try runtime.receive(PeerCodec.decode(message), from: peer, now: SystemClock.now())
     }
 
-    func readBurstEnded() { finish(SystemClock.now()) }
+    /// The outputs wait for the end of this turn of the loop, so that each peer's socket is written once for all
+    /// events.
+    func readBurstEnded() { schedule { _ in } }
 
     func peerConnected(_ peer: NodeID) {
         logger.info("connected", metadata: ["peer": "\(peer)"])

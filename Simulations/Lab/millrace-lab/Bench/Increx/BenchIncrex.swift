@@ -62,7 +62,7 @@ extension Bench {
 
         func run() async throws {
             try await withExitCodes {
-                let folder: URL = try redisFolder()
+                let folder: URL = try RedisPeer.folder(of: redis)
                 for row in rows {
                     for (driven, depth) in driven.flatMap({ driven in depths.map { (driven, $0) } }) {
                         let title: String = "\(row.title), \(driven == .one ? "one node" : "spread"), \(depth) deep"
@@ -79,21 +79,6 @@ extension Bench {
 }
 
 extension Bench.Increx {
-    /// The folder of Redis's programs.
-    private func redisFolder() throws -> URL {
-        let server: URL? = redis.map { URL(filePath: $0) } ?? InstalledProgram("redis-server")?.url
-        guard let folder = server?.resolvingSymlinksInPath().deletingLastPathComponent(),
-            ["redis-server", "redis-cli", "redis-benchmark"].allSatisfy({
-                FileManager.default.isExecutableFile(atPath: folder.appending(path: $0).path)
-            })
-        else {
-            throw StartFailure(
-                .failed,
-                "this needs redis-server 8.8 or later, with redis-cli and redis-benchmark beside it: use --redis")
-        }
-        return folder
-    }
-
     /// Starts the servers. The first contender is Redis.
     private func start(_ row: Row, _ driven: Driven, redis: URL, in owner: BenchProcesses) async throws -> [Contender] {
         let durability: RedisPeer.Durability = lone ? .none : row == .slow ? .always : .everySecond

@@ -57,7 +57,7 @@ struct Contender {
     private func processorTime() throws -> Double { try servers.reduce(0) { try $0 + $1.processorTime() } }
 
     /// Reads the last line of `redis-benchmark --csv`: the command, the rate, and six latencies with p99 as the fifth.
-    private static func figures(_ output: String) throws -> (perSecond: Double, p99: Double) {
+    static func figures(_ output: String) throws -> (perSecond: Double, p99: Double) {
         let lines: [Substring] = output.split(separator: "\n")
         let last: Substring = lines.first { $0.hasPrefix("Error") } ?? lines.last ?? ""
         let numbers: [Double] = last.split(separator: "\"").compactMap { Double($0) }

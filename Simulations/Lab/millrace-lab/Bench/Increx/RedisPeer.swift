@@ -15,6 +15,21 @@ struct RedisPeer {
     let port: Int
     let processes: [Process]
 
+    /// The folder of Redis's programs. `path` is that of the server, if it is not the one on the PATH.
+    static func folder(of path: String?) throws -> URL {
+        let server: URL? = path.map { URL(filePath: $0) } ?? InstalledProgram("redis-server")?.url
+        guard let folder = server?.resolvingSymlinksInPath().deletingLastPathComponent(),
+            ["redis-server", "redis-cli", "redis-benchmark"].allSatisfy({
+                FileManager.default.isExecutableFile(atPath: folder.appending(path: $0).path)
+            })
+        else {
+            throw StartFailure(
+                .failed,
+                "this needs redis-server 8.8 or later, with redis-cli and redis-benchmark beside it: use --redis")
+        }
+        return folder
+    }
+
     /// Starts the servers, and waits until the replicas follow. `folder` has Redis's programs.
     static func start(from folder: URL, _ durability: Durability, in owner: BenchProcesses) async throws -> RedisPeer {
         let ports: [Int] = try (0..<(durability == .none ? 1 : 3)).map { _ in try owner.freePort() }

@@ -74,6 +74,16 @@ extension Process {
         waitUntilExit()
     }
 
+    /// Its resident memory now, and the most that it has had, in bytes.
+    func memory() throws -> (now: Double, peak: Double) {
+        let text: String = try String(contentsOfFile: "/proc/\(processIdentifier)/status", encoding: .utf8)
+        func bytes(_ field: String) -> Double {
+            let line: Substring = text.split(separator: "\n").first { $0.hasPrefix(field) } ?? ""
+            return 1_024 * (Double(line.filter(\.isNumber)) ?? 0)
+        }
+        return (bytes("VmRSS:"), bytes("VmHWM:"))
+    }
+
     /// The processor time that it and its finished children have used, in seconds.
     func processorTime() throws -> Double {
         let text: String = try String(contentsOfFile: "/proc/\(processIdentifier)/stat", encoding: .utf8)

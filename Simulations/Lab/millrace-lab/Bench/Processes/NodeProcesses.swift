@@ -34,10 +34,16 @@ final class NodeProcesses {
             ])
     }
 
+    /// Ends a node at once, and deletes its data.
+    func lose(_ node: Int) throws {
+        processes.removeValue(forKey: node)?.kill()
+        try FileManager.default.removeItem(at: owner.folder.appending(path: "\(node)"))
+    }
+
     /// Waits until all nodes serve their part of the ranges.
     @discardableResult
-    func settled() async throws -> ClusterStatus {
-        for _ in 0..<600 where processes.values.allSatisfy(\.isRunning) {
+    func settled(seconds: Int = 60) async throws -> ClusterStatus {
+        for _ in 0..<10 * seconds where processes.values.allSatisfy(\.isRunning) {
             try await Task.sleep(for: .milliseconds(100))
             var all: [ClusterStatus] = []
             for node in 1...3 { if let status = await status(of: node) { all.append(status) } }
@@ -46,10 +52,10 @@ final class NodeProcesses {
             let served = (1...3).map { node in all[0].ranges.count { $0.owner == node } }
             if served.min()! >= 20 { return all[0] }
         }
-        throw StartFailure(.failed, "three nodes of '\(program.path)' did not form a cluster within a minute")
+        throw StartFailure(.failed, "three nodes of '\(program.path)' did not share the ranges within \(seconds) s")
     }
 
-    private func status(of node: Int) async -> ClusterStatus? {
+    func status(of node: Int) async -> ClusterStatus? {
         let url = URL(string: "http://127.0.0.1:\(ports[node - 1].http)/v1/cluster")!
         // A node that is about to start does not answer.
         guard let data = try? await URLSession.shared.data(from: url).0 else { return nil }

@@ -1,0 +1,138 @@
+import AdminAPI
+import ArgumentParser
+import CommandLineSupport
+import Foundation
+import MillraceServer
+import TerminalOutput
+
+extension Bench {
+    /// `millrace bench keys`: what millions of live keys cost.
+    struct Keys: AsyncParsableCommand {
+        static let configuration: CommandConfiguration = CommandConfiguration(
+            abstract: "Memory, speed and delays with millions of live keys, beside INCREX in Redis 8.8.",
+            discussion: """
+                It fills one Redis and three nodes with keys of 5 a day. One node gets the load, so it owns all keys. \
+                At the end it measures how long other keys wait while the ranges spread again, and while a node with \
+                an empty disk catches up. 20 million keys take about ten minutes and 6 GB.
+                """)
+
+        @Option(parsing: .upToNextOption, help: "The numbers of keys at which it measures, in millions; at most 25.")
+        var millions: [Double] = [2]
+
+        @Flag(help: "Use INCREX on our side too, instead of CL.THROTTLE.")
+        var increx: Bool = false
+
+        @Option(help: ArgumentHelp("The millrace program to measure, if not the one beside this.", valueName: "path"))
+        var program: String?
+
+        @Option(
+            help: ArgumentHelp(
+                "The redis-server, if not the one on the PATH. redis-cli and redis-benchmark must be beside it.",
+                valueName: "path"))
+        var redis: String?
+
+        func validate() throws {
+            guard millions.allSatisfy((0.01...25).contains), zip(millions, millions.dropFirst()).allSatisfy(<) else {
+                throw ValidationError("--millions must be from 0.01 to 25, in ascending order")
+            }
+        }
+
+        func run() async throws {
+            try await withExitCodes {
+                let folder: URL = try RedisPeer.folder(of: redis)
+                let benchmark: InstalledProgram = InstalledProgram(at: folder.appending(path: "redis-benchmark"))
+                let theirs: [Level] = try await BenchProcesses.with { processes in
+                    let peer: RedisPeer = try await RedisPeer.start(from: folder, .none, in: processes)
+                    return try fill(peer.processes, "Redis", port: peer.port, with: Keys.counter, by: benchmark)
+                }
+                try await BenchProcesses.with { processes in
+                    let millrace: URL = program.map { URL(filePath: $0) } ?? CommandLineSupport.program("millrace")
+                    try await measure(NodeProcesses(millrace, in: processes), beside: theirs, by: benchmark)
+                }
+            }
+        }
+    }
+}
+
+extension Bench.Keys {
+    private static let counter: [String] = ["INCREX", "UBOUND", "5", "EX", "86400", "ENX"]
+    private static let bucket: [String] = ["CL.THROTTLE", "4", "5", "86400"]
+    /// The keys are added in runs of this size. The speed at a level is that of its last runs.
+    private static let keysPerRun: Int = 250_000
+
+    /// The figures at one number of keys. The memory is that of the largest server, less what it had when empty.
+    private struct Level {
+        let bytesPerKey: Double
+        let peakBytesPerKey: Double
+        let perSecond: Double
+    }
+
+    private func fill(
+        _ servers: [Process], _ name: String, port: Int, with command: [String], by benchmark: InstalledProgram
+    ) throws -> [Level] {
+        let empty: [Double] = try servers.map { try $0.memory().now }
+        var (keys, rates): (Int, [Double]) = (0, [])
+        return try millions.map { level in
+            while keys < Int(level * 1e6) {
+                Bench.progress.advance("\(name), \(keys) keys")
+                let count: Int = min(Bench.Keys.keysPerRun, Int(level * 1e6) - keys)
+                // Among so many numbers, hardly any is drawn twice.
+                let load: [String] = ["-p", "\(port)", "--csv", "-c", "48", "-P", "16", "-r", "2000000000"]
+                let words: [String] = [command[0], "\(rates.count):__rand_int__"] + command.dropFirst()
+                rates.append(try Contender.figures(benchmark.output(load + ["-n", "\(count)"] + words)).perSecond)
+                keys += count
+            }
+            // A snapshot may be under way. Its memory counts as the peak.
+            var least: [Double] = servers.map { _ in .infinity }
+            for _ in 0..<10 {
+                sleep(1)
+                least = try zip(least, servers).map { min($0, try $1.memory().now) }
+            }
+            let peaks: [Double] = try servers.map { try $0.memory().peak }
+            return Level(
+                bytesPerKey: zip(least, empty).map(-).max()! / Double(keys),
+                peakBytesPerKey: zip(peaks, empty).map(-).max()! / Double(keys), perSecond: median(rates.suffix(5)))
+        }
+    }
+
+    private func measure(_ nodes: NodeProcesses, beside theirs: [Level], by benchmark: InstalledProgram) async throws {
+        let first: ClusterStatus = try await nodes.settled()
+        let driven: Int = first.leader!
+        let (watched, lost): (Int, Int) = (driven % 3 + 1, (driven + 1) % 3 + 1)
+        var term: UInt64 = first.term
+        func watch(_ what: String, during body: () async throws -> Void) async throws {
+            Bench.progress.advance(what)
+            let (watch, start): (DelayWatch, Date) = (DelayWatch(port: nodes.respPort(of: watched)), Date())
+            do { try await body() } catch {
+                _ = watch.stop()
+                throw error
+            }
+            let (delay, now): (Double, UInt64) = (watch.stop(), await nodes.status(of: watched)?.term ?? term)
+            let figures: String = String(
+                format: "%5.0f s    longest wait of another key %6.0f ms", -start.timeIntervalSinceNow, delay)
+            say("  \(what.padding(toLength: 32, withPad: " ", startingAt: 0))\(figures)    elections \(now - term)")
+            term = now
+        }
+        var ours: [Level] = []
+        try await watch("filling, with its snapshots") {
+            ours = try fill(
+                Array(nodes.processes.values), "Millrace", port: nodes.respPort(of: driven),
+                with: increx ? Bench.Keys.counter : Bench.Keys.bucket, by: benchmark)
+        }
+        for (level, (our, their)) in zip(millions, zip(ours, theirs)) {
+            say(
+                String(
+                    format:
+                        "  %5.2f million keys: %.0f bytes each, %.2fx Redis's %.0f (peak %.0f and %.0f); %.1fk/s, %.2fx the first",
+                    level, our.bytesPerKey, our.bytesPerKey / their.bytesPerKey, their.bytesPerKey, our.peakBytesPerKey,
+                    their.peakBytesPerKey, our.perSecond / 1e3, our.perSecond / ours[0].perSecond))
+        }
+        try await watch("handing ranges over") { try await nodes.settled() }
+        try nodes.lose(lost)
+        try await Task.sleep(for: .seconds(2))
+        try await watch("an empty node catching up") {
+            try nodes.start(lost)
+            try await nodes.settled(seconds: 300)
+        }
+    }
+}

@@ -1,0 +1,54 @@
+public import ClusterState
+import LimiterCore
+import Raft
+
+// Snapshots: when this node makes one, and how it takes the leader's.
+
+/// The bytes of an ``Outputs/image``. Making them takes seconds for millions of keys.
+public struct EncodedImage: Sendable {
+    fileprivate let index: LogIndex
+    fileprivate let bytes: [UInt8]
+    fileprivate let checksum: UInt64
+
+    public init(_ image: StateImage) {
+        (index, bytes) = (image.applied, image.encoded())
+        checksum = Snapshot.checksum(of: bytes)
+    }
+}
+
+extension NodeRuntime {
+    /// In bytes.
+    private static var smallSnapshot: Int { 4 << 20 }
+
+    mutating func compactIfDue() {
+        // A large snapshot costs more than the entries that it would replace.
+        let isWorthIt: Bool = appliedBytes >= (snapshotBytes - NodeRuntime.smallSnapshot) / 4
+        let isLong: Bool =
+            state.applied >= raft.snapshotIndex + configuration.compactAfterEntries
+            || appliedBytes >= configuration.compactAfterBytes
+        guard !isEncoding, isLong && isWorthIt || raft.needsSnapshot else { return }
+        appliedBytes = 0
+        isEncoding = true
+        outputs.image = state.image()
+    }
+
+    /// Compacts the log.
+    public mutating func encoded(_ image: EncodedImage) {
+        isEncoding = false
+        // Expected: a newer snapshot may have come from the leader.
+        guard let snapshot = raft.compact(through: image.index, state: image.bytes, checksum: image.checksum) else {
+            return
+        }
+        (outputs.snapshot, snapshotBytes) = (snapshot, image.bytes.count)
+        outputs.events.append(.compacted(snapshot.index, bytes: snapshot.data.count))
+    }
+
+    mutating func adopt(_ snapshot: Snapshot, now: ClockTime) {
+        do { state = try ReplicatedState(snapshot: snapshot.data, upTo: snapshot.index) } catch {
+            return outputs.events.append(.unreadable("the leader's snapshot at entry \(snapshot.index): \(error)"))
+        }
+        (appliedBytes, snapshotBytes) = (0, snapshot.data.count)
+        adopted(now: now)
+        outputs.events.append(.adoptedSnapshot(snapshot.index))
+    }
+}

@@ -1,0 +1,45 @@
+public import ClusterState
+public import LimiterCore
+
+extension Owner {
+    /// The cells of each range that a tick looks at, and how many more for each new record.
+    private static let sweepSteps: Int = 16
+    private static let sweepStepsPerRecord: Int = 8
+
+    /// Does a tick's part of removing records: those of full buckets, and those for which a note is enough. It changes
+    /// nothing in `state` but the notes.
+    public mutating func sweep(state: inout ReplicatedState, now: ClockTime) {
+        sweptAt = now
+        var mayClear: Bool = true
+        for range in RangeMask(served) {
+            // Clearing an earlier tenure's notes takes time, so the ranges take turns.
+            if state[range].bounds.notes.epoch != tenures[range].epoch, mayClear {
+                mayClear = state[range].bounds.notes.count == 0
+                state.beginNotes(in: range)
+            }
+            if !tenures[range].revived.isEmpty {
+                for id in tenures[range].revived.takeAll() { state.setNote(0, of: id, in: range) }
+            }
+            guard tenures[range].buckets.count > 0 else {
+                tenures[range].buckets.shrink()
+                continue
+            }
+            let steps: Int = Owner.sweepSteps + Owner.sweepStepsPerRecord * tenures[range].addedRecords
+            tenures[range].addedRecords = 0
+            let takesNotes: Bool = !tenures[range].isLegacy && state[range].bounds.notes.epoch == tenures[range].epoch
+            let notes: [(id: BucketID, note: UInt64)] = tenures[range].sweep(
+                steps, takesNotes: takesNotes, log: state[range], axis: tenures[range].axis(at: now))
+            for (id, note) in notes { state.setNote(note, of: id, in: range) }
+        }
+    }
+
+    /// The number of live keys in the ranges that this process serves, with a record or with a note.
+    public func bucketCount(state: borrowing ReplicatedState) -> Int {
+        RangeMask(served).reduce(0) { count, range in
+            // The last bounds stay in the log's state until the range is used again.
+            let hasLiveBounds: Bool = state[range].bounds.highest > tenures[range].axis(at: sweptAt)
+            return count + tenures[range].buckets.count
+                + (hasLiveBounds ? tenures[range].notedKeys(log: state[range]) : 0)
+        }
+    }
+}

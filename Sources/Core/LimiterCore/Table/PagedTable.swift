@@ -1,0 +1,209 @@
+public import Basics
+
+/// A map from bucket identities to small plain values, for millions of keys (decision 27).
+///
+/// The values are sorted by identity, in small pages with hardly any empty cells. Identities are keyed hashes, so their
+/// first bits name the page, and the next ones say about where in it they are. As in linear hashing, the table grows
+/// and shrinks by one page at a time, so no change takes long. A copy shares the pages until they change.
+public struct PagedTable<Value: BitwiseCopyable & Sendable>: Sendable {
+    @usableFromInline
+    struct Cell: BitwiseCopyable, Sendable {
+        @usableFromInline var id: BucketID
+        @usableFromInline var value: Value
+
+        @inlinable init(id: BucketID, value: Value) { (self.id, self.value) = (id, value) }
+    }
+
+    /// A page for each value of the first ``depth`` bits. The first ones are empty while their ``halves`` exist.
+    @usableFromInline var pages: [[Cell]] = [[]]
+    /// Two pages for each page that was split. When all are split, these take their place.
+    @usableFromInline var halves: [[Cell]] = []
+    @usableFromInline var depth: Int = 0
+    @usableFromInline var used: Int = 0
+    /// The position at which the next sweep starts.
+    @usableFromInline var hand: UInt64 = 0
+    @usableFromInline let commonBits: Int
+
+    /// An empty table for identities that all begin with the same `commonBits` bits.
+    @inlinable public init(commonBits: Int = 0) { self.commonBits = commonBits }
+
+    /// The number of values.
+    @inlinable public var count: Int { used }
+
+    /// The number of cells that it has memory for.
+    package var capacity: Int { (pages + halves).reduce(0) { $0 + $1.capacity } }
+
+    /// A page is split when the average one has more values than this. Larger pages would save little memory, and an
+    /// insertion moves half of one.
+    @inlinable static var valuesPerPage: Int { 32 }
+    /// A page grows by this many cells at a time.
+    @inlinable static var growth: Int { 4 }
+
+    // MARK: Finding
+
+    @inlinable @inline(__always) var pageCount: Int { pages.count + halves.count / 2 }
+
+    /// An identity as a fraction of all that the table can have.
+    @inlinable @inline(__always) func position(of id: BucketID) -> UInt64 { id.high << commonBits }
+
+    /// The number of bits that name the page at a position.
+    @inlinable @inline(__always)
+    func bits(at position: UInt64) -> Int { Int(position >> (64 - depth)) < halves.count / 2 ? depth + 1 : depth }
+
+    @inlinable subscript(position: UInt64, bits bits: Int) -> [Cell] {
+        @inline(__always) _read {
+            let index: Int = Int(position >> (64 - bits))
+            if bits > depth { yield halves[index] } else { yield pages[index] }
+        }
+        @inline(__always) _modify {
+            let index: Int = Int(position >> (64 - bits))
+            if bits > depth { yield &halves[index] } else { yield &pages[index] }
+        }
+    }
+
+    /// The likely place of a position among `count` values of its page.
+    @inlinable @inline(__always)
+    static func guess(_ position: UInt64, bits: Int, count: Int) -> Int {
+        Int((position << bits).multipliedFullWidth(by: UInt64(count)).high)
+    }
+
+    /// Where an identity is in its page, or where it belongs.
+    @inlinable @inline(__always)
+    func place(of id: BucketID) -> (position: UInt64, bits: Int, cell: Int, value: Value?) {
+        let position: UInt64 = position(of: id)
+        let bits: Int = bits(at: position)
+        return self[position, bits: bits].withUnsafeBufferPointer { cells in
+            var cell: Int = Self.guess(position, bits: bits, count: cells.count)
+            while cell > 0, !(cells[cell - 1].id < id) { cell -= 1 }
+            while cell < cells.count, cells[cell].id < id { cell += 1 }
+            return (position, bits, cell, cell < cells.count && cells[cell].id == id ? cells[cell].value : nil)
+        }
+    }
+
+    @inlinable public subscript(id: BucketID) -> Value? { used > 0 ? place(of: id).value : nil }
+
+    /// Makes a later look-up faster.
+    @inlinable public func prefetch(_ id: BucketID) {
+        guard depth > 2 else { return }
+        let position: UInt64 = position(of: id)
+        let bits: Int = bits(at: position)
+        // Reading the page's own count would be the wait that this is meant to avoid.
+        let cell: Int = Self.guess(position, bits: bits, count: used >> bits)
+        self[position, bits: bits].withUnsafeBufferPointer { cells in
+            guard let first = UnsafeRawPointer(cells.baseAddress) else { return }
+            (first - 1).prefetch()
+            for line in -2...3 { (first + cell * MemoryLayout<Cell>.stride + 64 * line).prefetch() }
+        }
+    }
+
+    /// Calls `body` with each identity and value, in ascending order.
+    @inlinable public func forEach(_ body: (BucketID, Value) -> Void) {
+        for page in halves { for cell in page { body(cell.id, cell.value) } }
+        for page in pages { for cell in page { body(cell.id, cell.value) } }
+    }
+
+    // MARK: Changing
+
+    /// Stores or removes a value, and returns the one that was there.
+    @inlinable @discardableResult
+    public mutating func set(_ id: BucketID, to value: Value?) -> Value? {
+        let (position, bits, cell, old) = place(of: id)
+        switch (old, value) {
+        case (_?, let value?): self[position, bits: bits][cell].value = value
+        case (nil, let value?):
+            Self.insert(Cell(id: id, value: value), into: &self[position, bits: bits], at: cell)
+            used += 1
+            reserve(used)
+        case (_?, nil):
+            self[position, bits: bits].remove(at: cell)
+            Self.trim(&self[position, bits: bits])
+            used -= 1
+            merge()
+        case (nil, nil): break
+        }
+        return old
+    }
+
+    /// Changes a value, if there is one.
+    @inlinable public mutating func update(_ id: BucketID, _ body: (inout Value) -> Void) {
+        guard case (let position, let bits, let cell, _?) = place(of: id) else { return }
+        body(&self[position, bits: bits][cell].value)
+    }
+
+    /// Changes all values.
+    @inlinable public mutating func updateAll(_ body: (inout Value) -> Void) {
+        for i in halves.indices { for cell in halves[i].indices { body(&halves[i][cell].value) } }
+        for i in pages.indices { for cell in pages[i].indices { body(&pages[i][cell].value) } }
+    }
+
+    /// Removes the values for which `isRemoved` is true, and passes each to `removed`. It looks at whole pages with
+    /// about `steps` values, starting where the last sweep ended; by default at all.
+    @inlinable public mutating func sweep(
+        _ steps: Int = .max, where isRemoved: (Value) -> Bool, removed: (Value) -> Void
+    ) {
+        var left: Int = min(steps, used)
+        while left > 0 {
+            let bits: Int = bits(at: hand)
+            let before: Int = self[hand, bits: bits].count
+            // A page without changes stays shared with the table's copies.
+            if self[hand, bits: bits].contains(where: { isRemoved($0.value) }) {
+                self[hand, bits: bits].removeAll { cell in
+                    guard isRemoved(cell.value) else { return false }
+                    removed(cell.value)
+                    return true
+                }
+                Self.trim(&self[hand, bits: bits])
+                used -= before - self[hand, bits: bits].count
+            }
+            left -= before
+            hand = (hand >> (64 - bits) &+ 1) << (64 - bits)
+        }
+        merge()
+    }
+
+    // MARK: Memory
+
+    /// Makes the pages for this many values. Without them, values that come in ascending order would crowd into a few.
+    @inlinable public mutating func reserve(_ count: Int) {
+        while count > pageCount * Self.valuesPerPage { split() }
+    }
+
+    @inlinable static func insert(_ cell: Cell, into page: inout [Cell], at index: Int) {
+        // An array would double its memory.
+        if page.count == page.capacity { page.reserveCapacity(page.count + growth) }
+        page.insert(cell, at: index)
+    }
+
+    @inlinable static func trim(_ page: inout [Cell]) {
+        if page.capacity > page.count + growth || page.isEmpty { page = fitted(page[...]) }
+    }
+
+    /// The cells in no more memory than they need.
+    @inlinable static func fitted(_ cells: ArraySlice<Cell>, _ more: ArraySlice<Cell> = []) -> [Cell] {
+        var fitted: [Cell] = []
+        fitted.reserveCapacity(cells.count + more.count)
+        fitted += cells
+        fitted += more
+        return fitted
+    }
+
+    @inlinable mutating func split() {
+        let page: [Cell] = pages[halves.count / 2]
+        let middle: Int = page.firstIndex { (position(of: $0.id) << depth) >> 63 == 1 } ?? page.count
+        pages[halves.count / 2] = []
+        halves.append(Self.fitted(page[..<middle]))
+        halves.append(Self.fitted(page[middle...]))
+        if halves.count == 2 * pages.count { (pages, halves, depth) = (halves, [], depth + 1) }
+    }
+
+    /// Undoes the last splits, while the average page has less than a quarter of its values.
+    @inlinable mutating func merge() {
+        while pageCount > 1, used < pageCount * Self.valuesPerPage / 4 {
+            if halves.isEmpty {
+                (halves, pages, depth) = (pages, Array(repeating: [], count: pages.count / 2), depth - 1)
+            }
+            let (second, first): ([Cell], [Cell]) = (halves.removeLast(), halves.removeLast())
+            pages[halves.count / 2] = Self.fitted(first[...], second[...])
+        }
+    }
+}
