@@ -1,3 +1,4 @@
+import Basics
 package import LimiterCore
 
 /// The bounds of a range's keys: how far each may have been handed out. Owners keep its size within the budget for
@@ -8,9 +9,7 @@ package import LimiterCore
 /// tolerance class to their bounds: from then on, each bucket of that class that is not in the table counts as handed
 /// out up to the floor. What is forgotten depends only on the contents, not on the table's layout, so all replicas
 /// agree.
-///
-/// A copy shares its memory with the table.
-package struct BoundTable: Sendable {
+package struct BoundTable: ~Copyable {
     /// With its identity, it takes 32 bytes.
     struct Entry: BitwiseCopyable, Sendable {
         var time: AxisTime
@@ -32,7 +31,7 @@ package struct BoundTable: Sendable {
     }
 
     /// What is known of all notes together.
-    package struct Notes: Sendable {
+    package struct Notes: ~Copyable {
         /// The tenure that has taken them.
         package let epoch: UInt64
         package private(set) var count: Int = 0
@@ -64,6 +63,7 @@ package struct BoundTable: Sendable {
     package private(set) var lowest = AxisTime(ns: .max)
 
     package private(set) var notes: Notes = Notes(epoch: 0)
+    private let inPlace: InPlace = InPlace()
 
     init(capacity: Int) { self.capacity = capacity }
 
@@ -108,14 +108,28 @@ package struct BoundTable: Sendable {
     }
 
     /// The bounds after `axis`, sorted by identity.
-    package func all(after axis: AxisTime = .never) -> [Bound] {
-        var all: [Bound] = []
-        all.reserveCapacity(count)
-        table.forEach { id, entry in
-            if entry.time > axis { all.append(Bound(id: id, time: entry.time, tag: tags[entry.tag])) }
+    package func all(after axis: AxisTime = .never) -> [Bound] { image.all(after: axis) }
+
+    /// A copy for a snapshot. It shares the table's memory.
+    struct Image: Sendable {
+        fileprivate let table: PagedTable<Entry>
+        fileprivate let tags: LimitTags
+        let floors: [AxisTime]
+
+        var count: Int { table.count }
+
+        /// The bounds after `axis`, sorted by identity.
+        func all(after axis: AxisTime = .never) -> [Bound] {
+            var all: [Bound] = []
+            all.reserveCapacity(count)
+            table.forEach { id, entry in
+                if entry.time > axis { all.append(Bound(id: id, time: entry.time, tag: tags[entry.tag])) }
+            }
+            return all
         }
-        return all
     }
+
+    var image: Image { Image(table: table, tags: tags, floors: floors) }
 
     /// The keys whose tags match.
     package func keys(where isMatch: (LimitTag) -> Bool) -> [BucketID] {
@@ -127,7 +141,8 @@ package struct BoundTable: Sendable {
 
     /// Empties the table. An empty list of floors means that no bucket was forgotten.
     mutating func reset(floors: [AxisTime]) {
-        (table, notes) = (PagedTable(), Notes(epoch: 0))
+        table = PagedTable()
+        notes = Notes(epoch: 0)
         (tags, lowest, highest) = (LimitTags(), AxisTime(ns: .max), .never)
         self.floors = floors.isEmpty ? Array(repeating: .never, count: BucketID.classes) : floors
     }

@@ -46,7 +46,8 @@ package struct RangeState: ~Copyable {
 
     func image() -> StateImage.Range {
         StateImage.Range(
-            epoch: epoch, owner: owner, floor: floor, stamp: stamp, horizon: horizon, bounds: bounds, release: release,
+            epoch: epoch, owner: owner, floor: floor, stamp: stamp, horizon: horizon, bounds: bounds.image,
+            release: release,
             wideFloor: wideFloor, isLegacy: isLegacy,
             appliedBounds: appliedBounds, estimates: estimates)
     }

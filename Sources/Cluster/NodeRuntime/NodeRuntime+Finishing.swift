@@ -359,13 +359,14 @@ extension NodeRuntime {
 }
 
 extension Command {
-    /// Whether it is a part of the steady load, and other nodes lose nothing if they hear of it a tick later.
+    /// Whether it is a small part of the steady load, and other nodes lose nothing if they hear of it a tick later.
     fileprivate var isRoutine: Bool {
         switch self {
-        case .covers: true
+        case .covers(let covers, _): covers.reduce(0) { $0 + $1.bounds.count } < GroupCommit.largeBatch
         // A lone caller may look at the key through another node next.
         case .accounts(let batch):
-            batch.operations.count > 1 && !batch.operations.contains { if case .change = $0 { true } else { false } }
+            (2..<GroupCommit.largeBatch).contains(batch.operations.count)
+                && !batch.operations.contains { if case .change = $0 { true } else { false } }
         default: false
         }
     }

@@ -1,3 +1,4 @@
+import Accounts
 public import Basics
 public import ClusterState
 import Holders
@@ -19,8 +20,7 @@ extension Owner {
             servePendingReturns(state: state, now: now)
             flushDeferred(now: now)
         }
-        // Between ticks, bounds wait for the batch in flight, so that batches grow with the load.
-        if inFlight.count < (isTick ? Owner.maximumBatches : 1) { proposeCovers(state: state, now: now) }
+        if dirtyRanges != 0, mayPropose(isTick: isTick) { proposeCovers(state: state, now: now) }
         for (holder, conversation, batch) in conversations.takePending() {
             outbox.append((holder, .verdicts(conversation: conversation, batch)))
         }
@@ -81,8 +81,14 @@ extension Owner {
         tenures[range].wasUsed = false
     }
 
+    /// Between ticks, a few bounds wait for the batch in flight, so that batches grow with the load.
+    private func mayPropose(isTick: Bool) -> Bool {
+        guard inFlight.count < Owner.maximumBatches else { return false }
+        return inFlight.isEmpty || isTick
+            || RangeMask(dirtyRanges).reduce(0) { $0 + tenures[$1].pendingBounds.count } >= GroupCommit.largeBatch
+    }
+
     private mutating func proposeCovers(state: borrowing ReplicatedState, now: ClockTime) {
-        guard dirtyRanges != 0 else { return }
         piggyback(state: state, now: now)
         var covers: [Cover] = []
         var room = maximumBounds

@@ -4,7 +4,7 @@ public import LimiterCore
 extension Owner {
     /// The cells of each range that a tick looks at, and how many more for each new record.
     private static let sweepSteps: Int = 16
-    private static let sweepStepsPerRecord: Int = 8
+    private static let sweepStepsPerRecord: Int = 4
 
     /// Does a tick's part of removing records: those of full buckets, and those for which a note is enough. It changes
     /// nothing in `state` but the notes.

@@ -130,9 +130,10 @@ package struct AccountBatcher: Sendable {
 
     /// The batches to propose: new ones, and repeats of those that may be lost. `applied` is the last applied entry.
     ///
-    /// Between ticks, operations wait for the batch in flight, so that batches grow with the load.
+    /// Between ticks, a few operations wait for the batch in flight, so that batches grow with the load.
     package mutating func flush(applied: LogIndex, now: ClockTime, isTick: Bool) -> [AccountBatch] {
-        while !queue.isEmpty, inFlight.count < (isTick ? Self.maximumBatches : 1) {
+        while !queue.isEmpty, inFlight.count < Self.maximumBatches {
+            guard inFlight.isEmpty || isTick || queue.count >= GroupCommit.largeBatch else { break }
             var (count, bytes): (Int, Int) = (0, 0)
             for pending in queue.prefix(AccountOperation.maximumPerBatch) {
                 bytes += pending.operation.maximumBytes

@@ -14,7 +14,7 @@ public struct StateImage: Sendable {
         var floor: AxisTime
         var stamp: AxisTime
         var horizon: AxisTime
-        var bounds: BoundTable
+        var bounds: BoundTable.Image
         var release: RangeState.PartialRelease?
         var wideFloor: AxisTime
         var isLegacy: Bool

@@ -61,6 +61,16 @@ public struct PagedTable<Value: BitwiseCopyable & Sendable>: Sendable {
         }
     }
 
+    /// Where a page is listed, until the table changes. Reading it from there counts no references, which would take
+    /// longer than the search.
+    @inlinable @inline(__always)
+    func address(at position: UInt64, bits: Int) -> UnsafePointer<[Cell]> {
+        let first: UnsafePointer<[Cell]>? =
+            bits > depth
+            ? halves.withUnsafeBufferPointer { $0.baseAddress } : pages.withUnsafeBufferPointer { $0.baseAddress }
+        return first! + Int(position >> (64 - bits))
+    }
+
     /// The likely place of a position among `count` values of its page.
     @inlinable @inline(__always)
     static func guess(_ position: UInt64, bits: Int, count: Int) -> Int {
@@ -72,12 +82,12 @@ public struct PagedTable<Value: BitwiseCopyable & Sendable>: Sendable {
     func place(of id: BucketID) -> (position: UInt64, bits: Int, cell: Int, value: Value?) {
         let position: UInt64 = position(of: id)
         let bits: Int = bits(at: position)
-        return self[position, bits: bits].withUnsafeBufferPointer { cells in
-            var cell: Int = Self.guess(position, bits: bits, count: cells.count)
-            while cell > 0, !(cells[cell - 1].id < id) { cell -= 1 }
-            while cell < cells.count, cells[cell].id < id { cell += 1 }
-            return (position, bits, cell, cell < cells.count && cells[cell].id == id ? cells[cell].value : nil)
-        }
+        let cells: UnsafePointer<[Cell]> = address(at: position, bits: bits)
+        let count: Int = cells.pointee.count
+        var cell: Int = Self.guess(position, bits: bits, count: count)
+        while cell > 0, !(cells.pointee[cell - 1].id < id) { cell -= 1 }
+        while cell < count, cells.pointee[cell].id < id { cell += 1 }
+        return (position, bits, cell, cell < count && cells.pointee[cell].id == id ? cells.pointee[cell].value : nil)
     }
 
     @inlinable public subscript(id: BucketID) -> Value? { used > 0 ? place(of: id).value : nil }
@@ -89,11 +99,10 @@ public struct PagedTable<Value: BitwiseCopyable & Sendable>: Sendable {
         let bits: Int = bits(at: position)
         // Reading the page's own count would be the wait that this is meant to avoid.
         let cell: Int = Self.guess(position, bits: bits, count: used >> bits)
-        self[position, bits: bits].withUnsafeBufferPointer { cells in
-            guard let first = UnsafeRawPointer(cells.baseAddress) else { return }
-            (first - 1).prefetch()
-            for line in -2...3 { (first + cell * MemoryLayout<Cell>.stride + 64 * line).prefetch() }
-        }
+        // An array is the address of a short header, which its elements follow.
+        let page: UnsafeRawPointer = UnsafeRawPointer(address(at: position, bits: bits)).load(as: UnsafeRawPointer.self)
+        page.prefetch()
+        for line in -1...3 { (page + cell * MemoryLayout<Cell>.stride + 64 * line).prefetch() }
     }
 
     /// Calls `body` with each identity and value, in ascending order.
