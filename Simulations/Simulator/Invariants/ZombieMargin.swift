@@ -77,7 +77,7 @@ final class ZombieMargin: Invariant {
             return
         }
         if let first = bucket.first, first.at < cluster.time {
-            judge(first, id, bucket, margin)
+            judge(first, id, bucket, cluster)
             bucket.first = nil
         }
         if epoch > bucket.epoch {
@@ -99,19 +99,19 @@ final class ZombieMargin: Invariant {
         buckets[id] = bucket
     }
 
-    private func judge(_ first: First, _ id: BucketID, _ bucket: Bucket, _ margin: Int64) {
-        guard first.start > first.axis, bucket.earlier > first.stamp, first.start < bucket.free else {
-            return
-        }
+    private func judge(_ first: First, _ id: BucketID, _ bucket: Bucket, _ cluster: SimulatedCluster) {
+        guard first.start > first.axis, bucket.earlier > first.stamp, first.start < bucket.free,
+            !cluster.books.mayReturnToVersion(of: id)
+        else { return }
+        let margin: Int64 = cluster.parameters.margin
         violated(
             "node \(first.node + 1) handed out \(id) from \(first.start), \(first.start - bucket.earlier) ns after what an earlier tenure did; the margin is \(margin) ns",
             at: first.at)
     }
 
     override func ended(_ cluster: SimulatedCluster) {
-        let margin = cluster.parameters.margin
         for (id, bucket) in buckets.sorted(by: { $0.key < $1.key }) {
-            if let first = bucket.first { judge(first, id, bucket, margin) }
+            if let first = bucket.first { judge(first, id, bucket, cluster) }
         }
     }
 

@@ -21,8 +21,10 @@ extension NodeRuntime {
     private static var smallSnapshot: Int { 4 << 20 }
 
     mutating func compactIfDue() {
-        // A large snapshot costs more than the entries that it would replace.
-        let isWorthIt: Bool = appliedBytes >= (snapshotBytes - NodeRuntime.smallSnapshot) / 4
+        // A large snapshot costs more than the entries that it would replace. Each node waits for another amount, so
+        // that a majority is seldom busy at once.
+        let divisor: Int = 16 - Int(configuration.node.rawValue % 5)
+        let isWorthIt: Bool = appliedBytes >= (snapshotBytes - NodeRuntime.smallSnapshot) * 3 / divisor
         let isLong: Bool =
             state.applied >= raft.snapshotIndex + configuration.compactAfterEntries
             || appliedBytes >= configuration.compactAfterBytes

@@ -44,17 +44,20 @@ public struct ByteReader: Sendable {
     /// The number of bytes read so far.
     @inlinable public var consumed: Int { position - bytes.startIndex }
 
-    @inlinable public mutating func read<T: FixedWidthInteger>(_ type: T.Type = T.self) throws(DecodingFailure) -> T {
+    @inlinable @inline(__always)
+    public mutating func read<T: FixedWidthInteger>(_ type: T.Type = T.self) throws(DecodingFailure) -> T {
         let width = MemoryLayout<T>.size
-        guard remaining >= width else {
-            throw DecodingFailure("\(width) bytes expected at offset \(consumed), \(remaining) left")
-        }
-        let start = position
+        guard remaining >= width else { throw shortage(of: width) }
+        let start = position - bytes.startIndex
         position += width
         return bytes.withUnsafeBufferPointer { buffer in
-            let base = UnsafeRawPointer(buffer.baseAddress!) + (start - bytes.startIndex)
-            return T(littleEndian: base.loadUnaligned(as: T.self))
+            T(littleEndian: UnsafeRawPointer(buffer.baseAddress!).loadUnaligned(fromByteOffset: start, as: T.self))
         }
+    }
+
+    /// Building the text where it is thrown would make each read too large to be inlined.
+    @usableFromInline func shortage(of count: Int) -> DecodingFailure {
+        DecodingFailure("\(count) bytes expected at offset \(consumed), \(remaining) left")
     }
 
     @inlinable public mutating func readBool() throws(DecodingFailure) -> Bool {
@@ -66,9 +69,7 @@ public struct ByteReader: Sendable {
     }
 
     @inlinable public mutating func read(rawCount count: Int) throws(DecodingFailure) -> ArraySlice<UInt8> {
-        guard count >= 0, count <= remaining else {
-            throw DecodingFailure("\(count) bytes expected at offset \(consumed), \(remaining) left")
-        }
+        guard count >= 0, count <= remaining else { throw shortage(of: count) }
         defer { position += count }
         return bytes[position..<position + count]
     }

@@ -150,8 +150,21 @@ public final class FileDisk: Disk {
     /// Removes a file and syncs the folder. It is not an error if the file does not exist.
     public func remove(_ file: String) throws(DiskError) {
         release(file)
+        // The system frees a file when its last descriptor is closed.
+        let descriptor: CInt = openat(directory, file, O_RDONLY | O_CLOEXEC)
+        defer { if descriptor >= 0 { FileDisk.free(descriptor) } }
         guard unlinkat(directory, file, 0) == 0 || errno == ENOENT else { throw error("removing \(file)") }
         try syncDirectory()
+    }
+
+    /// Freeing a removed file takes about a millisecond for each megabyte. So another thread closes a large one.
+    private static func free(_ descriptor: CInt) {
+        var status: stat = stat()
+        if fstat(descriptor, &status) == 0, status.st_size > 16 << 20 {
+            WorkerThread(name: "millrace-free") { _ = Glibc.close(descriptor) }.detach()
+        } else {
+            _ = Glibc.close(descriptor)
+        }
     }
 
     /// Closes a file that is open. Its descriptor becomes a reserved one if any are missing.

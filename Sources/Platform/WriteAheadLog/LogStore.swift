@@ -151,8 +151,10 @@ public struct LogStore: Sendable {
         precondition(snapshot.index > 0, "a snapshot's index must be positive")
         try saving?.cancel(on: disk)
         saving = nil
-        let mark = SnapshotMark(snapshot)
-        try disk.writeWhole(SnapshotFile.encode(snapshot, folder: folderID), to: FileName.snapshot(mark))
+        // In pieces, since one large sync would hold up everybody who uses the disk.
+        var file: SnapshotSaving = SnapshotSaving(snapshot, folder: folderID)
+        while try !file.step(on: disk, stepBytes: options.stepBytes) {}
+        let mark = file.mark
         if !snapshotFiles.contains(mark) { snapshotFiles.append(mark) }
     }
 

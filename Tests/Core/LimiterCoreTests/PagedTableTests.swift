@@ -45,6 +45,9 @@ struct PagedTableTests {
     func memory() {
         var table = PagedTable<Int64>()
         for i in 0..<6_000 as Range<UInt64> { table.set(Self.shapes[0](i), to: Int64(i)) }
+        let copy = table
+        table.set(Self.shapes[0](5_999), to: 7_000)
+        #expect(copy[Self.shapes[0](5_999)] == 5_999)
         #expect(table.capacity < 6_000 * 115 / 100)
         table.sweep(where: { $0 >= 300 }, removed: { _ in })
         #expect(table.count == 300 && table.capacity < 400)

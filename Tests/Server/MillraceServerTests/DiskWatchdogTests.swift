@@ -29,6 +29,17 @@ struct DiskWatchdogTests {
         #expect(!disk.verdicts(after: pauses).contains(true))
     }
 
+    @Test("A write with a large snapshot may take longer, and the next one may not")
+    func snapshot() {
+        var disk = Watched()
+        _ = disk.verdicts(after: [0])
+        disk.watchdog.submit(1, snapshotBytes: 2_000_000)
+        #expect(disk.verdicts(after: [100, 100, 100, 100, 100]) == [false, false, false, false, true])
+        disk.watchdog.finish(1)
+        disk.watchdog.submit(2)
+        #expect(disk.verdicts(after: [100, 100, 100]) == [false, false, true])
+    }
+
     @Test("A write that never ends is noticed after the time limit, however often the node ticks")
     func hanging() {
         for (pauses, verdicts) in [

@@ -15,9 +15,9 @@ public struct PagedTable<Value: BitwiseCopyable & Sendable>: Sendable {
     }
 
     /// A page for each value of the first ``depth`` bits. The first ones are empty while their ``halves`` exist.
-    @usableFromInline var pages: [[Cell]] = [[]]
+    @usableFromInline var pages: ChunkedArray<[Cell]> = ChunkedArray(repeating: [], count: 1)
     /// Two pages for each page that was split. When all are split, these take their place.
-    @usableFromInline var halves: [[Cell]] = []
+    @usableFromInline var halves: ChunkedArray<[Cell]> = ChunkedArray()
     @usableFromInline var depth: Int = 0
     @usableFromInline var used: Int = 0
     /// The position at which the next sweep starts.
@@ -31,7 +31,7 @@ public struct PagedTable<Value: BitwiseCopyable & Sendable>: Sendable {
     @inlinable public var count: Int { used }
 
     /// The number of cells that it has memory for.
-    package var capacity: Int { (pages + halves).reduce(0) { $0 + $1.capacity } }
+    package var capacity: Int { (pages.chunks + halves.chunks).joined().reduce(0) { $0 + $1.capacity } }
 
     /// A page is split when the average one has more values than this. Larger pages would save little memory, and an
     /// insertion moves half of one.
@@ -51,10 +51,7 @@ public struct PagedTable<Value: BitwiseCopyable & Sendable>: Sendable {
     func bits(at position: UInt64) -> Int { Int(position >> (64 - depth)) < halves.count / 2 ? depth + 1 : depth }
 
     @inlinable subscript(position: UInt64, bits bits: Int) -> [Cell] {
-        @inline(__always) _read {
-            let index: Int = Int(position >> (64 - bits))
-            if bits > depth { yield halves[index] } else { yield pages[index] }
-        }
+        @inline(__always) get { address(at: position, bits: bits).pointee }
         @inline(__always) _modify {
             let index: Int = Int(position >> (64 - bits))
             if bits > depth { yield &halves[index] } else { yield &pages[index] }
@@ -65,10 +62,8 @@ public struct PagedTable<Value: BitwiseCopyable & Sendable>: Sendable {
     /// longer than the search.
     @inlinable @inline(__always)
     func address(at position: UInt64, bits: Int) -> UnsafePointer<[Cell]> {
-        let first: UnsafePointer<[Cell]>? =
-            bits > depth
-            ? halves.withUnsafeBufferPointer { $0.baseAddress } : pages.withUnsafeBufferPointer { $0.baseAddress }
-        return first! + Int(position >> (64 - bits))
+        let index: Int = Int(position >> (64 - bits))
+        return bits > depth ? halves.address(of: index) : pages.address(of: index)
     }
 
     /// The likely place of a position among `count` values of its page.
@@ -107,8 +102,8 @@ public struct PagedTable<Value: BitwiseCopyable & Sendable>: Sendable {
 
     /// Calls `body` with each identity and value, in ascending order.
     @inlinable public func forEach(_ body: (BucketID, Value) -> Void) {
-        for page in halves { for cell in page { body(cell.id, cell.value) } }
-        for page in pages { for cell in page { body(cell.id, cell.value) } }
+        for page in halves.chunks.joined() { for cell in page { body(cell.id, cell.value) } }
+        for page in pages.chunks.joined() { for cell in page { body(cell.id, cell.value) } }
     }
 
     // MARK: Changing
@@ -141,8 +136,8 @@ public struct PagedTable<Value: BitwiseCopyable & Sendable>: Sendable {
 
     /// Changes all values.
     @inlinable public mutating func updateAll(_ body: (inout Value) -> Void) {
-        for i in halves.indices { for cell in halves[i].indices { body(&halves[i][cell].value) } }
-        for i in pages.indices { for cell in pages[i].indices { body(&pages[i][cell].value) } }
+        for i in 0..<halves.count { for cell in halves[i].indices { body(&halves[i][cell].value) } }
+        for i in 0..<pages.count { for cell in pages[i].indices { body(&pages[i][cell].value) } }
     }
 
     /// Removes the values for which `isRemoved` is true, and passes each to `removed`. It looks at whole pages with
@@ -202,14 +197,14 @@ public struct PagedTable<Value: BitwiseCopyable & Sendable>: Sendable {
         pages[halves.count / 2] = []
         halves.append(Self.fitted(page[..<middle]))
         halves.append(Self.fitted(page[middle...]))
-        if halves.count == 2 * pages.count { (pages, halves, depth) = (halves, [], depth + 1) }
+        if halves.count == 2 * pages.count { (pages, halves, depth) = (halves, ChunkedArray(), depth + 1) }
     }
 
     /// Undoes the last splits, while the average page has less than a quarter of its values.
     @inlinable mutating func merge() {
         while pageCount > 1, used < pageCount * Self.valuesPerPage / 4 {
-            if halves.isEmpty {
-                (halves, pages, depth) = (pages, Array(repeating: [], count: pages.count / 2), depth - 1)
+            if halves.count == 0 {
+                (halves, pages, depth) = (pages, ChunkedArray(repeating: [], count: pages.count / 2), depth - 1)
             }
             let (second, first): ([Cell], [Cell]) = (halves.removeLast(), halves.removeLast())
             pages[halves.count / 2] = Self.fitted(first[...], second[...])

@@ -8,17 +8,8 @@ package enum SnapshotFile {
     /// The previous version, which had only the voters' numbers.
     private static let versionWithoutDisks: UInt32 = 1
 
-    /// The bytes of the file in the data folder `folder`. Copies the snapshot's data once.
-    package static func encode(_ snapshot: Snapshot, folder: UInt64) -> [UInt8] {
-        var writer = ByteWriter(capacity: snapshot.data.count + 256)
-        writer.write(raw: header(of: snapshot, folder: folder))
-        writer.write(raw: snapshot.data)
-        writer.write(CRC32C.checksum(writer.bytes))
-        return writer.bytes
-    }
-
-    /// What comes before the snapshot's data. After the data comes the checksum of both.
-    static func header(of snapshot: Snapshot, folder: UInt64) -> [UInt8] {
+    /// What comes before the snapshot's data in the data folder `folder`. After the data comes the checksum of both.
+    package static func header(of snapshot: Snapshot, folder: UInt64) -> [UInt8] {
         var writer = ByteWriter()
         writer.write(magic)
         writer.write(version)

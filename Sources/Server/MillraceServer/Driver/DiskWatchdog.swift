@@ -10,6 +10,8 @@ struct DiskWatchdog: Sendable {
     private var submitted: UInt64 = 0
     private var durable: UInt64 = 0
     private var waited: Int64 = 0
+    /// The last write with a snapshot, and how much longer it may take.
+    private var large: (number: UInt64, time: Int64) = (0, 0)
     private var lastTick: ClockTime?
 
     /// The maximum time that counts between two ticks, in nanoseconds.
@@ -17,8 +19,11 @@ struct DiskWatchdog: Sendable {
 
     init(maximumTime: Int64) { self.maximumTime = maximumTime }
 
-    /// Records that a write was given to the log.
-    mutating func submit(_ number: UInt64) { submitted = number }
+    /// Records that a write was given to the log. A snapshot in it may take a further second for each 10 MB.
+    mutating func submit(_ number: UInt64, snapshotBytes: Int = 0) {
+        submitted = number
+        if snapshotBytes > 0 { large = (number, 100 * Int64(snapshotBytes)) }
+    }
 
     /// Records that this write and all earlier ones are durable.
     mutating func finish(_ number: UInt64) {
@@ -33,6 +38,6 @@ struct DiskWatchdog: Sendable {
         lastTick = now
         guard submitted > durable else { return false }
         waited += step
-        return waited >= maximumTime
+        return waited >= maximumTime + (large.number > durable ? large.time : 0)
     }
 }

@@ -405,7 +405,7 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     private func submit(_ write: Write) {
-        watchdog.submit(write.number)
+        watchdog.submit(write.number, snapshotBytes: write.snapshot?.data.count ?? 0)
         do {
             try wal.submit(LogBatch(write))
         } catch {

@@ -11,26 +11,30 @@ final class NodeProcesses {
     private let program: URL
     private let owner: BenchProcesses
     private let ports: [(peer: Int, resp: Int, http: Int)]
+    /// The ports at which the other nodes reach each one. They differ from its own if something lies in between.
+    private let announced: [Int]
     /// The processes by node number.
     private(set) var processes: [Int: Process] = [:]
 
-    /// Starts the nodes with this `millrace` program.
-    init(_ program: URL, in owner: BenchProcesses) throws {
+    /// Starts the nodes with this `millrace` program. `route` takes a node's port for its peers, and returns the one
+    /// that they should use.
+    init(_ program: URL, in owner: BenchProcesses, route: (Int) throws -> Int = { $0 }) throws {
         (self.program, self.owner) = (program, owner)
         ports = try (1...3).map { _ in (try owner.freePort(), try owner.freePort(), try owner.freePort()) }
+        announced = try ports.map { try route($0.peer) }
         for node in 1...3 { try start(node) }
     }
 
     func respPort(of node: Int) -> Int { ports[node - 1].resp }
 
     func start(_ node: Int) throws {
-        let members: String = (1...3).map { "\($0)=127.0.0.1:\(ports[$0 - 1].peer)" }.joined(separator: ",")
+        let members: String = (1...3).map { "\($0)=127.0.0.1:\(announced[$0 - 1])" }.joined(separator: ",")
         processes[node] = try owner.start(
             program,
             [
                 "serve", "--node", "\(node)", "--cluster", members, "--data",
                 owner.folder.appending(path: "\(node)").path, "--resp", "127.0.0.1:\(respPort(of: node))", "--http",
-                "127.0.0.1:\(ports[node - 1].http)",
+                "127.0.0.1:\(ports[node - 1].http)", "--listen", "127.0.0.1:\(ports[node - 1].peer)",
             ])
     }
 
