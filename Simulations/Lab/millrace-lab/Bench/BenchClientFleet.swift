@@ -7,10 +7,6 @@ import MillraceServer
 import SystemTime
 import Synchronization
 
-#if canImport(FoundationNetworking)
-    import FoundationNetworking
-#endif
-
 /// Many embedded clients in this process, and three nodes in processes of their own. Clients die and pause at random.
 struct BenchClientFleet {
     let clients: Int
@@ -46,9 +42,9 @@ struct BenchClientFleet {
         }
         // Wait until all clients are connected and the first burst is over.
         try await Task.sleep(for: .seconds(4))
-        let (cpu, start, messages) = (nodes.map(Self.cpuTime), SystemClock.now(), try await Self.messages())
+        let (cpu, start, messages) = (nodes.map(Self.cpuTime), SystemClock.now(), try Self.messages())
         try await Bench.wait(for: "a fleet of clients", seconds: seconds)
-        let (cpuAfter, end, messagesAfter) = (nodes.map(Self.cpuTime), SystemClock.now(), try await Self.messages())
+        let (cpuAfter, end, messagesAfter) = (nodes.map(Self.cpuTime), SystemClock.now(), try Self.messages())
         fleet.stop()
         await running.value
         try await Task.sleep(for: .milliseconds(300))
@@ -187,11 +183,10 @@ struct BenchClientFleet {
     }
 
     /// The number of messages between nodes and clients so far, as counted by the nodes.
-    private static func messages() async throws -> Int {
+    private static func messages() throws -> Int {
         var sum = 0
         for i in 1...3 {
-            let url = URL(string: "http://127.0.0.1:\(18_080 + i)/metrics")!
-            let text = String(decoding: try await URLSession.shared.data(from: url).0, as: UTF8.self)
+            let text = String(decoding: try LatencyProbe.page("/metrics", port: 18_080 + i), as: UTF8.self)
             for line in text.split(separator: "\n") where line.hasPrefix("millrace_clients_messages_total ") {
                 sum += Int(line.split(separator: " ")[1]) ?? 0
             }

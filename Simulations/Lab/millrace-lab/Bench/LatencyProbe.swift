@@ -46,4 +46,17 @@ struct LatencyProbe: ~Copyable {
         }
         return millrace_lab.median(times)
     }
+
+    /// The body of a node's answer to a GET. `URLSession` would need libcurl wherever the program is built or run.
+    static func page(_ path: String, port: Int) throws -> Data {
+        let probe: LatencyProbe = try LatencyProbe(port: port)
+        let request: String = "GET \(path) HTTP/1.0\r\nHost: 127.0.0.1:\(port)\r\n\r\n"
+        guard send(probe.descriptor, request, request.utf8.count, Int32(MSG_NOSIGNAL)) > 0 else {
+            throw POSIXError(.EPIPE)
+        }
+        let answer: Data = try FileHandle(fileDescriptor: probe.descriptor).readToEnd() ?? Data()
+        _ = consume probe
+        guard let gap = answer.firstRange(of: Data("\r\n\r\n".utf8)) else { throw POSIXError(.ECONNRESET) }
+        return answer[gap.upperBound...]
+    }
 }

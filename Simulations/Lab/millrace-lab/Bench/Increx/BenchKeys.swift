@@ -107,7 +107,7 @@ extension Bench.Keys {
                 _ = watch.stop()
                 throw error
             }
-            let (delay, now): (Double, UInt64) = (watch.stop(), await nodes.status(of: watched)?.term ?? term)
+            let (delay, now): (Double, UInt64) = (watch.stop(), nodes.status(of: watched)?.term ?? term)
             let figures: String = String(
                 format: "%5.0f s    longest wait of another key %6.0f ms", -start.timeIntervalSinceNow, delay)
             say("  \(what.padding(toLength: 32, withPad: " ", startingAt: 0))\(figures)    elections \(now - term)")

@@ -2,10 +2,6 @@ import AdminAPI
 import Foundation
 import MillraceServer
 
-#if canImport(FoundationNetworking)
-    import FoundationNetworking
-#endif
-
 /// Three nodes, each in a process of its own. They are numbered from 1.
 final class NodeProcesses {
     private let program: URL
@@ -50,7 +46,7 @@ final class NodeProcesses {
         for _ in 0..<10 * seconds where processes.values.allSatisfy(\.isRunning) {
             try await Task.sleep(for: .milliseconds(100))
             var all: [ClusterStatus] = []
-            for node in 1...3 { if let status = await status(of: node) { all.append(status) } }
+            for node in 1...3 { if let status = status(of: node) { all.append(status) } }
             let isWell = all.count == 3 && all.allSatisfy { $0.health == "ok" && $0.leader == all[0].leader }
             guard isWell, all[0].leader != nil else { continue }
             let served = (1...3).map { node in all[0].ranges.count { $0.owner == node } }
@@ -59,10 +55,9 @@ final class NodeProcesses {
         throw StartFailure(.failed, "three nodes of '\(program.path)' did not share the ranges within \(seconds) s")
     }
 
-    func status(of node: Int) async -> ClusterStatus? {
-        let url = URL(string: "http://127.0.0.1:\(ports[node - 1].http)/v1/cluster")!
+    func status(of node: Int) -> ClusterStatus? {
         // A node that is about to start does not answer.
-        guard let data = try? await URLSession.shared.data(from: url).0 else { return nil }
+        guard let data = try? LatencyProbe.page("/v1/cluster", port: ports[node - 1].http) else { return nil }
         return try? JSONDecoder().decode(ClusterStatus.self, from: data)
     }
 }
