@@ -25,6 +25,7 @@ public final class FileDisk: Disk {
     }
 
     private let state: Mutex<State>
+    private let removed: RemovedFiles = RemovedFiles()
 
     /// Opens the folder, creates it if needed, and locks it (`flock`) until ``close()`` or the end of the process.
     ///
@@ -120,10 +121,12 @@ public final class FileDisk: Disk {
                 let count = pwrite(descriptor, buffer.baseAddress! + done, length, off_t(offset + done))
                 if count > 0 {
                     done += count
-                } else if count == 0 || errno != EINTR {
-                    failed = count == 0 ? EIO : errno
-                    return
+                    continue
                 }
+                let cause: CInt = count == 0 ? EIO : errno
+                if cause == EINTR || [ENOSPC, EDQUOT].contains(cause) && removed.freeAll() { continue }
+                failed = cause
+                return
             }
         }
         guard failed == 0 else { throw Self.error("writing \(file)", path, errno: failed) }
@@ -150,21 +153,10 @@ public final class FileDisk: Disk {
     /// Removes a file and syncs the folder. It is not an error if the file does not exist.
     public func remove(_ file: String) throws(DiskError) {
         release(file)
-        // The system frees a file when its last descriptor is closed.
-        let descriptor: CInt = openat(directory, file, O_RDONLY | O_CLOEXEC)
-        defer { if descriptor >= 0 { FileDisk.free(descriptor) } }
+        let descriptor: CInt = openat(directory, file, O_WRONLY | O_NONBLOCK | O_CLOEXEC)
+        defer { if descriptor >= 0 { removed.add(descriptor) } }
         guard unlinkat(directory, file, 0) == 0 || errno == ENOENT else { throw error("removing \(file)") }
         try syncDirectory()
-    }
-
-    /// Freeing a removed file takes about a millisecond for each megabyte. So another thread closes a large one.
-    private static func free(_ descriptor: CInt) {
-        var status: stat = stat()
-        if fstat(descriptor, &status) == 0, status.st_size > 16 << 20 {
-            WorkerThread(name: "millrace-free") { _ = Glibc.close(descriptor) }.detach()
-        } else {
-            _ = Glibc.close(descriptor)
-        }
     }
 
     /// Closes a file that is open. Its descriptor becomes a reserved one if any are missing.
@@ -183,6 +175,7 @@ public final class FileDisk: Disk {
 
     /// Closes all files and unlocks the folder. Further calls do nothing.
     public func close() {
+        removed.freeAll()
         state.withLock { state in
             guard state.directory >= 0 else { return }
             for descriptor in state.open.values { _ = Glibc.close(descriptor) }

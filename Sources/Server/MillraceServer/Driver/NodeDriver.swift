@@ -32,7 +32,6 @@ final class NodeDriver: @unchecked Sendable {
         var slotRequests: [(request: SlotRequest, reply: @Sendable (SlotAnswer) -> Void)] = []
         var withdrawnSlots: [SlotID] = []
         var keyRequests: [(request: KeyRequest, origin: ChangeOrigin, reply: @Sendable (KeyAnswer) -> Void)] = []
-        var isScheduled = false
     }
 
     let loop: any EventLoop
@@ -41,6 +40,7 @@ final class NodeDriver: @unchecked Sendable {
     private let axesFile: AxesFile
     private let logger: Logger
     private let inbox = Mutex(Inbox())
+    private let waker: LoopWaker
     private let decisionLog: DecisionLog?
     /// The result of the last search for other nodes, as text for an operator.
     private var searchResult: String?
@@ -94,6 +94,7 @@ final class NodeDriver: @unchecked Sendable {
         facts: NodeFacts, decisionLog: DecisionLog?, logger: Logger, onFatal: @escaping @Sendable (StartFailure) -> Void
     ) {
         self.loop = loop
+        waker = LoopWaker(loop: loop)
         path = runtime.store
         self.wal = wal
         self.axesFile = axesFile
@@ -109,6 +110,7 @@ final class NodeDriver: @unchecked Sendable {
         observer = NodeObserver(node: runtime.configuration.node)
         recorder = NodeRecorder(node: runtime.configuration.node, path: path)
         self.runtime = runtime
+        waker.work = { [weak self] in self?.readInbox() }
         if decisionLog != nil { self.runtime.traceAdmissions() }
         path.trials.ask { [weak self, trials = path.trials] request in self?.submit([request], to: trials) }
     }
@@ -276,19 +278,14 @@ final class NodeDriver: @unchecked Sendable {
         schedule { $0.durable = max($0.durable, number) }
     }
 
-    /// Changes the inbox and wakes the loop, unless it is already about to read the inbox.
+    /// Changes the inbox, and has the loop read it.
     private func schedule(_ note: (inout Inbox) -> Void) {
-        let mustWake = inbox.withLock { inbox in
-            note(&inbox)
-            defer { inbox.isScheduled = true }
-            return !inbox.isScheduled
-        }
-        if mustWake { loop.execute { self.readInbox() } }
+        inbox.withLock { note(&$0) }
+        waker.wake()
     }
 
     private func readInbox() {
         let (batches, durable, slotRequests, withdrawn, keyRequests) = inbox.withLock { inbox in
-            inbox.isScheduled = false
             defer {
                 inbox.batches.removeAll(keepingCapacity: true)
                 inbox.slotRequests.removeAll(keepingCapacity: true)
@@ -371,7 +368,9 @@ final class NodeDriver: @unchecked Sendable {
 
     /// Encodes a copy of the state on another thread, since a large one takes longer than an election.
     private func encode(_ image: StateImage) {
-        let encoded = NIOThreadPool.singleton.runIfActive(eventLoop: loop) { EncodedImage(image) }
+        // The closure must not keep the image, or all its pages would be freed at once.
+        let box: Mutex<StateImage?> = Mutex(image)
+        let encoded = NIOThreadPool.singleton.runIfActive(eventLoop: loop) { EncodedImage(box.withLock { $0.take()! }) }
         encoding = encoded.assumeIsolated().map { [self] encoded in
             runtime.encoded(encoded)
             finish(SystemClock.now())
@@ -626,7 +625,7 @@ extension NodeDriver: PeerTransportDelegate {
 
     /// The outputs wait for the end of this turn of the loop, so that each peer's socket is written once for all
     /// events.
-    func readBurstEnded() { schedule { _ in } }
+    func readBurstEnded() { waker.wake() }
 
     func peerConnected(_ peer: NodeID) {
         logger.info("connected", metadata: ["peer": "\(peer)"])

@@ -1,0 +1,77 @@
+import Glibc
+import Synchronization
+
+/// Frees the space of large files that were removed, piece by piece, on a thread of its own.
+///
+/// A file system may hold up all syncs while it frees a file, for about a millisecond for each megabyte.
+final class RemovedFiles: Sendable {
+    private struct State {
+        /// The system frees a removed file when its last descriptor is closed.
+        var files: [(descriptor: CInt, size: off_t)] = []
+        var hasThread: Bool = false
+    }
+
+    /// Further files are freed at once.
+    static let maximumCount: Int = 32
+    static let pieceBytes: off_t = 1 << 20
+
+    private let state: Mutex<State> = Mutex(State())
+    private let pause: @Sendable () -> Void
+
+    /// - Parameter pause: waits between two pieces.
+    init(pause: @escaping @Sendable () -> Void = { usleep(2_000) }) { self.pause = pause }
+
+    /// Takes over the descriptor of a removed file, which must be open for writing.
+    func add(_ descriptor: CInt) {
+        let size: off_t = RemovedFiles.sizeIfUnused(descriptor)
+        let needsThread: Bool = state.withLock { state in
+            guard size > RemovedFiles.pieceBytes, state.files.count < RemovedFiles.maximumCount else {
+                _ = close(descriptor)
+                return false
+            }
+            state.files.append((descriptor, size))
+            defer { state.hasThread = true }
+            return !state.hasThread
+        }
+        guard needsThread else { return }
+        WorkerThread(name: "millrace-free") { [self] in repeat { pause() } while freePiece() }.detach()
+    }
+
+    /// Frees all files at once. Returns whether there were any.
+    @discardableResult
+    func freeAll() -> Bool {
+        state.withLock { state in
+            for file in state.files { _ = close(file.descriptor) }
+            defer { state.files = [] }
+            return !state.files.isEmpty
+        }
+    }
+
+    /// Returns false if there is nothing to free, and the thread must end.
+    private func freePiece() -> Bool {
+        state.withLock { state in
+            guard let (descriptor, size) = state.files.first else {
+                state.hasThread = false
+                return false
+            }
+            state.files[0].size = size - RemovedFiles.pieceBytes
+            if size <= RemovedFiles.pieceBytes || ftruncate(descriptor, state.files[0].size) != 0 {
+                _ = close(state.files.removeFirst().descriptor)
+            }
+            return true
+        }
+    }
+
+    /// The size of a file; 0 if it has another name or is open elsewhere, as when somebody copies the folder.
+    private static func sizeIfUnused(_ descriptor: CInt) -> off_t {
+        // Swift's Glibc module lacks these commands.
+        let (setSignal, setLease): (CInt, CInt) = (10, 1_024)
+        var status: stat = stat()
+        // Only the sole user of a file gets a lease for writing. The default signal of a lease would end the process.
+        guard fstat(descriptor, &status) == 0, status.st_nlink == 0, fcntl(descriptor, setSignal, SIGURG) == 0,
+            fcntl(descriptor, setLease, F_WRLCK) == 0
+        else { return 0 }
+        _ = fcntl(descriptor, setLease, F_UNLCK)
+        return status.st_size
+    }
+}
