@@ -84,7 +84,9 @@ final class Audit {
 
     private func judgeRun() {
         // Tokens that come back may have expired, and an ideal bucket does not know that.
-        let loads = schedule.conditions.gatheringsPerSecond > 0 ? [] : schedule.workload.loads
+        // Nor does it know what clients that lie have taken.
+        let isKnown: Bool = schedule.conditions.gatheringsPerSecond == 0 && cluster.marks[.forgedReport] == 0
+        let loads = isKnown ? schedule.workload.loads : []
         let keys = loads.flatMap { load in
             (0..<min(4, load.keys)).map { Probes.Key(rule: load.rule, name: load.key($0)) }
         }

@@ -111,7 +111,7 @@ package class Invariant {
             LendingDisjointness(), ReturnedTokens(), Answers(), ElectionSafety(), StateMachineSafety(),
             DurableCommit(), MemberChanges(), Reads(), ReplicaAgreement(), Acknowledged(), Monotonicity(),
             QueueLimits(),
-            Accounting(), LogRecovery(), QuotaCounts(),
+            Accounting(), LogRecovery(), QuotaCounts(), LoggedBounds(),
         ]
     }
 }

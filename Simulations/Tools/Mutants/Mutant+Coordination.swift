@@ -51,7 +51,9 @@ extension Mutant {
         Mutant(
             "coordination.takeover-forgets-slack",
             "A new owner does not add the slack to the floor (section 3).",
-            .expression("parameters.slack(of: named.terms)", becomes: "0", in: records),
+            .expression(
+                "parameters.slack(of: named.terms)", becomes: "0",
+                within: "log.floor + parameters.slack(of: named.terms)", in: records),
             .expression(
                 "log.floor + parameters.slack(of: bucket.terms) + parameters.margin",
                 becomes: "log.floor + parameters.margin", in: records)),

@@ -51,7 +51,10 @@ package struct BoundTable: ~Copyable {
         }
     }
 
-    private var table: PagedTable<Entry> = PagedTable()
+    /// A bound is short-lived if it is at most this far ahead, in nanoseconds.
+    private static let shortLife: Int64 = 60_000_000_000
+
+    private var table: BoundCells = BoundCells()
     /// The number of bounds at which ``raise(_:to:axis:)`` forgets some.
     private let capacity: Int
     package private(set) var tags = LimitTags()
@@ -86,7 +89,8 @@ package struct BoundTable: ~Copyable {
             (lowest, highest) = (min(lowest, bound.time), max(highest, bound.time))
             entry = Entry(time: bound.time, tag: tags.add(bound.tag))
         }
-        guard let old = table.set(bound.id, to: entry) else { return }
+        let isShortLived: Bool = bound.time <= axis + BoundTable.shortLife
+        guard let old = table.set(bound.id, to: entry, isShortLived: isShortLived) else { return }
         if old.note != 0 { notes.remove(tags[old.tag]) }
         tags.remove(old.tag)
     }
@@ -95,24 +99,25 @@ package struct BoundTable: ~Copyable {
     mutating func dropPassed(_ axis: AxisTime) {
         guard lowest <= axis else { return }
         var (low, high) = (AxisTime(ns: .max), AxisTime.never)
-        var table: PagedTable<Entry> = PagedTable()
+        var table: BoundCells = BoundCells()
         swap(&table, &self.table)
-        table.sweep { entry in
+        table.removeAll { entry in
             if entry.time > axis { (low, high) = (min(low, entry.time), max(high, entry.time)) }
             return entry.time <= axis
         } removed: { entry in
             if entry.note != 0 { notes.remove(tags[entry.tag]) }
             tags.remove(entry.tag)
         }
-        (lowest, highest, self.table) = (low, high, table)
+        (lowest, highest) = (low, high)
+        self.table = table
     }
 
     /// The bounds after `axis`, sorted by identity.
     package func all(after axis: AxisTime = .never) -> [Bound] { image.all(after: axis) }
 
-    /// A copy for a snapshot. It shares the table's memory.
+    /// A copy for a snapshot. It shares most of the table's memory.
     struct Image: Sendable {
-        fileprivate let table: PagedTable<Entry>
+        fileprivate let table: BoundCells.Copy
         fileprivate let tags: LimitTags
         let floors: [AxisTime]
 
@@ -129,7 +134,7 @@ package struct BoundTable: ~Copyable {
         }
     }
 
-    var image: Image { Image(table: table, tags: tags, floors: floors) }
+    var image: Image { Image(table: table.copy(), tags: tags, floors: floors) }
 
     /// The keys whose tags match.
     package func keys(where isMatch: (LimitTag) -> Bool) -> [BucketID] {
@@ -141,7 +146,7 @@ package struct BoundTable: ~Copyable {
 
     /// Empties the table. An empty list of floors means that no bucket was forgotten.
     mutating func reset(floors: [AxisTime]) {
-        table = PagedTable()
+        table = BoundCells()
         notes = Notes(epoch: 0)
         (tags, lowest, highest) = (LimitTags(), AxisTime(ns: .max), .never)
         self.floors = floors.isEmpty ? Array(repeating: .never, count: BucketID.classes) : floors

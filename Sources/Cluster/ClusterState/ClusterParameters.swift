@@ -20,7 +20,7 @@ public struct ClusterParameters: Hashable, Sendable {
     public var bucketsPerRange: Int = 65_536
 
     /// The most that the log covers ahead of a quiet key, in virtual time. A crash costs it that, and the horizon.
-    public static let quietTime: Int64 = 5_000_000_000
+    @inlinable public static var quietTime: Int64 { 5_000_000_000 }
 
     public init() {}
 
@@ -28,15 +28,19 @@ public struct ClusterParameters: Hashable, Sendable {
 
     /// How far clocks may drift apart while a process that has lost its range still spends what it had: `2 rho (horizon
     /// + grace)`.
-    public var margin: Int64 {
+    @inlinable public var margin: Int64 {
         let product = (horizon + grace).multipliedFullWidth(by: 2 * rho)
+        // Owners ask several times for each request, and the wide division is slow.
+        if product.high == 0 { return Int64(product.low / 1_000_000_000) + 1 }
         return Int64(1_000_000_000).dividingFullWidth(product).quotient + 1
     }
 
     var initialKeys: Int { bucketsPerRange * RangeID.count }
 
     /// How far the log may cover a quiet key ahead of need. It is 0 if that would not be enough for one token.
-    public static func quietTime(emissionInterval: Int64) -> Int64 { emissionInterval <= quietTime ? quietTime : 0 }
+    @inlinable public static func quietTime(emissionInterval: Int64) -> Int64 {
+        emissionInterval <= quietTime ? quietTime : 0
+    }
 
     /// How far a bucket may run ahead of `min(axis, horizon)` without a log record.
     public func slack(of terms: BucketTerms) -> Int64 {

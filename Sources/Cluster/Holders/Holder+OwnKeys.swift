@@ -26,9 +26,8 @@ extension Holder {
 
     /// Takes the owner's verdict. Without one, the request goes into the next report.
     package mutating func finish(_ request: PendingRequest, sink: Int, verdict: Verdict?, now: ClockTime) {
-        let waiting = waiting(request, sink: sink, now: now)
-        guard let verdict else { return route(waiting, now: now) }
-        decide(waiting, decision(request, verdict, number: 0, now: now))
+        guard let verdict else { return route(waiting(request, sink: sink, now: now), now: now) }
+        decide(request, sink: sink, arrived: now, decision(request, verdict, number: 0, now: now))
     }
 
     /// Makes later calls for this bucket faster.

@@ -134,30 +134,32 @@ extension Holder {
     }
 
     mutating func decide(_ waiting: Waiting, _ decision: Decision, span: HeldSpan? = nil) {
-        if let step = waiting.step {
-            var original = waiting
-            (original.request, original.step) = (step.request, nil)
-            return decide(original, conclude(step, rate: decision), span: span)
+        let arrived: ClockTime = waiting.deadline + -requestTimeout
+        guard let step = waiting.step else {
+            return decide(waiting.request, sink: waiting.sink, arrived: arrived, decision, span: span)
         }
+        decide(step.request, sink: waiting.sink, arrived: arrived, conclude(step, rate: decision), span: span)
+    }
+
+    mutating func decide(
+        _ request: PendingRequest, sink: Int, arrived: ClockTime, _ decision: Decision, span: HeldSpan? = nil
+    ) {
         var decision = decision
         switch decision.outcome {
         case .allowed: counters.admitted += 1
         case .limited: counters.refused += 1
         case .unavailable: counters.unavailable += 1
         }
-        count(decision, about: waiting.request)
-        let arrived = waiting.deadline + -requestTimeout
+        count(decision, about: request)
         // A client reports its own requests to watchers, and a front end reports the requests that it gathers.
-        if waiting.request.bucket.isWatched, waiting.sink >= 0, !waiting.request.gathers {
-            watched.append(WatchedRequest(waiting.request, decision, arrived: arrived))
+        if request.bucket.isWatched, sink >= 0, !request.gathers {
+            watched.append(WatchedRequest(request, decision, arrived: arrived))
         }
-        if waiting.request.bucket.isShadow, decision.outcome == .limited {
+        if request.bucket.isShadow, decision.outcome == .limited {
             decision.outcome = .allowed
             decision.isShadowed = true
         }
-        decided.append(
-            Decided(
-                sink: waiting.sink, number: waiting.request.number, decision: decision, span: span, arrived: arrived))
+        decided.append(Decided(sink: sink, number: request.number, decision: decision, span: span, arrived: arrived))
     }
 }
 

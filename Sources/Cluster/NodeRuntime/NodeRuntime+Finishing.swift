@@ -77,7 +77,9 @@ extension NodeRuntime {
     /// Returns whether a decision has led to further work.
     private mutating func passOnDecisions(now: ClockTime) -> Bool {
         var hasWork = false
-        for decided in holder.takeDecided() {
+        let all: [Holder.Decided] = holder.takeDecided()
+        outputs.decided.reserveCapacity(outputs.decided.count + all.count)
+        for decided in all {
             switch decided.sink {
             case Holder.clientSink: lender.decided(decided, holder: holder, now: now)
             case Holder.operatorSink:

@@ -101,6 +101,8 @@ extension NodeRuntime {
     /// Batches of covers that have been proposed and not been applied.
     package var coversInFlight: Int { owner.coversInFlight }
 
+    package func rangesWithLostBounds(now: ClockTime) -> [RangeID] { owner.rangesWithLostBounds(state: state, at: now) }
+
     /// How far a bucket's `tat` is ahead of the axis, in nanoseconds; nil if this node does not own or know the bucket.
     package func inspect(_ bucket: RequestedBucket, key: [UInt8], now: ClockTime) -> Int64? {
         owner.inspect(bucket, key: holder.identity(of: bucket, key: key), state: state, at: now).map {

@@ -10,8 +10,9 @@ public struct EncodedImage: Sendable {
     fileprivate let bytes: [UInt8]
     fileprivate let checksum: UInt64
 
-    public init(_ image: StateImage) {
-        (index, bytes) = (image.applied, image.encoded())
+    public init(_ image: consuming StateImage) {
+        index = image.applied
+        bytes = image.encoded()
         checksum = Snapshot.checksum(of: bytes)
     }
 }

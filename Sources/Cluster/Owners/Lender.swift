@@ -37,7 +37,8 @@ public struct Lender: ~Copyable {
     var nextNumber: UInt64 = 1
     /// The number of waiting requests of each conversation.
     var waiting: [UInt64: Int] = [:]
-    /// What each conversation's client may give back.
+    /// What each client has, by its conversation. A client can give back only that, and only once: otherwise a faulty
+    /// client could free the spans of others.
     var lent: [UInt64: LentSpans] = [:]
     /// The conversation on each connection.
     private var current: [ClientID: UInt64] = [:]

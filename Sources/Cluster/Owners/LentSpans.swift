@@ -1,23 +1,32 @@
 import Holders
 import LimiterCore
 
-/// What a node has lent to one embedded client. A client can give back only what it has, and only once: otherwise a
-/// faulty client could free the spans of others.
+/// Spans that were lent and are not settled yet, by bucket.
 struct LentSpans {
     private var spans: [BucketID: [AxisSpan]] = [:]
     private var count = 0
     /// Whether a long allowance was ever among them.
     var hasLong = false
 
-    /// The maximum number of spans that a node tracks per client. Spans lent beyond that cannot be returned.
+    /// Spans that are lent beyond this number are not recorded.
+    private let capacity: Int
+
+    /// The capacity that a node has for each embedded client.
     static let maximumCount = 4_096
+
+    init(capacity: Int = LentSpans.maximumCount) { self.capacity = capacity }
+
+    var hasRoom: Bool { count < capacity }
+
+    /// The length of a bucket's spans.
+    func time(of id: BucketID) -> Int64 { spans[id]?.reduce(0) { $0 + $1.length } ?? 0 }
 
     /// Records a span, and forgets those that the axis has passed.
     mutating func add(_ span: AxisSpan, of id: BucketID, at axis: AxisTime) {
-        if count >= LentSpans.maximumCount {
+        if !hasRoom {
             spans = spans.mapValues { $0.filter { $0.expiry > axis } }.filter { !$0.value.isEmpty }
             count = spans.reduce(0) { $0 + $1.value.count }
-            guard count < LentSpans.maximumCount else { return }
+            guard hasRoom else { return }
         }
         var known = (spans[id] ?? []).filter { $0.expiry > axis }
         if let last = known.last, last.end == span.start, span.receipt == nil {
@@ -34,15 +43,26 @@ struct LentSpans {
         func contains(_ lent: AxisSpan) -> Bool {
             span.receipt != nil ? lent == span : lent.start <= span.start && span.end <= lent.end
         }
-        guard let at = spans[id]?.firstIndex(where: contains),
-            let known = spans[id]?[at]
-        else { return false }
-        let rest = [AxisSpan(start: known.start, end: span.start), AxisSpan(start: span.end, end: known.end)]
-            .filter { $0.start < $0.end }
-        spans[id]!.replaceSubrange(at...at, with: rest)
-        count += rest.count - 1
+        guard spans[id]?.contains(where: contains) == true else { return false }
+        remove(span, of: id)
         return true
     }
+
+    /// Removes whatever was lent within `span`.
+    mutating func remove(_ span: AxisSpan, of id: BucketID) {
+        guard !spans.isEmpty, let known: [AxisSpan] = spans[id] else { return }
+        var rest: [AxisSpan] = []
+        for lent in known {
+            let isTouched: Bool = span.receipt != nil ? lent == span : span.start < lent.end && lent.start < span.end
+            if !isTouched { rest.append(lent) }
+            if isTouched, lent.start < span.start { rest.append(AxisSpan(start: lent.start, end: span.start)) }
+            if isTouched, span.end < lent.end { rest.append(AxisSpan(start: span.end, end: lent.end)) }
+        }
+        count += rest.count - known.count
+        spans[id] = rest.isEmpty ? nil : rest
+    }
+
+    mutating func forget(_ id: BucketID) { count -= spans.removeValue(forKey: id)?.count ?? 0 }
 }
 
 extension AxisSpan {

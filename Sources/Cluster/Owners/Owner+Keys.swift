@@ -69,6 +69,22 @@ extension Owner {
         }
     }
 
+    /// The ranges in which this owner has no bounds on their way, and yet the log has others than it has proposed.
+    package func rangesWithLostBounds(state: borrowing ReplicatedState, at now: ClockTime) -> [RangeID] {
+        var ranges: [RangeID] = []
+        for range in RangeMask(served) where inFlight.isEmpty && !tenures[range].isLegacy {
+            guard tenures[range].pendingBounds.isEmpty else { continue }
+            let axis: AxisTime = tenures[range].axis(at: now)
+            var isLost: Bool = tenures[range].proposedBounds != state[range].appliedBounds
+            tenures[range].buckets.forEach { id, record in
+                let logged: AxisTime = state[range].bounds[id]?.time ?? .never
+                if max(record.proposed, axis) != max(logged, axis) { isLost = true }
+            }
+            if isLost { ranges.append(range) }
+        }
+        return ranges
+    }
+
     /// What the owner knows of a bucket: its `tat` and how many holders share it.
     public func inspect(
         _ bucket: RequestedBucket, key: KeyIdentity?, state: borrowing ReplicatedState, at now: ClockTime

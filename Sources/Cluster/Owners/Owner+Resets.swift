@@ -15,7 +15,7 @@ extension Tenure {
         (bucket.record.carriedOver, bucket.record.mayFall) = (AxisTime(ns: 0), true)
         passSlack(of: &bucket, log: log)
         returned.forget(bucket.id)
-        if let at = activities.find(bucket.id) { activities.remove(at: at) }
+        unwatch(bucket.id)
         let legacy: [BucketID] = ([named.id] + named.predecessors.map(\.id)).filter { log.bounds.bound($0) > axis }
         for id in legacy {
             pendingBounds.append(Bound(id: id, time: axis))

@@ -2,7 +2,7 @@ public import ClusterState
 public import LimiterCore
 
 extension Owner {
-    /// The cells of each range that a tick looks at, and how many more for each new record.
+    /// The cells of each range that a tick looks at, and how many more for each of ``Tenure/addedRecords``.
     private static let sweepSteps: Int = 16
     private static let sweepStepsPerRecord: Int = 4
 

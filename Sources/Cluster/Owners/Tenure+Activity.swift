@@ -12,8 +12,7 @@ struct Activity: BitwiseCopyable, Sendable {
     /// The virtual time that was handed out in this second and in the last one, less what came back.
     var current: Int64 = 0
     var previous: Int64 = 0
-    /// The virtual time of long allowances that are not settled, and when the last one was lent.
-    var lent: Int64 = 0
+    /// When the last long allowance was lent.
     var lentAt = AxisTime.never
 
     private static let second: Int64 = 1_000_000_000
@@ -30,9 +29,6 @@ struct Activity: BitwiseCopyable, Sendable {
         }
         current = max(0, (Amount(current) + time).value)
     }
-
-    /// Whether holders have allowances that they would have returned by now, if they were going to.
-    func awaitsReturns(at axis: AxisTime) -> Bool { lent > 0 && axis - lentAt < Loans.returningTime }
 }
 
 extension Tenure {
@@ -54,6 +50,12 @@ extension Tenure {
 
     func canWatch(_ id: BucketID) -> Bool { activities.count < Tenure.maximumActivities || activities.find(id) != nil }
 
+    /// Forgets a key's traffic, and what it has lent.
+    mutating func unwatch(_ id: BucketID) {
+        if let at = activities.find(id) { activities.remove(at: at) }
+        longAllowances.forget(id)
+    }
+
     /// Counts what a bucket has handed out since its `tat` was `before`, and watches it if its bound must fall later.
     mutating func noteActivity(of bucket: OwnedBucket, from before: AxisTime, axis: AxisTime) {
         guard max(bucket.tat, bucket.record.proposed) - axis > HeldSpan.longLife else { return }
@@ -73,7 +75,7 @@ extension Tenure {
         activities.forEach { id, activity in if !awaited.contains(id) { watched.append((id, activity)) } }
         for (id, activity) in watched {
             let spending = activity.spending(at: axis)
-            let isOver = spending == 0 && !activity.awaitsReturns(at: axis)
+            let isOver = spending == 0 && !awaitsReturns(of: id, activity, at: axis)
             if let at = buckets.find(id) {
                 var record = buckets[at]
                 if !isLegacy, record.isCoveredTooFar(spending: spending, axis: axis) {
@@ -83,15 +85,20 @@ extension Tenure {
                 if isOver { keepSpent(of: id, in: &record, axis: axis) }
                 buckets[at] = record
             }
-            if isOver { activities.remove(at: activities.find(id)!) }
+            if isOver { unwatch(id) }
         }
     }
 
     /// Whether holders will soon return allowances. A later tenure could not take them back.
     func awaitsReturns(at axis: AxisTime) -> Bool {
         var awaits = false
-        activities.forEach { _, activity in awaits = awaits || activity.awaitsReturns(at: axis) }
+        activities.forEach { id, activity in awaits = awaits || awaitsReturns(of: id, activity, at: axis) }
         return awaits
+    }
+
+    /// Whether holders have allowances of a key, and may still return them.
+    private func awaitsReturns(of id: BucketID, _ activity: Activity, at axis: AxisTime) -> Bool {
+        axis - activity.lentAt < Loans.returningTime && longAllowances.time(of: id) > 0
     }
 }
 

@@ -39,13 +39,13 @@ extension Tenure {
         for bucket: inout OwnedBucket, log: borrowing RangeState, axis: AxisTime, commitTime: Int64
     ) -> Need {
         let terms = bucket.terms
+        let slack = parameters.slack(of: terms)
+        // A bucket needs no bound within its slack.
+        guard bucket.tat > axis + slack / 2, slack < terms.tolerance else { return [] }
         let covered = coveredEnd(of: bucket, log: log, axis: axis) - bucket.tat
         let from = min(bucket.tat, terms.emptyTat(at: axis))
         let ahead = lookAhead(bucket, from: from, axis: axis, commitTime: commitTime)
         let minimumAhead = max(ahead / 2, min(ahead, commitTime + Owner.batchingTime))
-        let slack = parameters.slack(of: terms)
-        // A bucket needs no bound within its slack.
-        guard bucket.tat > axis + slack / 2, slack < terms.tolerance else { return [] }
         if terms.hasOneToken(in: ahead), covered < terms.emissionInterval {
             return prepareNextToken(of: &bucket, bound: from + ahead, axis: axis)
         }
@@ -95,7 +95,9 @@ extension Tenure {
             quiet == 0 && bucket.tat > axis + Owner.logTimeout && shownTat(of: bucket, axis: axis) == bucket.tat
         let soon = isFixed ? 0 : min(ClusterParameters.quietTime, max(250_000_000, 2 * commitTime))
         // A part of a token would be of no use.
-        let busy = spending(of: bucket.id, at: axis) / 4 / terms.emissionInterval * terms.emissionInterval
+        let busy: Int64 =
+            terms.tolerance / 10 <= quiet
+            ? 0 : spending(of: bucket.id, at: axis) / 4 / terms.emissionInterval * terms.emissionInterval
         let ahead =
             terms.isExact
             ? min(terms.tolerance / 50, quiet / 2)

@@ -106,7 +106,8 @@ extension Tenure {
         if allowance.isLong(at: axis) {
             guard mayLendLong(bucket, axis: axis) else { return .tooLittle }
             let at = watch(bucket.id, at: axis)
-            (activities[at].lent, activities[at].lentAt) = ((Amount(activities[at].lent) + time).value, axis)
+            activities[at].lentAt = axis
+            longAllowances.add(allowance, of: bucket.id, at: axis)
             bucket.record.mayFall = true
         }
         (bucket.tat, bucket.record.isEstimate) = (allowance.end, true)
@@ -117,7 +118,7 @@ extension Tenure {
     /// A long allowance must be able to come back, so there is none while the range is about to move. Returned time
     /// would be lost in a crash, so requests use it up first if there is much of it.
     private func mayLendLong(_ bucket: OwnedBucket, axis: AxisTime) -> Bool {
-        guard axis - wantedAt > Loans.returningTime, canWatch(bucket.id) else { return false }
+        guard axis - wantedAt > Loans.returningTime, canWatch(bucket.id), longAllowances.hasRoom else { return false }
         let gaps = bucket.tat - shownTat(of: bucket, axis: axis)
         return gaps <= max(Holder.minimumCredit, spending(of: bucket.id, at: axis) / 4)
     }

@@ -14,7 +14,7 @@ extension Tenure {
     /// cannot take it into debt.
     func convertedTat(of bucket: OwnedBucket, to tag: LimitTag, axis: AxisTime) -> AxisTime {
         let (old, used) = (tags[bucket.record.tag], max(0, shownTat(of: bucket, axis: axis) - axis))
-        let lent = activities.find(bucket.id).map { activities[$0].lent } ?? 0
+        let lent = longAllowances.time(of: bucket.id)
         let certain = bucket.record.isEstimate ? max(0, used - Tenure.uncertainty) - lent : used
         return axis + max(old.convert(certain, to: tag), min(old.convert(used, to: tag), bucket.terms.tolerance))
     }
@@ -28,7 +28,7 @@ extension Tenure {
         tags.remove(old.tag)
         bucket.record = new
         returned.forget(bucket.id)
-        if let at = activities.find(bucket.id) { activities.remove(at: at) }
+        unwatch(bucket.id)
         let hasBound = max(old.proposed, bucket.bound) > axis - parameters.margin
         // The next bound is not its first one.
         if hasBound { bucket.record.proposed = max(old.proposed, axis) }

@@ -39,7 +39,8 @@ extension Tenure {
         guard let record = known ?? add(named, id, tag, budget, log: log, axis: axis) else {
             return .noRoom(tat: start(of: named, log: log))
         }
-        var bucket = OwnedBucket(id: id, terms: named.terms, record: record, bound: log.bounds.bound(id))
+        var bucket = OwnedBucket(id: id, terms: named.terms, record: record)
+        bucket.bound = bound(of: record, id, log: log, axis: axis)
         if !isLegacy, !tags[record.tag].hasSameRate(as: tag) {
             // Two rates whose requests wait for the log would displace each other for ever.
             guard intent == .change, !(awaitsBound(bucket, log: log, axis: axis) && hasWaiters(id)) else {
@@ -50,6 +51,14 @@ extension Tenure {
         passSlack(of: &bucket, log: log)
         if !named.predecessors.isEmpty { carryOver(from: named.predecessors, to: &bucket, log: log, axis: axis) }
         return .open(bucket)
+    }
+
+    /// A key's bound in the log's replica; perhaps a lower one if the axis has passed it.
+    func bound(of record: BucketRecord, _ id: BucketID, log: borrowing RangeState, axis: AxisTime) -> AxisTime {
+        // Most keys of fast limits have none, and their records say so.
+        let mayHaveOne: Bool =
+            isLegacy || record.proposed > axis - parameters.margin || record.loweredAt > log.appliedBounds
+        return mayHaveOne ? log.bounds.bound(id) : log.bounds.floors[id.toleranceClass]
     }
 
     /// Stores a bucket that was changed after ``open(_:id:to:budget:log:axis:)``.
@@ -75,13 +84,10 @@ extension Tenure {
                 || named.predecessors.contains(where: { isLive($0.id) })
         else { return nil }
         (record.tag, record.isEstimate) = (tags.add(tag), record.tat > axis)
-        insert(record, of: id)
-        return record
-    }
-
-    private mutating func insert(_ record: BucketRecord, of id: BucketID) {
         _ = buckets.insert(id, record)
-        addedRecords += 1
+        // The others end by themselves within seconds.
+        if parameters.slack(of: named.terms) == 0 { addedRecords += 1 }
+        return record
     }
 
     /// The record of a live key; nil for any other. If only the log's replica knows the key, it is created from that.
@@ -90,7 +96,8 @@ extension Tenure {
         guard let logged = loggedRecord(of: id, log: log, axis: axis) else { return nil }
         var record: BucketRecord = logged.record
         record.tag = tags.add(logged.tag)
-        insert(record, of: id)
+        _ = buckets.insert(id, record)
+        addedRecords += 1
         if logged.isNoted { revived.append(id) }
         return record
     }
@@ -183,7 +190,7 @@ extension Tenure {
         // While a bound lies ahead or has been proposed, a bucket without a record would start at the bound. So keep
         // the record, which is more exact.
         record.tat <= axis && max(record.proposed, record.carriedOver) <= axis && record.loweredAt <= log.appliedBounds
-            && log.bounds.bound(id) <= axis - parameters.margin
+            && bound(of: record, id, log: log, axis: axis) <= axis - parameters.margin
             // Returns keep a bucket full, so keep its record while lending is paused.
             && (record.lendingPause == 0 || record.tat <= axis - 1_000_000_000)
     }

@@ -12,9 +12,7 @@ extension Tenure {
     /// Takes back what a reservation or an allowance has not used.
     mutating func takeBack(_ settled: SettledSpan, to bucket: inout OwnedBucket, axis: AxisTime) {
         if settled.used < settled.end - settled.start { bucket.record.mayFall = true }
-        if let at = activities.find(bucket.id) {
-            activities[at].lent = max(0, activities[at].lent - (settled.end - settled.start))
-        }
+        longAllowances.remove(AxisSpan(start: settled.start, end: settled.end), of: bucket.id)
         fileSpent(of: &bucket, axis: axis)
         let receipt = Receipt(start: settled.start, end: settled.end)
         for span in receipt.map({ receipts.redeem($0, used: settled.used, of: bucket.id) }) ?? [settled] {

@@ -47,7 +47,7 @@ struct Tenure: ~Copyable {
     var tags = LimitTags()
     /// The number of cells of ``buckets`` that sweeps have looked at, which says where the next one begins.
     var sweptCells: Int = 0
-    /// The records that were added since the last tick.
+    /// The records that were added since the last tick, and that may give way to notes.
     var addedRecords: Int = 0
     /// The keys whose records were made from their notes since the last tick. Those notes are out of date.
     var revived: [BucketID] = []
@@ -61,6 +61,8 @@ struct Tenure: ~Copyable {
     /// When expired returned time and receipts are dropped next.
     var nextExpiry = AxisTime.never
     var activities = KeyedTable<Activity>(capacity: .max)
+    /// The long allowances of the keys in ``activities``.
+    var longAllowances: LentSpans = LentSpans(capacity: 4 * Tenure.maximumActivities)
     /// When ``activities`` are reviewed next.
     var nextReview = AxisTime.never
     /// When the leader last asked for the range.

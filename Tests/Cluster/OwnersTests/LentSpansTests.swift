@@ -29,6 +29,19 @@ import Testing
         #expect(answers == [false, false, false, true, false, false, true, true, true, false])
     }
 
+    @Test("A settlement removes only what it has in common with the lent spans")
+    func overlaps() {
+        var lent = LentSpans(capacity: 2)
+        lent.add(span(100, 200), of: Self.id, at: AxisTime(ns: 0))
+        lent.add(span(300, 400), of: Self.id, at: AxisTime(ns: 0))
+        var left: [Int64] = []
+        for settled in [span(0, 100), span(200, 300), span(50, 110), span(190, 320), span(350, 360), span(0, 350)] {
+            lent.remove(settled, of: Self.id)
+            left.append(lent.time(of: Self.id))
+        }
+        #expect(left == [200, 200, 190, 160, 150, 40] && lent.hasRoom)
+    }
+
     @Test("A node remembers 4,096 spans of a client, and forgets those that the axis has passed", .long)
     func limit() {
         var lent = LentSpans()

@@ -6,7 +6,7 @@ import Testing
 
 /// Runs are repeatable, schedules can be saved and changed, and broken clusters are noticed.
 @Suite struct RunTests {
-    @Test(arguments: Tier.sample([Profile.all, .raft, .clock, .elections, .takeovers]))
+    @Test(.long, arguments: [Profile.all, .raft, .clock, .elections, .takeovers])
     func aSeedIsARun(profile: Profile) throws {
         let first = try Run.run(profile.schedule(seed: 11, seconds: 2))
         let again = try Run.run(profile.schedule(seed: 11, seconds: 2))

@@ -41,7 +41,7 @@ public struct StateImage: Sendable {
     ///
     /// Bounds that the axis has passed are included as long as they are in the tables. A node that started from a
     /// snapshot without them would have room where the others must forget, and would not raise the same floors.
-    public func encoded() -> [UInt8] {
+    public consuming func encoded() -> [UInt8] {
         var writer = ByteWriter(capacity: ranges.reduce(1 << 16 + accounts.expectedBytes) { $0 + 29 * $1.bounds.count })
         writer.write(format.snapshotNumber)
         if format >= .members { writer.write(each: members.all) { $0.write($1) } }
@@ -61,7 +61,9 @@ public struct StateImage: Sendable {
             writer.write(entry.before != nil)
             if let rule = entry.before { writer.write(rule) }
         }
-        for range in ranges { write(range, to: &writer) }
+        // Each range gives up its pages when it is written. The node need not copy them any more.
+        ranges.reverse()
+        while let range = ranges.popLast() { write(range, to: &writer) }
         if format >= .keys {
             writer.write(lastLegacyEntry)
             writer.write(UInt32(maximumKeys))

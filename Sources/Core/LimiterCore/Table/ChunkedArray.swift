@@ -4,7 +4,7 @@ struct ChunkedArray<Element: Sendable>: Sendable {
     @usableFromInline var chunks: [[Element]] = []
     @usableFromInline var count: Int = 0
 
-    @inlinable static var chunkSize: Int { 128 }
+    @inlinable static var chunkSize: Int { 32 }
 
     @inlinable init() {}
 

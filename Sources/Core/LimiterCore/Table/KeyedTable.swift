@@ -163,6 +163,12 @@ public struct KeyedTable<Value: BitwiseCopyable>: ~Copyable {
         return lowest
     }
 
+    /// Changes all values.
+    @inlinable
+    package mutating func updateAll(_ body: (inout Value) -> Void) {
+        for i in 0...mask where cells[i].id.high != 0 { body(&cells[i].value) }
+    }
+
     /// Removes everything.
     public mutating func removeAll() {
         for i in 0...mask { cells[i].id = .none }

@@ -94,7 +94,7 @@ extension RaftNode {
         if let incoming, incoming.isSame(as: staged) { staged = incoming }
         // Keep the buffer uniquely referenced, or each chunk would copy all earlier ones.
         incoming = nil
-        if chunk.offset == UInt64(staged.data.count) { staged.data += chunk.bytes }
+        staged.add(chunk)
         guard UInt64(staged.data.count) == chunk.totalBytes else {
             send(
                 .snapshotResponse(
