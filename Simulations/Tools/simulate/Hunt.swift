@@ -30,28 +30,32 @@ enum Hunt {
             ? Outcome(isFound: true, text: last) : Outcome(isFound: false, text: "NOT FOUND in \(seeds) seeds")
     }
 
-    /// The schedule of the n-th try. It uses all profiles in turn, but more often those with many kinds of faults. For
-    /// bugs in Raft, most tries are about elections.
+    /// The schedule of the n-th try. Profiles take turns, and the load is what the bug's group needs.
     static func schedule(try number: UInt64, of bug: String) -> Schedule {
-        if bug.hasPrefix("quotas.") { return scheduleWithQuotas(try: number) }
+        let group: Substring = bug.prefix { $0 != "." }
         let profiles: [Profile] =
-            bug.hasPrefix("raft.")
-            ? [.raft, .elections, .disk, .elections, .raft, .elections, .all]
-            : [.all, .takeovers, .split, .disk, .takeovers, .all, .clock, .takeovers, .lossy, .raft]
-        let profile = profiles[Int((number - 1) % UInt64(profiles.count))]
-        var schedule = profile.schedule(seed: number, seconds: profile == .elections || profile == .takeovers ? 12 : 6)
-        if bug.hasPrefix("keys.") {
-            schedule.conditions.isAudited = !schedule.hasWallJumps
+            switch group {
+            case "raft": [.raft, .elections, .disk, .elections, .raft, .elections, .all]
+            case "quotas": [.clock, .all, .calm, .lossy, .clients, .split, .disk]
+            case "slots": [.lossy, .all, .disk, .clients, .clock, .split]
+            case "charges": [.all, .split, .disk, .raft, .clock]
+            default: [.all, .takeovers, .split, .disk, .takeovers, .all, .clock, .takeovers, .lossy, .raft]
+            }
+        let profile: Profile = profiles[Int((number - 1) % UInt64(profiles.count))]
+        // Quotas and slots need little other load, and few clients.
+        let isQuiet: Bool = group == "quotas" || group == "slots"
+        var schedule: Schedule = profile.schedule(
+            seed: number, seconds: profile == .elections || profile == .takeovers ? 12 : 6,
+            workload: isQuiet ? .quiet : nil)
+        if isQuiet { schedule.conditions.clients = min(3, schedule.conditions.clients) }
+        switch group {
+        case "quotas": schedule.addQuotas()
+        case "slots": schedule.conditions.slotsPerSecond = 10
+        case "keys": schedule.conditions.isAudited = !schedule.hasWallJumps
+        case "charges": (schedule.conditions.gatheringsPerSecond, schedule.conditions.isAudited) = (20, false)
+        case "raft": schedule.conditions.isAudited = false
+        default: break
         }
-        return schedule
-    }
-
-    /// Bugs in quotas need little other load, and few clients.
-    private static func scheduleWithQuotas(try number: UInt64) -> Schedule {
-        let profiles: [Profile] = [.clock, .all, .calm, .lossy, .clients, .split, .disk]
-        var schedule = profiles[Int((number - 1) % UInt64(profiles.count))].schedule(seed: number, workload: .quiet)
-        schedule.conditions.clients = min(3, schedule.conditions.clients)
-        schedule.addQuotas()
         return schedule
     }
 }
