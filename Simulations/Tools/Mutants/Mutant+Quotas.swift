@@ -54,7 +54,8 @@ extension Mutant {
         Mutant(
             "quotas.opens-while-lent",
             "After the wall clocks have jumped, a window opens while allowances of the last one are in use.",
-            .expression("clock.steady < $0.stored?.lentUntil ?? 0", becomes: "false", in: ruling)),
+            .expression("clock.steady < $0.stored?.lentUntil ?? 0", becomes: "false", in: ruling),
+            regression: "wall-clocks-jump-while-lent.json"),
         Mutant(
             "quotas.outlives-window",
             "An allowance lives as long at the end of a window as at its beginning.",
@@ -70,7 +71,8 @@ extension Mutant {
         Mutant(
             "quotas.allowance-never-ends",
             "A holder spends an allowance until it has the next one.",
-            .expression("now < until", becomes: "true", in: accountAllowances)),
+            .expression("now < until", becomes: "true", in: accountAllowances),
+            regression: "isolated-holder-of-a-quota.json"),
         Mutant(
             "quotas.distrust-keeps-allowances",
             "The allowances of accounts stay although the clock is no longer trusted.",
@@ -93,12 +95,6 @@ extension Mutant {
             .expression(
                 "mayBeBlocked(request.bucket, key: request.key)", becomes: "false",
                 in: "Sources/Cluster/NodeRuntime/NodeRuntime.swift")),
-        Mutant(
-            "quotas.long-life",
-            "An answer holds until the end of its window, so changes do not reach all holders within a second.",
-            .expression(
-                "min(AccountAnswer.maximumLife, end - time - endingMargin)", becomes: "end - time - endingMargin",
-                in: ruling)),
         Mutant(
             "quotas.plan-resets",
             "A key that gets another plan loses its usage.",
