@@ -23,8 +23,7 @@ struct BenchClientFleet {
     private static let demand = 1.5
 
     func run() async throws {
-        let folder = FileManager.default.temporaryDirectory.appendingPathComponent("millrace-fleet-\(getpid())")
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        let folder: URL = try Leftovers.folder()
         defer { try? FileManager.default.removeItem(at: folder) }
         let nodes = try startNodes(folder)
         defer { for node in nodes { kill(node.processIdentifier, SIGKILL) } }
@@ -67,7 +66,7 @@ struct BenchClientFleet {
                 "--http", "127.0.0.1:\(18_080 + i)", "--clients", "127.0.0.1:\(17_200 + i)", "--rules", file,
                 "--decision-log", folder.appendingPathComponent("decisions-\(i)").path, "--log-level", "critical",
             ]
-            try process.run()
+            try Leftovers.start(process)
             return process
         }
     }

@@ -22,8 +22,7 @@ struct BenchCluster {
     static func start(
         nodes count: Int = 3, rules: String? = nil, configure: (inout NodeOptions) -> Void = { _ in }
     ) async throws -> BenchCluster {
-        let folder = FileManager.default.temporaryDirectory.appendingPathComponent("millrace-bench-\(getpid())")
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        let folder: URL = try Leftovers.folder()
         var rulesFile: String?
         if let rules {
             rulesFile = folder.appendingPathComponent("rules.yaml").path
@@ -109,7 +108,7 @@ final class BenchRedis {
         ]
         process.standardOutput = FileHandle.nullDevice
         process.standardError = FileHandle.nullDevice
-        do { try process.run() } catch { return nil }
+        do { try Leftovers.start(process) } catch { return nil }
     }
 
     /// Redis keeps a script that it has seen, so that callers can send its hash.

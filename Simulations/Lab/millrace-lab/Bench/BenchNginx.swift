@@ -5,7 +5,7 @@ import MillraceServer
 final class BenchNginx {
     let port: Int
     private let process = Process()
-    private let folder = FileManager.default.temporaryDirectory.appendingPathComponent("millrace-nginx-\(getpid())")
+    private let folder: URL
 
     /// Every request passes the limit, and gets the shortest response that nginx has.
     private var configuration: String {
@@ -28,12 +28,12 @@ final class BenchNginx {
     init?(port: Int) throws {
         guard let program = InstalledProgram("nginx") else { return nil }
         self.port = port
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        folder = try Leftovers.folder()
         let file = folder.appendingPathComponent("nginx.conf")
         try configuration.write(to: file, atomically: true, encoding: .utf8)
         process.executableURL = program.url
         process.arguments = ["-c", file.path, "-e", "stderr"]
-        try process.run()
+        try Leftovers.start(process)
     }
 
     func stop() {

@@ -15,7 +15,7 @@ struct BenchTLS {
     let load: Bench.Load
 
     func run() async throws {
-        let folder = FileManager.default.temporaryDirectory.appendingPathComponent("millrace-bench-tls-\(getpid())")
+        let folder: URL = try Leftovers.folder()
         defer { try? FileManager.default.removeItem(at: folder) }
         var files = try ThrowawayFiles(in: folder).files
         var trust = TLSConfiguration.makeClientConfiguration()

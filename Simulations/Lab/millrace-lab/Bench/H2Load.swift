@@ -25,8 +25,7 @@ struct H2Load {
     }
 
     private func measure(port: Int) throws -> Result {
-        let folder = FileManager.default.temporaryDirectory.appendingPathComponent("h2load-\(UUID().uuidString)")
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        let folder: URL = try Leftovers.folder()
         defer { try? FileManager.default.removeItem(at: folder) }
         let (body, log) = (folder.appendingPathComponent("body"), folder.appendingPathComponent("log"))
         let prefix: [UInt8] = [0, 0, 0, UInt8(message.count >> 8), UInt8(message.count & 0xFF)]
@@ -40,7 +39,7 @@ struct H2Load {
             "http://127.0.0.1:\(port)/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit",
         ]
         process.standardOutput = FileHandle.nullDevice
-        try process.run()
+        try Leftovers.start(process)
         process.waitUntilExit()
         // Each line has the start, the status, and the time that the call took, in microseconds.
         let lines = String(decoding: try Data(contentsOf: log), as: UTF8.self).split(separator: "\n")

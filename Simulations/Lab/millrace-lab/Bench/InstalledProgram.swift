@@ -24,7 +24,7 @@ struct InstalledProgram {
         process.arguments = arguments
         process.standardOutput = pipe
         process.standardError = pipe
-        try process.run()
+        try Leftovers.start(process)
         return {
             defer { process.waitUntilExit() }
             return String(decoding: pipe.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)

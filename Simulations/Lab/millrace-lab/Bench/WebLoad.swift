@@ -37,7 +37,7 @@ struct WebLoad {
     }
 
     private func run(_ wrk: InstalledProgram, port: Int, _ load: Bench.Load) throws -> Double {
-        let file = FileManager.default.temporaryDirectory.appendingPathComponent("millrace-wrk-\(getpid()).lua")
+        let file: URL = try Leftovers.folder().appending(path: "wrk.lua")
         let (before, after) = (WebLoad.quoted(request.0), WebLoad.quoted(request.1))
         try "request = function() return \(before) .. math.random(100000, \(99_999 + keys)) .. \(after) end"
             .write(to: file, atomically: true, encoding: .utf8)

@@ -24,7 +24,7 @@ extension Bench {
             case one, spread
         }
 
-        @Option(parsing: .upToNextOption, help: "The loads to measure.")
+        @Option(parsing: .upToNextOption, help: "The loads to measure. \(Row.legend).")
         var rows: [Row] = Row.allCases
 
         @Option(parsing: .upToNextOption, help: "Whether one node gets the load, or all three.")
@@ -55,9 +55,12 @@ extension Bench {
         var redis: String?
 
         func validate() throws {
-            guard seconds > 0, seconds <= 60, (0...60).contains(warmUp), (1...100).contains(rounds),
-                depths.allSatisfy((1...1_000).contains)
-            else { throw ValidationError("seconds from 0 to 60, rounds from 1 to 100, depths from 1 to 1,000") }
+            guard (0.01...60).contains(seconds) else { throw ValidationError("--seconds must be from 0.01 to 60") }
+            guard (0...60).contains(warmUp) else { throw ValidationError("--warm-up must be from 0 to 60") }
+            guard (1...100).contains(rounds) else { throw ValidationError("--rounds must be from 1 to 100") }
+            guard depths.allSatisfy((1...1_000).contains) else {
+                throw ValidationError("--depths must be from 1 to 1,000")
+            }
         }
 
         func run() async throws {
@@ -148,6 +151,8 @@ extension Bench.Increx.Row {
         case .slow: "1,000,000 keys, 5 in 15 minutes"
         }
     }
+
+    fileprivate static var legend: String { allCases.map { "\($0): \($0.title)" }.joined(separator: "; ") }
 
     fileprivate var keys: Int { shape.keys }
     fileprivate var throttle: [String] {

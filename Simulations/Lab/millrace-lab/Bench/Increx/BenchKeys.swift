@@ -13,7 +13,8 @@ extension Bench {
             discussion: """
                 It fills one Redis and three nodes with keys of 5 a day. One node gets the load, so it owns all keys. \
                 At the end it measures how long other keys wait while the ranges spread again, and while a node with \
-                an empty disk catches up. 20 million keys take about ten minutes and 6 GB.
+                an empty disk catches up. 20 million keys take a quarter of an hour and 6 GB. Below a million keys, \
+                a node's buffers take more memory than its keys.
                 """)
 
         @Option(parsing: .upToNextOption, help: "The numbers of keys at which it measures, in millions; at most 25.")
@@ -123,9 +124,9 @@ extension Bench.Keys {
             say(
                 String(
                     format:
-                        "  %5.2f million keys: %.0f bytes each, %.2fx Redis's %.0f (peak %.0f and %.0f); %.1fk/s, %.2fx the first",
+                        "  %5.2f million keys: %.0f bytes each, %.2fx Redis's %.0f (peak %.0f and %.0f); %.1fk requests/s, %.2fx those at %g million",
                     level, our.bytesPerKey, our.bytesPerKey / their.bytesPerKey, their.bytesPerKey, our.peakBytesPerKey,
-                    their.peakBytesPerKey, our.perSecond / 1e3, our.perSecond / ours[0].perSecond))
+                    their.peakBytesPerKey, our.perSecond / 1e3, our.perSecond / ours[0].perSecond, millions[0]))
         }
         try await watch("handing ranges over") { try await nodes.settled() }
         try nodes.lose(lost)

@@ -23,9 +23,11 @@ struct RedisPeer {
                 FileManager.default.isExecutableFile(atPath: folder.appending(path: $0).path)
             })
         else {
+            let place: String = path.map { "at '\($0)'" } ?? "on the PATH"
             throw StartFailure(
                 .failed,
-                "this needs redis-server 8.8 or later, with redis-cli and redis-benchmark beside it: use --redis")
+                "there is no redis-server \(place) with redis-cli and redis-benchmark beside it: "
+                    + "give the path of one, 8.8 or later, to --redis")
         }
         return folder
     }

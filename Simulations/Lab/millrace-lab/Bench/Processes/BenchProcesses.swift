@@ -1,30 +1,19 @@
 import Foundation
 import MillraceServer
 import Synchronization
-import UnixSignals
 
-/// The servers that a measurement has started, and a folder for their data. Neither outlasts the measurement, even if
-/// it is interrupted.
+/// The servers that a measurement has started, and a folder for their data. Neither outlasts the measurement.
 final class BenchProcesses: Sendable {
-    let folder: URL = FileManager.default.temporaryDirectory.appending(path: "millrace-bench-\(UUID().uuidString)")
+    let folder: URL
     private let running: Mutex<[Process]> = Mutex([])
     private let lastPort: Mutex<Int> = Mutex(Int.random(in: 20_000..<30_000))
 
+    private init() throws { folder = try Leftovers.folder() }
+
     /// Calls `body`, and then ends all processes that it has started.
     static func with<Result>(_ body: (BenchProcesses) async throws -> Result) async throws -> Result {
-        let processes: BenchProcesses = BenchProcesses()
-        try FileManager.default.createDirectory(at: processes.folder, withIntermediateDirectories: true)
-        let signals: UnixSignalsSequence = await UnixSignalsSequence(trapping: .sigint, .sigterm)
-        let watching: Task<Void, Never> = Task {
-            for await signal in signals {
-                processes.end()
-                exit(128 + signal.rawValue)
-            }
-        }
-        defer {
-            watching.cancel()
-            processes.end()
-        }
+        let processes: BenchProcesses = try BenchProcesses()
+        defer { processes.end() }
         return try await body(processes)
     }
 
@@ -33,7 +22,7 @@ final class BenchProcesses: Sendable {
         let process: Process = Process()
         (process.executableURL, process.arguments) = (program, arguments)
         (process.standardOutput, process.standardError) = (FileHandle.nullDevice, FileHandle.nullDevice)
-        do { try process.run() } catch { throw StartFailure(.failed, "cannot start '\(program.path)': \(error)") }
+        try Leftovers.start(process)
         running.withLock { $0.append(process) }
         return process
     }

@@ -52,6 +52,11 @@ final class NodeProcesses {
             let served = (1...3).map { node in all[0].ranges.count { $0.owner == node } }
             if served.min()! >= 20 { return all[0] }
         }
+        if let ended = processes.values.first(where: { !$0.isRunning }) {
+            throw StartFailure(
+                .failed,
+                "a node has ended with code \(ended.terminationStatus): is '\(program.path)' the millrace program?")
+        }
         throw StartFailure(.failed, "three nodes of '\(program.path)' did not share the ranges within \(seconds) s")
     }
 
