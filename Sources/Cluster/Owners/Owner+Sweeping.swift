@@ -33,13 +33,12 @@ extension Owner {
         }
     }
 
-    /// The number of live keys in the ranges that this process serves, with a record or with a note.
+    /// The number of live keys in the ranges that this process serves, with a record or only with a bound.
     public func bucketCount(state: borrowing ReplicatedState) -> Int {
         RangeMask(served).reduce(0) { count, range in
             // The last bounds stay in the log's state until the range is used again.
             let hasLiveBounds: Bool = state[range].bounds.highest > tenures[range].axis(at: sweptAt)
-            return count + tenures[range].buckets.count
-                + (hasLiveBounds ? tenures[range].notedKeys(log: state[range]) : 0)
+            return count + (hasLiveBounds ? tenures[range].liveKeys(log: state[range]) : tenures[range].buckets.count)
         }
     }
 }

@@ -91,6 +91,11 @@ struct RecordNoteTests {
         _ = bench.tat(1)
         #expect(bench.owner.bucketCount(state: bench.state) == 40)
         #expect(bench.owner.mostLiveKeys(state: bench.state) == 40)
+        bench.assign()
+        #expect(bench.records == 0 && bench.notes == 0)
+        #expect(bench.owner.bucketCount(state: bench.state) == 40, "a new tenure has only their bounds")
+        bench.tick(milliseconds: 102_000)
+        #expect(bench.owner.bucketCount(state: bench.state) == 0)
     }
 
     @Test("An owner that takes notes gives the same verdicts as one that keeps all records", arguments: 0..<4)
