@@ -103,14 +103,14 @@ extension Bench.Keys {
         var term: UInt64 = first.term
         func watch(_ what: String, during body: () async throws -> Void) async throws {
             Bench.progress.advance(what)
-            let (watch, start): (DelayWatch, Date) = (DelayWatch(port: nodes.respPort(of: watched)), Date())
-            do { try await body() } catch {
-                _ = watch.stop()
-                throw error
-            }
-            let (delay, now): (Double, UInt64) = (watch.stop(), nodes.status(of: watched)?.term ?? term)
+            let keys: DelayWatch = .ofKeys(port: nodes.respPort(of: watched))
+            let (syncs, start): (DelayWatch, Date) = (.ofSyncs(in: nodes.folder), Date())
+            defer { _ = (keys.stop(), syncs.stop()) }
+            try await body()
             let figures: String = String(
-                format: "%5.0f s    longest wait of another key %6.0f ms", -start.timeIntervalSinceNow, delay)
+                format: "%5.0f s    longest wait of another key %5.0f ms, of a bare sync %5.0f ms",
+                -start.timeIntervalSinceNow, keys.stop(), syncs.stop())
+            let now: UInt64 = nodes.status(of: watched)?.term ?? term
             say("  \(what.padding(toLength: 32, withPad: " ", startingAt: 0))\(figures)    elections \(now - term)")
             term = now
         }

@@ -1,27 +1,27 @@
 import Foundation
+import MillraceServer
 import Synchronization
 
-/// Asks a node for one key after the other on a thread of its own, and notes the longest wait.
+/// Repeats something on a thread of its own, and notes the longest time that it took.
 final class DelayWatch: Sendable {
     private struct State {
-        /// In microseconds. It is infinite once a request has failed.
+        /// In milliseconds. It is infinite once a step has failed.
         var longest: Double = 0
         var isStopped: Bool = false
     }
 
     private let state: Mutex<State> = Mutex(State())
 
-    /// The keys are new, and their limit needs the log. So each request waits for all that a node can wait for.
-    init(port: Int) {
+    /// `prepare` returns the step, which gets its number.
+    private init(pauseMicroseconds: UInt32, prepare: @escaping @Sendable () throws -> (Int) throws -> Void) {
         Thread.detachNewThread { [self] in
             do {
-                let probe: LatencyProbe = try LatencyProbe(port: port)
+                let step: (Int) throws -> Void = try prepare()
                 for number in 0... {
-                    let command: [UInt8] = respCommand(["CL.THROTTLE", "watch:\(port):\(number)", "0", "1", "10"])
-                    let delay: Double = try probe.median(of: [command], lines: 6)
+                    let delay: Double = try ContinuousClock().measure { try step(number) } / .milliseconds(1)
                     state.withLock { $0.longest = max($0.longest, delay) }
                     if state.withLock({ $0.isStopped }) { return }
-                    usleep(5_000)
+                    usleep(pauseMicroseconds)
                 }
             } catch {
                 state.withLock { $0.longest = .infinity }
@@ -29,11 +29,36 @@ final class DelayWatch: Sendable {
         }
     }
 
-    /// Ends the requests, and returns the longest wait in milliseconds.
+    /// Asks a node for new keys whose limit needs the log. So each request waits for all that a node can wait for.
+    static func ofKeys(port: Int) -> DelayWatch {
+        DelayWatch(pauseMicroseconds: 5_000) {
+            let probe: LatencyProbe = try LatencyProbe(port: port)
+            return { number in
+                let command: [UInt8] = respCommand(["CL.THROTTLE", "watch:\(port):\(number)", "0", "1", "10"])
+                _ = try probe.median(of: [command], lines: 6)
+            }
+        }
+    }
+
+    /// Writes and syncs one byte of a file in `folder`. No request that needs the log can be faster than the disk.
+    static func ofSyncs(in folder: URL) -> DelayWatch {
+        DelayWatch(pauseMicroseconds: 20_000) {
+            let path: URL = folder.appending(path: UUID().uuidString)
+            try Data([0]).write(to: path)
+            let file: FileHandle = try FileHandle(forWritingTo: path)
+            return { _ in
+                guard pwrite(file.fileDescriptor, "x", 1, 0) == 1, fdatasync(file.fileDescriptor) == 0 else {
+                    throw StartFailure(.disk, "cannot write '\(path.path)'")
+                }
+            }
+        }
+    }
+
+    /// Ends the steps, and returns the longest time in milliseconds.
     func stop() -> Double {
         state.withLock { state in
             state.isStopped = true
-            return state.longest / 1e3
+            return state.longest
         }
     }
 }

@@ -21,6 +21,9 @@ final class NodeProcesses {
         for node in 1...3 { try start(node) }
     }
 
+    /// The folder that has their data.
+    var folder: URL { owner.folder }
+
     func respPort(of node: Int) -> Int { ports[node - 1].resp }
 
     func start(_ node: Int) throws {
