@@ -145,16 +145,19 @@ package struct Liveness {
 
     private static func crawls(_ cluster: SimulatedCluster) -> Bool { cluster.options.conditions.crawls }
 
+    /// The terms in force. The reserve for critical requests may have changed since a key's ledger began.
+    private static func terms(of load: Workload.Load, _ cluster: SimulatedCluster) -> BucketTerms? {
+        cluster.living.lazy.compactMap { cluster.bucket($0, rule: load.rule, key: load.key(0))?.terms }.first
+    }
+
     /// Checks that the limit is used, and that nodes with equal demand get equal shares.
     private mutating func judge(_ load: Workload.Load, _ cluster: SimulatedCluster, from: Int64) {
         guard let ledger = cluster.knownLedger(rule: load.rule, key: load.key(0)) else {
             problems.append((cluster.time, "no node accepted a request for '\(load.rule)'"))
             return
         }
-        // The reserve for critical requests may have changed since the ledger began.
-        let terms = cluster.living.lazy.compactMap { cluster.bucket($0, rule: load.rule, key: load.key(0))?.terms }
-            .first
-        let room = (terms ?? ledger.terms).room(for: load.criticalPercent ?? 0 > 0 ? .critical : .normal)
+        let terms = Liveness.terms(of: load, cluster) ?? ledger.terms
+        let room = terms.room(for: load.criticalPercent ?? 0 > 0 ? .critical : .normal)
         let used = ledger.comparison(from: from, room: room)
         // Of two tokens, one is closed to a holder that is ahead. It waits for a full bucket, which stores no more.
         let minimum = Liveness.minimumUse(cluster) - (room == 2 * ledger.terms.emissionInterval ? 0.05 : 0)
@@ -191,7 +194,7 @@ package struct Liveness {
         let debt = Liveness.timeToPay(load, cluster)
         let due = (Amount(ledger.terms.emissionInterval) * load.maximumCost + reserved + debt + 2_000_000_000).value
         guard due < Liveness.recovery + Liveness.measured, terms.tokens > 0,
-            ledger.terms.time(of: load.minimumCost, for: .normal) != nil
+            (Liveness.terms(of: load, cluster) ?? ledger.terms).time(of: load.minimumCost, for: .normal) != nil
         else { return }
         if ledger.firstGrant(after: healed) == nil {
             problems.append((cluster.time, "no grant for '\(load.rule)' since healing"))
