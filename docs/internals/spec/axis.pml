@@ -4,103 +4,166 @@
  * Invariant: a new owner's axis never starts ahead of the axis by which spans were handed out before it. It is
  * "granters are never too late" of docs/internals/proof.md, under "One axis"; docs/internals/design.md, section 4.
  *
- * Each node has a clock of its own, and each may miss one tick while the model runs. So two clocks differ by one tick at
- * most, whatever interval they measure.
+ * Each node has a clock of its own, which may miss any tick but not two in a row. So the drift grows with the interval.
+ * That matters because an anchor with two stamps adds up two intervals. Stamps from outages are in outage.pml.
  */
 
 #define NODES   2
-#define TENURES 3
-#define DRIFT   1      /* the ticks that a clock may miss */
+#define TENURES 3      /* the last one only begins */
+#define COVERS  3
 #define START   1
 #define END     4
 
 #define max(a, b) (a > b -> a : b)
 
-typedef Anchor {       /* what the log said about the axis, and the node's clock when it heard of that (Anchors) */
+typedef Anchor {       /* Anchors.Anchor; its times are ages by the node's clock */
     bool isKnown;
     byte epoch;
     byte stamp;
-    byte clock
+    byte age;          /* the axis had reached the stamp this long ago (clock) */
+    byte appliedAge    /* the stamp's cover was applied this long ago (appliedAt) */
 }
 
 typedef Node {
-    byte clock;
-    byte missed;
-    bool isBehind;     /* whether it has yet to apply the last cover */
+    bool hasMissed;    /* whether its clock has missed the last tick */
+    byte applied;      /* the number of covers that it has applied */
     Anchor anchor
 }
 Node node[NODES];
 
-/* What the log says about the range. */
+/* What the log says about the range, now and after each cover. */
 byte epoch;
 byte owner;
 byte stamp = START;
+byte covers;
+byte epochAt[COVERS], stampAt[COVERS];
 
-short offset;          /* the newest tenure's axis is its node's clock plus this */
+bool hasBegun;         /* whether the owner has applied its assignment */
+byte axis;             /* the newest tenure's axis */
 byte lastGranter;      /* the node of the last tenure that could hand out spans, and ... */
-short lastOffset;      /* ... that tenure's offset */
-bool hasGranter;
+byte lastAxis;         /* ... that tenure's axis */
 
 /* A cover on its way to the log. It may arrive after the end of its tenure. */
 byte coverEpoch, coverStamp;
 
 byte ticks;
 
-#define axis       (node[owner].clock + offset)
-#define lastAxis   (node[lastGranter].clock + lastOffset)
-#define elapsed(n) (node[n].clock - node[n].anchor.clock)
+#define known(n)     node[n].anchor
+#define isBehind(n)  (node[n].applied < covers)
+#define nextEpoch(n) epochAt[node[n].applied]
+#define nextStamp(n) stampAt[node[n].applied]
 
-/* The shortest time that another clock may have counted meanwhile. */
+/* The shortest and the longest time that another clock may have counted meanwhile. */
 #ifndef NO_GUARD_DRIFT
-#define shortest(time) (time > DRIFT -> time - DRIFT : 0)
+#define shortest(time) ((time) / 2)
 #else
 #define shortest(time) (time)
 #endif
-#define reading(n) (node[n].anchor.isKnown -> max(stamp, node[n].anchor.stamp + shortest(elapsed(n))) : stamp)
+#ifndef NO_GUARD_EARLIER_DRIFT
+#define longest(time) (2 * (time))
+#else
+#define longest(time) (time)
+#endif
+#define reading(n) (known(n).isKnown -> max(stamp, known(n).stamp + shortest(known(n).age)) : stamp)
 
 /* A newer tenure's cover replaces the anchor even if the stamp is the same, since the new axis may have fallen back. */
 #ifndef NO_GUARD_ANCHOR_EPOCH
-#define isOld(n) (node[n].anchor.isKnown && node[n].anchor.stamp >= stamp && node[n].anchor.epoch == epoch)
+#define isOld(n) (known(n).stamp >= nextStamp(n) && known(n).epoch == nextEpoch(n))
 #else
-#define isOld(n) (node[n].anchor.isKnown && node[n].anchor.stamp >= stamp)
+#define isOld(n) (known(n).stamp >= nextStamp(n))
 #endif
 
-inline learn(n) {
-    node[n].isBehind = false;
-    if
-    :: isOld(n) -> skip
-    :: else ->
-        node[n].anchor.isKnown = true;
-        node[n].anchor.epoch = epoch;
-        node[n].anchor.stamp = stamp;
-        node[n].anchor.clock = node[n].clock;
-        printf("node %d: learns stamp %d of epoch %d at its clock's %d\n", n, stamp, epoch, node[n].clock)
-    fi
+/* The earlier stamp also says when the axis reached the new one, if both are on the same axis. */
+#ifndef NO_GUARD_EARLIER_EPOCH
+#define hasEarlier(n) (known(n).epoch == nextEpoch(n))
+#else
+#define hasEarlier(n) (known(n).epoch != 0)
+#endif
+#define ageByEarlier(n) (known(n).appliedAge - longest(nextStamp(n) - known(n).stamp))
+
+inline setAnchor(n, newEpoch, newStamp, newAge) {
+    known(n).age = newAge;
+    known(n).appliedAge = 0;
+    known(n).epoch = newEpoch;
+    known(n).stamp = newStamp;
+    known(n).isKnown = (newStamp != 0)
 }
 
-/* The node applies its own assignment, after all covers before it. */
-inline assign(n) {
+/* Anchors.covered */
+inline learn(n) {
+    printf("%d: node %d applies stamp %d of epoch %d\n", ticks, n, nextStamp(n), nextEpoch(n));
     if
-    :: node[n].isBehind -> learn(n)
-    :: else -> skip
+    :: isOld(n) -> skip
+    :: !isOld(n) && hasEarlier(n) && ageByEarlier(n) > 0 ->
+        setAnchor(n, nextEpoch(n), nextStamp(n), ageByEarlier(n));
+        printf("%d: node %d dates it back by %d\n", ticks, n, known(n).age)
+    :: else -> setAnchor(n, nextEpoch(n), nextStamp(n), 0)
     fi;
+    node[n].applied++
+}
+
+/* A snapshot may hide a takeover that left the stamp as it was. */
+#ifndef NO_GUARD_SNAPSHOT_EPOCH
+#define isSame(n) (known(n).stamp == stamp && known(n).epoch == epoch)
+#else
+#define isSame(n) (known(n).stamp == stamp)
+#endif
+
+/* The axis of the snapshot's epoch may not have begun yet. */
+#ifndef NO_GUARD_UNKNOWN_EPOCH
+#define restoredEpoch 0
+#else
+#define restoredEpoch epoch
+#endif
+
+/* Anchors.restored */
+inline restore(n) {
+    printf("%d: node %d adopts a snapshot of epoch %d with stamp %d\n", ticks, n, epoch, stamp);
+    if
+    :: isSame(n) -> skip
+    :: else -> setAnchor(n, restoredEpoch, stamp, 0)
+    fi;
+    node[n].applied = covers
+}
+
+inline restart(n) {
+    setAnchor(n, 0, 0, 0);
+    printf("%d: node %d restarts, and knows no anchor\n", ticks, n)
+}
+
+/* The anchor of a node that will not own the range again would only add states. */
+#define mayOwn(n) (epoch < TENURES || owner == n)
+
+inline assign(n) {
     epoch++;
     owner = n;
-    offset = reading(n) - node[n].clock;
-    printf("node %d: begins epoch %d at axis %d; the last one reads %d\n", n, epoch, axis, lastAxis);
-    assert(!hasGranter || axis <= lastAxis)
+    hasBegun = false;
+    axis = 0;
+    if
+    :: !mayOwn(1 - n) -> setAnchor(1 - n, 0, 0, 0); node[1 - n].applied = covers
+    :: else -> skip
+    fi;
+    printf("%d: the log assigns epoch %d to node %d\n", ticks, epoch, n)
+}
+
+/* The owner applies its assignment, after all covers before it. */
+inline begin() {
+    hasBegun = true;
+    axis = reading(owner);
+    printf("%d: node %d begins epoch %d at axis %d; the last one reads %d\n", ticks, owner, epoch, axis, lastAxis);
+    assert(covers == 0 || axis <= lastAxis)
 }
 
 inline propose() {
     coverEpoch = epoch;
     coverStamp = axis;
-    printf("node %d: proposes a cover of epoch %d with stamp %d\n", owner, epoch, axis)
+    printf("%d: node %d proposes a cover of epoch %d with stamp %d\n", ticks, owner, epoch, axis)
 }
 
 #ifndef NO_GUARD_COVER_EPOCH
 #define counts (coverEpoch == epoch)
 #else
-#define counts true
+#define counts hasBegun
 #endif
 
 /* The cover reaches the log. From now on, the owner may hand out spans. */
@@ -108,48 +171,52 @@ inline cover() {
     if
     :: counts ->
         stamp = max(stamp, coverStamp);
-        node[0].isBehind = true;
-        node[1].isBehind = true;
-        hasGranter = true;
+        epochAt[covers] = epoch;
+        stampAt[covers] = stamp;
+        covers++;
         lastGranter = owner;
-        lastOffset = offset;
-        printf("log: cover of epoch %d, stamp %d\n", coverEpoch, stamp)
+        lastAxis = axis;
+        printf("%d: the log takes a cover of epoch %d, stamp %d\n", ticks, coverEpoch, stamp)
     :: else -> skip
     fi;
     coverEpoch = 0;
     coverStamp = 0
 }
 
-inline restart(n) {
-    node[n].anchor.isKnown = false;
-    node[n].anchor.epoch = 0;
-    node[n].anchor.stamp = 0;
-    node[n].anchor.clock = 0;
-    node[n].isBehind = false;
-    printf("node %d: restarts, and knows no anchor\n", n)
+inline advance(n, counted) {
+    node[n].hasMissed = !counted;
+    known(n).age = known(n).age + (counted && known(n).isKnown);
+    known(n).appliedAge = known(n).appliedAge + (counted && known(n).epoch != 0);
+    axis = axis + (counted && hasBegun && owner == n);
+    lastAxis = lastAxis + (counted && covers > 0 && lastGranter == n)
 }
 
 inline tick(first, second) {
     ticks++;
-    node[0].clock = node[0].clock + first;
-    node[1].clock = node[1].clock + second;
-    node[0].missed = node[0].missed + 1 - first;
-    node[1].missed = node[1].missed + 1 - second
+    advance(0, first);
+    advance(1, second)
+}
+
+inline step(n) {
+    if
+    :: d_step { epoch < TENURES -> assign(n) }
+    :: d_step { isBehind(n) -> learn(n) }
+    :: d_step { mayOwn(n) -> restore(n) }
+    :: d_step { known(n).isKnown -> restart(n) }
+    fi
 }
 
 init {
+    d_step { assign(0); begin() };
     do
-    :: d_step { epoch < TENURES -> assign(0) }
-    :: d_step { epoch < TENURES -> assign(1) }
-    :: d_step { epoch != 0 -> propose() }
+    :: step(0)
+    :: step(1)
+    :: d_step { !hasBegun && !isBehind(owner) -> begin() }
+    :: d_step { hasBegun && epoch < TENURES && covers < COVERS -> propose() }
     :: d_step { coverEpoch != 0 -> cover() }
-    :: d_step { node[0].isBehind -> learn(0) }
-    :: d_step { node[1].isBehind -> learn(1) }
-    :: d_step { node[0].anchor.isKnown -> restart(0) }
-    :: d_step { node[1].anchor.isKnown -> restart(1) }
     :: d_step { ticks < END -> tick(1, 1) }
-    :: d_step { ticks < END && node[0].missed < DRIFT -> tick(0, 1) }
-    :: d_step { ticks < END && node[1].missed < DRIFT -> tick(1, 0) }
-    :: ticks == END -> break
+    :: d_step { ticks < END && !node[0].hasMissed -> tick(0, 1) }
+    :: d_step { ticks < END && !node[1].hasMissed -> tick(1, 0) }
+    :: epoch == TENURES && hasBegun -> break
     od
 }
