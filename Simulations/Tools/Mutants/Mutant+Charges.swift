@@ -1,9 +1,9 @@
 extension Mutant {
     private static let charge = "Sources/Core/LimiterCore/Requests/Charge.swift"
     private static let requests = "Sources/Cluster/Holders/Holder+Requests.swift"
-    private static let records = "Sources/Cluster/Owners/Tenure+Records.swift"
-    private static let grants = "Sources/Cluster/Owners/Tenure+Granting.swift"
-    private static let returns = "Sources/Cluster/Owners/Tenure+Returns.swift"
+    private static let records = "Sources/Cluster/Owners/Tenure/Tenure+Records.swift"
+    private static let grants = "Sources/Cluster/Owners/Tenure/Tenure+Granting.swift"
+    private static let returns = "Sources/Cluster/Owners/Tenure/Tenure+Returns.swift"
 
     /// Bugs in charges, and in tokens that are given back. The rules are in docs/internals/proof.md, "Tokens that come
     /// back".
@@ -58,6 +58,7 @@ extension Mutant {
             "charges.receipt-uses-nothing",
             "All spans of a receipt are free again, also what was used of them.",
             .expression(
-                "used", becomes: "Int64(0)", within: "var left = used", in: "Sources/Cluster/Owners/Receipts.swift")),
+                "used", becomes: "Int64(0)", within: "var left = used",
+                in: "Sources/Cluster/Owners/Tenure/Receipts.swift")),
     ]
 }

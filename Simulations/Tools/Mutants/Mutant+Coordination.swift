@@ -1,24 +1,24 @@
 extension Mutant {
-    private static let anchors = "Sources/Cluster/Owners/Anchors.swift"
-    private static let assigner = "Sources/Cluster/Owners/Assigner.swift"
+    private static let anchors = "Sources/Cluster/Owners/Owner/Anchors.swift"
+    private static let assigner = "Sources/Cluster/Owners/Assigner/Assigner.swift"
     private static let conversations = "Sources/Cluster/Owners/Conversations.swift"
     private static let answers = "Sources/Cluster/Holders/Holder+Answers.swift"
     private static let holderOwners = "Sources/Cluster/Holders/Holder+Owners.swift"
     private static let holderRequests = "Sources/Cluster/Holders/Holder+Requests.swift"
     private static let holderTime = "Sources/Cluster/Holders/Holder+Time.swift"
-    private static let notes = "Sources/Cluster/Owners/Tenure+Notes.swift"
-    private static let owner = "Sources/Cluster/Owners/Owner.swift"
-    private static let ownerLog = "Sources/Cluster/Owners/Owner+Log.swift"
-    private static let records = "Sources/Cluster/Owners/Tenure+Records.swift"
+    private static let notes = "Sources/Cluster/Owners/Tenure/Tenure+Notes.swift"
+    private static let owner = "Sources/Cluster/Owners/Owner/Owner.swift"
+    private static let ownerLog = "Sources/Cluster/Owners/Owner/Owner+Log.swift"
+    private static let records = "Sources/Cluster/Owners/Tenure/Tenure+Records.swift"
     private static let range = "Sources/Cluster/ClusterState/RangeState.swift"
-    private static let returned = "Sources/Cluster/Owners/ReturnedSpans.swift"
-    private static let tenureReturns = "Sources/Cluster/Owners/Tenure+Returns.swift"
+    private static let returned = "Sources/Cluster/Owners/Tenure/ReturnedSpans.swift"
+    private static let tenureReturns = "Sources/Cluster/Owners/Tenure/Tenure+Returns.swift"
     private static let reports = "Sources/Cluster/Holders/Holder+Reports.swift"
     private static let runtime = "Sources/Cluster/NodeRuntime/NodeRuntime.swift"
-    private static let serving = "Sources/Cluster/Owners/Owner+Serving.swift"
+    private static let serving = "Sources/Cluster/Owners/Owner/Owner+Serving.swift"
     private static let image = "Sources/Cluster/ClusterState/Formats/StateImage.swift"
-    private static let tenure = "Sources/Cluster/Owners/Tenure.swift"
-    private static let granting = "Sources/Cluster/Owners/Tenure+Granting.swift"
+    private static let tenure = "Sources/Cluster/Owners/Tenure/Tenure.swift"
+    private static let granting = "Sources/Cluster/Owners/Tenure/Tenure+Granting.swift"
 
     /// "Section" is a section of the design.
     static let coordination: [Mutant] =
@@ -206,7 +206,8 @@ extension Mutant {
         Mutant(
             "coordination.own-keys-are-free",
             "An owner that admits a request without a report does not store the bucket's new `tat` (decision 24).",
-            .remove("tenures[range].update(bucket, axis: axis)", in: "Sources/Cluster/Owners/Owner+OwnKeys.swift")),
+            .remove("tenures[range].update(bucket, axis: axis)", in: "Sources/Cluster/Owners/Owner/Owner+OwnKeys.swift")
+        ),
         Mutant(
             "coordination.takes-spans-back",
             "An owner takes back spans that a holder may still spend (section 3).",
@@ -295,7 +296,7 @@ extension Mutant {
             "A bound covers a tenth of the burst, even past the point where its bucket is empty (section 3).",
             .expression(
                 "terms.emptyTat(at: axis) + soon - end", becomes: "terms.tolerance",
-                in: "Sources/Cluster/Owners/Tenure+Bounds.swift")),
+                in: "Sources/Cluster/Owners/Tenure/Tenure+Bounds.swift")),
         Mutant(
             "coordination.never-proposes-again",
             "A cover that was lost with its leader is never proposed again (section 3).",

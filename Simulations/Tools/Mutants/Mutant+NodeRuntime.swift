@@ -1,6 +1,6 @@
 extension Mutant {
     private static let runtime = "Sources/Cluster/NodeRuntime/NodeRuntime.swift"
-    private static let formation = "Sources/Cluster/NodeRuntime/Formation.swift"
+    private static let formation = "Sources/Cluster/NodeRuntime/Members/Formation.swift"
 
     static let node: [Mutant] = [
         Mutant(
