@@ -45,7 +45,7 @@ package final class OpenReservations: Sendable {
                 && entry.reservations.allSatisfy { left >= byBucket[$0.bucket, default: 0] }
         }
 
-        /// The last places are for callers that have few. One address gets only some, however many rules it uses.
+        /// Whether the entry may use ``keptPlaces``. They are for callers with few reservations, and limited by address.
         private func hasKeptRoom(for entry: Entry) -> Bool {
             byCaller[entry.caller, default: 0] < OpenReservations.fewPlaces
                 && keptByAddress[entry.address, default: 0] + entry.places <= OpenReservations.keptPlacesOfAddress

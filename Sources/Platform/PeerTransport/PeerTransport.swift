@@ -60,9 +60,9 @@ public final class PeerTransport {
     /// never called from inside its own call.
     private(set) var isInCall = false
     /// Accepted connections that have not said yet which peer they are.
-    var handshakes: HandshakePlaces<ObjectIdentifier>
+    var handshakes: PendingHandshakes<ObjectIdentifier>
     /// The same for embedded clients. They have separate capacity, so that they cannot displace peers.
-    var clientHandshakes: HandshakePlaces<ObjectIdentifier>
+    var clientHandshakes: PendingHandshakes<ObjectIdentifier>
     var routes: RouteTable
     var pulseTimer: Scheduled<Void>?
     /// When the transport wakes its loop next.
@@ -95,8 +95,8 @@ public final class PeerTransport {
         var logger = logger
         logger[metadataKey: "node"] = "\(configuration.node)"
         self.logger = logger
-        handshakes = HandshakePlaces(maximum: configuration.maximumHandshakes)
-        clientHandshakes = HandshakePlaces(maximum: configuration.maximumHandshakes)
+        handshakes = PendingHandshakes(maximum: configuration.maximumHandshakes)
+        clientHandshakes = PendingHandshakes(maximum: configuration.maximumHandshakes)
         clientTable = ConnectionTable(maximum: configuration.maximumClients, sparedStrangers: 0)
         routes = RouteTable(
             silenceLimit: TimeAmount(configuration.silenceLimit),

@@ -165,7 +165,7 @@ extension Node: NodeControl {
         return history.samples(now: now)
     }
 
-    public func record(_ request: RecordingRequest) async -> [RecordingDesk.Part] {
+    public func record(_ request: RecordingRequest) async -> [RecordingRegistry.Part] {
         (try? await driver.record(request)) ?? []
     }
 }

@@ -16,7 +16,8 @@ import Testing
 @Suite(.inRealTime) struct QuotaStreamTests {
     private typealias Action = RateLimitQuotaResponse.BucketAction
 
-    private static func report(_ names: [QuotaBook.Name], domain: String = "web", seconds: Int64 = 0) throws -> [UInt8]
+    private static func report(_ names: [SubscriptionTable.Name], domain: String = "web", seconds: Int64 = 0) throws
+        -> [UInt8]
     {
         var message = RateLimitQuotaUsageReports()
         message.domain = domain
@@ -92,7 +93,7 @@ import Testing
     @Test func bucketsWithoutTokensHaveSimpleRules() async throws {
         let long = String(repeating: "x", count: 4096)
         let entries = Dictionary(uniqueKeysWithValues: (0...DescriptorCheck.maximumEntries).map { ("\($0)", "") })
-        let cases: [(QuotaBook.Name, RateLimitStrategy.BlanketRule)] = [
+        let cases: [(SubscriptionTable.Name, RateLimitStrategy.BlanketRule)] = [
             (["unknown": "1"], .allowAll), (["user": "admin"], .allowAll), (["watched": "1"], .allowAll),
             (["user": "1", "path": "1"], .allowAll), (["blocked": "1"], .denyAll),
             // Users may send such names. They must not end the stream.

@@ -203,8 +203,8 @@ final class PlainControl: NodeControl {
         }
     }
 
-    func record(_ request: RecordingRequest) async -> [RecordingDesk.Part] {
-        [RecordingDesk.Part(node: NodeID(2), batch: Array("\(request.sampled)".utf8))]
+    func record(_ request: RecordingRequest) async -> [RecordingRegistry.Part] {
+        [RecordingRegistry.Part(node: NodeID(2), batch: Array("\(request.sampled)".utf8))]
     }
 
     func metricsText() async -> String { "# HELP millrace_up Whether the node runs.\nmillrace_up 1\n" }

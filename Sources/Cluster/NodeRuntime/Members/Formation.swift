@@ -87,7 +87,7 @@ struct Formation: Sendable {
         return
             "the data folder is empty, and a new cluster forms only when all its nodes are running with empty data folders. "
             + "These have not said so yet: \(Formation.list(missing)). If the cluster exists already, this node joins it as "
-            + "soon as a majority of the others is running. If they run version 0.1, upgrade them"
+            + "soon as a majority of the others is running. If they write log format 4, upgrade them"
     }
 
     private static func list(_ nodes: [NodeID]) -> String { nodes.map { "\($0)" }.joined(separator: ", ") }

@@ -330,7 +330,7 @@ extension Owner {
     /// Counts the admitted requests of a group, and records them for the decision log. `shown` is the `tat` that their
     /// holder hears.
     mutating func noteAdmitted(
-        _ ruling: Tenure.Ruling, _ group: WaitingGroup, of bucket: NamedBucket, shown: AxisTime, in range: RangeID,
+        _ ruling: Tenure.GroupRuling, _ group: WaitingGroup, of bucket: NamedBucket, shown: AxisTime, in range: RangeID,
         now: ClockTime
     ) {
         count { $0.admitted += UInt64(ruling.admitted) }

@@ -30,7 +30,7 @@ extension Tenure {
 
     /// The decision about a group of equal requests. The first ones pass, the next ones wait for the log, and the rest
     /// are over the limit.
-    struct Ruling {
+    struct GroupRuling {
         var admitted: Int64
         var waiting: Int64
         var refused: Int64
@@ -45,7 +45,7 @@ extension Tenure {
     /// ``reuse(_:of:closed:mayScatter:log:axis:)`` and ``dueAtOnce(_:of:closed:axis:)``.
     mutating func admit(
         _ group: WaitingGroup, to bucket: inout OwnedBucket, closed: Int64, log: borrowing RangeState, axis: AxisTime
-    ) -> Ruling {
+    ) -> GroupRuling {
         let start = max(bucket.tat, axis)
         let allowed = allowedEnd(
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
@@ -67,7 +67,7 @@ extension Tenure {
             bucket.note(group, from: start, axis: axis)
             wasUsed = true
         }
-        return Ruling(
+        return GroupRuling(
             admitted: admitted, waiting: fitting - admitted, refused: Int64(group.count) - fitting,
             end: start + (fitting * group.time - free))
     }

@@ -6,7 +6,7 @@ import SwiftProtobuf
 
 /// A data plane's report on one bucket, with the bucket's limit.
 struct QuotaReport {
-    var name: QuotaBook.Name
+    var name: SubscriptionTable.Name
     var usage: QuotaUsage
     var target: DescriptorCheck.Target
     /// For a rule with quotas or plans: a rate with the numbers of its own limits, by which purchases are paced.
@@ -17,7 +17,7 @@ struct QuotaReport {
     /// A data plane whose reports are longer than this has too many buckets.
     static let crowdedBytes = 256 << 10
 
-    init(name: QuotaBook.Name, usage: QuotaUsage, target: DescriptorCheck.Target) {
+    init(name: SubscriptionTable.Name, usage: QuotaUsage, target: DescriptorCheck.Target) {
         self.name = name
         self.usage = usage
         self.target = target

@@ -28,7 +28,7 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
     /// The reports that wait for the event loop.
     private let waitingReports = Atomic(0)
 
-    private var book: QuotaBook
+    private var table: SubscriptionTable
     private var streams: [QuotaStreamID: Stream] = [:]
     private var isTicking = false
 
@@ -41,7 +41,7 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
         eventLoop: any EventLoop, path: DecisionPath, handler: any PendingRequestHandler,
         network: (any QuotaNetwork)?, maximumBytes: Int
     ) {
-        book = QuotaBook(maximumBytes: maximumBytes)
+        table = SubscriptionTable(maximumBytes: maximumBytes)
         self.eventLoop = eventLoop
         self.path = path
         self.handler = handler
@@ -65,7 +65,7 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
     func close(_ id: QuotaStreamID) {
         eventLoop.execute { [self] in
             streams[id] = nil
-            book.end(id)
+            table.end(id)
             noteFigures()
         }
     }
@@ -88,7 +88,7 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
             defer { waitingReports.subtract(count, ordering: .relaxed) }
             guard streams[id] != nil else { return }
             let now = path.clock()
-            for report in reports { book.report(report, from: id, at: now) }
+            for report in reports { table.report(report, from: id, at: now) }
             proceed()
         }
     }
@@ -110,13 +110,13 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
         guard enter(count) else { return }
         eventLoop.execute { [self] in
             waitingReports.subtract(count, ordering: .relaxed)
-            book.hear(notice, from: node, at: path.clock())
+            table.hear(notice, from: node, at: path.clock())
         }
     }
 
     private func noteFigures() {
         guard let network else { return }
-        var figures = book.figures
+        var figures = table.figures
         figures.streams = streams.count
         network.note(figures)
     }
@@ -126,7 +126,7 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
     func deliver(_ decisions: [(number: UInt64, decision: Decision)]) {
         eventLoop.execute { [self] in
             let now = path.clock()
-            for (number, decision) in decisions { book.decided(number, decision, at: now) }
+            for (number, decision) in decisions { table.decided(number, decision, at: now) }
             proceed()
         }
     }
@@ -135,13 +135,13 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
     private func scheduleTick() {
         isTicking = true
         // If all nodes bought at the same time, the same one would always come first.
-        let time = QuotaBook.tickTime * Int64.random(in: 80...120) / 100
+        let time = SubscriptionTable.tickTime * Int64.random(in: 80...120) / 100
         eventLoop.assumeIsolated().scheduleTask(in: .nanoseconds(time)) { [self] in
             isTicking = false
-            book.proceed(at: path.clock())
+            table.proceed(at: path.clock())
             proceed()
             claimMemory()
-            if let notice = book.takeNotice() { network?.send(notice) }
+            if let notice = table.takeNotice() { network?.send(notice) }
             noteFigures()
             if !streams.isEmpty { scheduleTick() }
         }
@@ -149,8 +149,8 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
 
     /// Tells each connection how much memory its subscriptions use, if that has changed.
     private func claimMemory() {
-        for (id, stream) in streams where stream.bytes != book.bytes(of: id) {
-            let bytes = book.bytes(of: id)
+        for (id, stream) in streams where stream.bytes != table.bytes(of: id) {
+            let bytes = table.bytes(of: id)
             streams[id]?.bytes = bytes
             stream.connection.eventLoop.execute {
                 stream.connection.value.holdSubscriptions(bytes: bytes, on: stream.number)
@@ -163,16 +163,16 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
         eventLoop.preconditionInEventLoop()
         guard let drift = path.directory?.drift else { return }
         var undecided: [PendingRequest] = []
-        var messages: [QuotaBook.Message] = []
+        var messages: [SubscriptionTable.Message] = []
         while true {
-            let steps = book.takeSteps()
+            let steps = table.takeSteps()
             messages += steps.messages
             if steps.requests.isEmpty { break }
             let now = path.clock()
             for request in steps.requests {
                 // The node may have enough tokens itself.
                 if let decision = path.decide(request.bucket, cost: request.cost, drift: drift, now: now) {
-                    book.decided(request.number, decision, at: now)
+                    table.decided(request.number, decision, at: now)
                     path.tell(decision, about: request.bucket, key: request.key, cost: request.cost, at: now)
                 } else {
                     undecided.append(request)
@@ -183,7 +183,7 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
         send(messages)
     }
 
-    private func send(_ messages: [QuotaBook.Message]) {
+    private func send(_ messages: [SubscriptionTable.Message]) {
         for (id, messages) in Dictionary(grouping: messages, by: \.stream) {
             guard let stream = streams[id] else { continue }
             for start in Swift.stride(from: 0, to: messages.count, by: QuotaService.maximumBuckets) {

@@ -4,7 +4,7 @@ import SwiftProtobuf
 
 extension RateLimitQuotaResponse {
     /// What a data plane is told about its buckets.
-    init(_ messages: some Sequence<QuotaBook.Message>) {
+    init(_ messages: some Sequence<SubscriptionTable.Message>) {
         self.init()
         bucketAction = messages.flatMap { message in
             BucketAction.actions(for: message.order).map { action in
@@ -22,7 +22,8 @@ extension RateLimitQuotaResponse.BucketAction {
         var action = Self()
         switch order {
         case .abandon: action.abandonAction = AbandonAction()
-        case .allowAll: action.quotaAssignmentAction = .init(.blanketRule(.allowAll), seconds: QuotaBook.blanketSeconds)
+        case .allowAll:
+            action.quotaAssignmentAction = .init(.blanketRule(.allowAll), seconds: SubscriptionTable.blanketSeconds)
         case .assign(let assignment):
             let nothing = QuotaAssignmentAction(.blanketRule(.denyAll), seconds: assignment.seconds)
             guard assignment.tokens > 0 else {

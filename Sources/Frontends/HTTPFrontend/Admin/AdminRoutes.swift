@@ -9,9 +9,9 @@ import RuleFiles
 /// Answers everything except requests for tokens: rules, the cluster, busy keys, health and metrics.
 struct AdminRoutes: Sendable {
     let control: any NodeControl
-    /// Two lanes, so that those who may only read cannot delay a change.
-    let parsing = WorkLane()
-    let rendering = WorkLane()
+    /// Two queues, so that those who may only read cannot delay a change.
+    let parsing = WorkQueue()
+    let rendering = WorkQueue()
 
     /// The maximum length of a body with rules, in bytes.
     static let maximumBytes = RuleFile.maximumBytes

@@ -78,7 +78,7 @@ public protocol NodeControl: SlotHandler, KeyHandler {
 
     /// The decisions of all nodes and embedded clients since the last call. They keep recording for a few seconds after
     /// each call.
-    func record(_ request: RecordingRequest) async -> [RecordingDesk.Part]
+    func record(_ request: RecordingRequest) async -> [RecordingRegistry.Part]
 
     /// The metrics of the node in Prometheus' text format.
     func metricsText() async -> String

@@ -10,7 +10,7 @@ import RuleFiles
 struct KeyRoutes: Sendable {
     let control: any NodeControl
     /// For bodies with many keys.
-    private let parsing: WorkLane = WorkLane()
+    private let parsing: WorkQueue = WorkQueue()
 
     /// Answers a request about the key in the path.
     func respond(

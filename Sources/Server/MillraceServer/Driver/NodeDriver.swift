@@ -553,7 +553,7 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     /// Collects the decisions of all nodes and clients since the last call, for a recording.
-    func record(_ request: RecordingRequest) async throws -> [RecordingDesk.Part] {
+    func record(_ request: RecordingRequest) async throws -> [RecordingRegistry.Part] {
         try await loop.submit { [self] in recorder.collect(request, now: SystemClock.now()) }.get()
     }
 

@@ -8,7 +8,7 @@ import PeerTransport
 struct NodeRecorder {
     private let node: NodeID
     private let recorder: TrafficRecorder
-    private var desk = RecordingDesk()
+    private var registry = RecordingRegistry()
     private var generator = SystemRandomNumberGenerator()
     /// What the clients record; nil if nobody records.
     private var sampled: UInt32?
@@ -19,15 +19,15 @@ struct NodeRecorder {
     }
 
     /// Somebody at this node records.
-    mutating func collect(_ request: RecordingRequest, now: ClockTime) -> [RecordingDesk.Part] {
-        desk.collect(request, now: now)
+    mutating func collect(_ request: RecordingRequest, now: ClockTime) -> [RecordingRegistry.Part] {
+        registry.collect(request, now: now)
     }
 
     /// Takes a message of another node. Throws if it is malformed.
     mutating func receive(_ message: ArraySlice<UInt8>, from peer: NodeID, now: ClockTime) throws {
         switch try RecordingMessage(decoding: message) {
-        case .wanted(let request): desk.want(request, at: peer, now: now)
-        case .batch(let batch): desk.add(batch, of: peer)
+        case .wanted(let request): registry.want(request, at: peer, now: now)
+        case .batch(let batch): registry.add(batch, of: peer)
         }
     }
 
@@ -44,7 +44,7 @@ struct NodeRecorder {
 
     /// Does what is due.
     mutating func tick(_ transport: PeerTransport, now: ClockTime) {
-        let work = desk.tick(now: now)
+        let work = registry.tick(now: now)
         switch work.order {
         case .begin(let sampled):
             recorder.begin(sampled: sampled, process: generator.next())
@@ -70,8 +70,8 @@ struct NodeRecorder {
 
     private mutating func passOn(_ batch: [UInt8], _ transport: PeerTransport) {
         guard batch.count <= RecordingMessage.maximumBatchBytes else { return }
-        desk.add(batch, of: node)
-        let listeners = desk.listeners
+        registry.add(batch, of: node)
+        let listeners = registry.listeners
         guard !listeners.isEmpty else { return }
         let message = RecordingMessage.batch(batch).bytes
         for listener in listeners { _ = transport.send(message, to: listener) }

@@ -6,36 +6,36 @@ import Testing
 
 private func at(_ milliseconds: Int64) -> ClockTime { ClockTime(ns: milliseconds * 1_000_000) }
 
-@Suite struct RecordingDeskTests {
+@Suite struct RecordingRegistryTests {
     @Test("Nodes record as long as somebody asks, and begin anew for everybody who comes")
     func story() {
-        var desk = RecordingDesk()
-        #expect(desk.tick(now: at(0)) == RecordingDesk.Work())
-        #expect(desk.collect(.init(id: 1, sampled: 5), now: at(0)).isEmpty)
-        var work = desk.tick(now: at(0))
+        var registry = RecordingRegistry()
+        #expect(registry.tick(now: at(0)) == RecordingRegistry.Work())
+        #expect(registry.collect(.init(id: 1, sampled: 5), now: at(0)).isEmpty)
+        var work = registry.tick(now: at(0))
         #expect(
             work.order == .begin(sampled: 5) && work.question == .wanted(.init(id: 1, sampled: 5)) && work.takesBatch)
-        work = desk.tick(now: at(50))
-        #expect(work == RecordingDesk.Work())
-        #expect(desk.tick(now: at(100)).takesBatch)
-        desk.add([1], of: NodeID(1))
-        desk.want(.init(id: 1, sampled: 9), at: NodeID(2), now: at(150))
-        #expect(desk.listeners == [NodeID(2)])
-        #expect(desk.tick(now: at(150)).order == .begin(sampled: 9))
-        desk.want(.init(id: 1, sampled: 9), at: NodeID(2), now: at(200))
-        #expect(desk.tick(now: at(200)).order == nil)
-        #expect(desk.collect(.init(id: 1, sampled: 5), now: at(1_000)) == [.init(node: NodeID(1), batch: [1])])
-        #expect(desk.tick(now: at(1_000)).question != nil)
+        work = registry.tick(now: at(50))
+        #expect(work == RecordingRegistry.Work())
+        #expect(registry.tick(now: at(100)).takesBatch)
+        registry.add([1], of: NodeID(1))
+        registry.want(.init(id: 1, sampled: 9), at: NodeID(2), now: at(150))
+        #expect(registry.listeners == [NodeID(2)])
+        #expect(registry.tick(now: at(150)).order == .begin(sampled: 9))
+        registry.want(.init(id: 1, sampled: 9), at: NodeID(2), now: at(200))
+        #expect(registry.tick(now: at(200)).order == nil)
+        #expect(registry.collect(.init(id: 1, sampled: 5), now: at(1_000)) == [.init(node: NodeID(1), batch: [1])])
+        #expect(registry.tick(now: at(1_000)).question != nil)
         // The other one has gone, and then this one.
-        #expect(desk.tick(now: at(4_000)).order == nil)
-        #expect(desk.listeners.isEmpty)
-        #expect(desk.tick(now: at(4_500)).order == .end)
-        #expect(desk.tick(now: at(4_600)) == RecordingDesk.Work())
+        #expect(registry.tick(now: at(4_000)).order == nil)
+        #expect(registry.listeners.isEmpty)
+        #expect(registry.tick(now: at(4_500)).order == .end)
+        #expect(registry.tick(now: at(4_600)) == RecordingRegistry.Work())
     }
 
     @Test("A recording that follows another one at once begins anew")
     func backToBack() {
-        var (own, other) = (RecordingDesk(), RecordingDesk())
+        var (own, other) = (RecordingRegistry(), RecordingRegistry())
         for id in 1...2 as ClosedRange<UInt64> {
             let request = RecordingRequest(id: id, sampled: 5)
             #expect(own.collect(request, now: at(0)).isEmpty)
@@ -49,18 +49,18 @@ private func at(_ milliseconds: Int64) -> ClockTime { ClockTime(ns: milliseconds
 
     @Test("Batches that nobody fetches are lost beyond the limit, and nobody keeps what nobody wants")
     func maximumBytes() {
-        var desk = RecordingDesk()
-        desk.add([1], of: NodeID(1))
-        #expect(desk.collect(.init(id: 1, sampled: 1), now: at(0)).isEmpty)
-        let half = [UInt8](repeating: 0, count: RecordingDesk.maximumBytes / 2)
-        for batch in [half, half, [1]] { desk.add(batch, of: NodeID(1)) }
-        #expect(desk.collect(.init(id: 1, sampled: 1), now: at(0)).count == 2)
-        desk.add([1], of: NodeID(1))
-        #expect(desk.collect(.init(id: 1, sampled: 1), now: at(0)).count == 1)
+        var registry = RecordingRegistry()
+        registry.add([1], of: NodeID(1))
+        #expect(registry.collect(.init(id: 1, sampled: 1), now: at(0)).isEmpty)
+        let half = [UInt8](repeating: 0, count: RecordingRegistry.maximumBytes / 2)
+        for batch in [half, half, [1]] { registry.add(batch, of: NodeID(1)) }
+        #expect(registry.collect(.init(id: 1, sampled: 1), now: at(0)).count == 2)
+        registry.add([1], of: NodeID(1))
+        #expect(registry.collect(.init(id: 1, sampled: 1), now: at(0)).count == 1)
         for node in 0...UInt32(Watch.maximumNodes) {
-            desk.want(.init(id: 1, sampled: 1), at: NodeID(node + 1), now: at(0))
+            registry.want(.init(id: 1, sampled: 1), at: NodeID(node + 1), now: at(0))
         }
-        #expect(desk.listeners.count == Watch.maximumNodes)
+        #expect(registry.listeners.count == Watch.maximumNodes)
     }
 
     @Test("Messages survive their encoding, and others are refused")

@@ -5,7 +5,7 @@ public import LimiterCore
 ///
 /// A node with an active recording asks all others once a second to record too. They keep recording for as long as it
 /// asks.
-public struct RecordingDesk: Sendable {
+public struct RecordingRegistry: Sendable {
     /// A batch of a node or of one of its clients.
     public struct Part: Equatable, Sendable {
         public var node: NodeID
@@ -71,7 +71,7 @@ public struct RecordingDesk: Sendable {
 
     /// Buffers a batch for the local recording.
     public mutating func add(_ batch: [UInt8], of node: NodeID) {
-        guard reader != nil, size + batch.count <= RecordingDesk.maximumBytes else { return }
+        guard reader != nil, size + batch.count <= RecordingRegistry.maximumBytes else { return }
         size += batch.count
         parts.append(Part(node: node, batch: batch))
     }
@@ -93,7 +93,7 @@ public struct RecordingDesk: Sendable {
             askedAt = now
             work.question = .wanted(reader.request)
         }
-        if takenAt.map({ now - $0 >= RecordingDesk.period }) ?? true {
+        if takenAt.map({ now - $0 >= RecordingRegistry.period }) ?? true {
             takenAt = now
             work.takesBatch = true
         }

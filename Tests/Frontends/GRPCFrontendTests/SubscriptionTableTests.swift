@@ -11,7 +11,7 @@ import Testing
 @testable import GRPCFrontend
 
 /// Which data planes get what when rules and streams change, and how many there can be.
-@Suite struct QuotaBookTests {
+@Suite struct SubscriptionTableTests {
     private static func bucket(_ number: UInt64, tokens: Int64 = 60) throws -> RequestedBucket {
         RequestedBucket(
             id: BucketID(high: number, low: number), range: RangeID(rawValue: 0),
@@ -25,38 +25,38 @@ import Testing
     private let stream = QuotaStreamID(rawValue: 1)
     private let now = ClockTime(ns: 1_000_000_000_000)
 
-    private func allow(_ requests: [PendingRequest], in book: inout QuotaBook) -> [QuotaOrder] {
+    private func allow(_ requests: [PendingRequest], in table: inout SubscriptionTable) -> [QuotaOrder] {
         for request in requests {
-            book.decided(request.number, Decision(outcome: .allowed, limit: 60, remaining: 30), at: now)
+            table.decided(request.number, Decision(outcome: .allowed, limit: 60, remaining: 30), at: now)
         }
-        return book.takeSteps().messages.map(\.order)
+        return table.takeSteps().messages.map(\.order)
     }
 
     @Test func aChangedRuleHasAnotherBucket() throws {
-        var book = QuotaBook()
-        book.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
-        let old = book.takeSteps().requests
+        var table = SubscriptionTable()
+        table.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
+        let old = table.takeSteps().requests
         #expect(old.map(\.cost) == [30])
-        book.report(Self.report("a", .bucket(try Self.bucket(2, tokens: 6), key: [])), from: stream, at: now)
-        let new = book.takeSteps().requests
+        table.report(Self.report("a", .bucket(try Self.bucket(2, tokens: 6), key: [])), from: stream, at: now)
+        let new = table.takeSteps().requests
         #expect(new.map(\.cost) == [3])
         // The old bucket's answer comes too late.
-        #expect(allow(old, in: &book).isEmpty)
-        #expect(allow(new, in: &book) == [.assign(QuotaAssignment(tokens: 3, seconds: 60, isFirst: true))])
-        book.report(Self.report("a", .free), from: stream, at: now)
-        #expect(book.takeSteps().messages.map(\.order) == [.allowAll] && book.isEmpty)
+        #expect(allow(old, in: &table).isEmpty)
+        #expect(allow(new, in: &table) == [.assign(QuotaAssignment(tokens: 3, seconds: 60, isFirst: true))])
+        table.report(Self.report("a", .free), from: stream, at: now)
+        #expect(table.takeSteps().messages.map(\.order) == [.allowAll] && table.isEmpty)
     }
 
     @Test func aWindowIsAskedForWhatItHasLeftAndFollowsItsRule() throws {
         let clock: ManualClock = ManualClock()
         let path: DecisionPath = DecisionPath(capacity: 8, shards: 1) { clock.now }
-        var (book, usage) = (QuotaBook(), RateLimitQuotaUsageReports.BucketQuotaUsage())
+        var (table, usage) = (SubscriptionTable(), RateLimitQuotaUsageReports.BucketQuotaUsage())
         (usage.bucketID.bucket, usage.numRequestsDenied) = (["user": "a"], 1)
         func report(limit: Int, version: UInt64) throws -> PendingRequest {
             let limit: String = "{key: user, rate_limit: {unit: day, requests_per_unit: \(limit)}}"
             try TestServer.apply("{domain: web, descriptors: [\(limit)]}", version: version, to: path)
-            book.report(QuotaReport(usage, domain: "web", in: try #require(path.directory)), from: stream, at: now)
-            return try #require(book.takeSteps().requests.first)
+            table.report(QuotaReport(usage, domain: "web", in: try #require(path.directory)), from: stream, at: now)
+            return try #require(table.takeSteps().requests.first)
         }
         let first: PendingRequest = try report(limit: 60, version: 1)
         #expect(first.cost == 30 && !first.isDemand)
@@ -66,45 +66,45 @@ import Testing
         refusal.account = AccountDetails(limits: [
             .init(kind: .quota, limit: 60, used: 50, resetAfter: day, window: day)
         ])
-        book.decided(first.number, refusal, at: now)
-        #expect(book.takeSteps().requests.map(\.cost) == [5])
+        table.decided(first.number, refusal, at: now)
+        #expect(table.takeSteps().requests.map(\.cost) == [5])
         #expect(try report(limit: 8, version: 2).cost == 4)
     }
 
     @Test func aKeyWithoutRoomAsksAgainOnlyAfterAPause() throws {
-        var book = QuotaBook()
-        book.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
+        var table = SubscriptionTable()
+        table.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
         var refusal = Decision(outcome: .limited, limit: 60, retryAfter: 10_000_000_000)
         refusal.hasNoRoom = true
-        book.decided(try #require(book.takeSteps().requests.first).number, refusal, at: now)
-        #expect(book.takeSteps().requests.isEmpty)
+        table.decided(try #require(table.takeSteps().requests.first).number, refusal, at: now)
+        #expect(table.takeSteps().requests.isEmpty)
     }
 
     @Test func aStreamThatEndsTakesItsSubscriptionsAlong() throws {
-        var book = QuotaBook()
+        var table = SubscriptionTable()
         for user in ["a", "b"] {
-            book.report(Self.report(user, .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
+            table.report(Self.report(user, .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
         }
-        let requests = book.takeSteps().requests
+        let requests = table.takeSteps().requests
         #expect(requests.count == 1)
-        book.end(stream)
-        #expect(book.isEmpty && allow(requests, in: &book).isEmpty)
+        table.end(stream)
+        #expect(table.isEmpty && allow(requests, in: &table).isEmpty)
         // It comes back, and the old answer does not count for it.
-        book.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
-        let next = book.takeSteps().requests
-        #expect(allow(requests, in: &book).isEmpty)
-        #expect(allow(next, in: &book).count == 1)
+        table.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
+        let next = table.takeSteps().requests
+        #expect(allow(requests, in: &table).isEmpty)
+        #expect(allow(next, in: &table).count == 1)
     }
 
     @Test func otherNodesHearOfTheDemand() throws {
-        var (book, other) = (QuotaBook(), QuotaBook())
+        var (table, other) = (SubscriptionTable(), SubscriptionTable())
         let bucket = try Self.bucket(1)
-        for _ in 0..<2 { book.report(Self.report("a", .bucket(bucket, key: [])), from: stream, at: now) }
-        let taken = book.takeNotice()
+        for _ in 0..<2 { table.report(Self.report("a", .bucket(bucket, key: [])), from: stream, at: now) }
+        let taken = table.takeNotice()
         let notice = try #require(taken)
         // Nothing is known of a new data plane. So it counts as one that uses the limit: a request in a second.
         #expect(notice == DemandNotice([.init(bucket: bucket.id, demand: 1)]))
-        #expect(book.takeNotice() == nil)
+        #expect(table.takeNotice() == nil)
         // A node without data planes for the bucket forgets this, and one with some asks for less.
         let request = Self.report("b", .bucket(bucket, key: []))
         other.hear(notice, from: NodeID(1), at: now)
@@ -116,59 +116,59 @@ import Testing
         // It has a tenth of the demand: 1 of the 15 that are half of what is left, and one for the beginning.
         #expect(other.takeSteps().requests.map(\.cost) == [2])
 
-        book.end(stream)
-        #expect(book.takeNotice() == DemandNotice([.init(bucket: bucket.id, demand: 0)]))
+        table.end(stream)
+        #expect(table.takeNotice() == DemandNotice([.init(bucket: bucket.id, demand: 0)]))
     }
 
     @Test func figuresSayWhatDataPlanesGot() throws {
-        var book = QuotaBook()
-        book.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
-        _ = allow(book.takeSteps().requests, in: &book)
+        var table = SubscriptionTable()
+        table.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
+        _ = allow(table.takeSteps().requests, in: &table)
         let report = QuotaReport(
             name: ["user": "a"], usage: QuotaUsage(allowed: 20, denied: 4), target: .bucket(try Self.bucket(1), key: [])
         )
-        book.report(report, from: stream, at: now + 5_000_000_000)
+        table.report(report, from: stream, at: now + 5_000_000_000)
         var expected = QuotaFigures()
         (expected.subscriptions, expected.assignments, expected.tokens) = (1, 1, 30)
         (expected.allowed, expected.denied) = (20, 5)
-        #expect(book.figures == expected)
-        book.end(stream)
-        #expect(book.figures.subscriptions == 0)
+        #expect(table.figures == expected)
+        table.end(stream)
+        #expect(table.figures.subscriptions == 0)
     }
 
     @Test func bucketsAreLookedAtFromTimeToTime() throws {
-        var book = QuotaBook()
+        var table = SubscriptionTable()
         let slow = RequestedBucket(
             id: BucketID(high: 9, low: 9), range: RangeID(rawValue: 0),
             limit: try Limit(tokens: 24, per: 86_400_000_000_000, burst: 24))
-        book.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
-        book.report(Self.report("b", .bucket(slow, key: [])), from: stream, at: now)
-        for request in book.takeSteps().requests {
-            book.decided(request.number, .unavailable(.isolated, limit: 60), at: now)
+        table.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
+        table.report(Self.report("b", .bucket(slow, key: [])), from: stream, at: now)
+        for request in table.takeSteps().requests {
+            table.decided(request.number, .unavailable(.isolated, limit: 60), at: now)
         }
-        #expect(book.takeSteps().messages.count == 2)
+        #expect(table.takeSteps().messages.count == 2)
         // After some ticks, each is asked for again.
         var costs: [Int64] = []
         for tick in 1...40 {
-            book.proceed(at: now + Int64(tick) * QuotaBook.tickTime)
-            costs += book.takeSteps().requests.map(\.cost)
+            table.proceed(at: now + Int64(tick) * SubscriptionTable.tickTime)
+            costs += table.takeSteps().requests.map(\.cost)
         }
         #expect(costs == [30, 12])
     }
 
     @Test(.long) func theNumberOfSubscriptionsIsLimited() throws {
-        var book = QuotaBook()
-        for i in 0..<QuotaBook.maximumSubscriptions {
-            book.report(Self.report("\(i)", .bucket(try Self.bucket(UInt64(i + 1)), key: [])), from: stream, at: now)
+        var table = SubscriptionTable()
+        for i in 0..<SubscriptionTable.maximumSubscriptions {
+            table.report(Self.report("\(i)", .bucket(try Self.bucket(UInt64(i + 1)), key: [])), from: stream, at: now)
         }
-        #expect(book.takeSteps().requests.count == QuotaBook.maximumSubscriptions)
+        #expect(table.takeSteps().requests.count == SubscriptionTable.maximumSubscriptions)
         let next = Self.report("next", .bucket(try Self.bucket(1), key: []))
-        book.report(next, from: stream, at: now)
-        #expect(book.takeSteps().messages.map(\.order) == [.abandon])
-        book.report(Self.report("0", .free), from: stream, at: now)
-        _ = book.takeSteps()
-        book.report(next, from: stream, at: now)
-        #expect(book.takeSteps().messages.isEmpty)
+        table.report(next, from: stream, at: now)
+        #expect(table.takeSteps().messages.map(\.order) == [.abandon])
+        table.report(Self.report("0", .free), from: stream, at: now)
+        _ = table.takeSteps()
+        table.report(next, from: stream, at: now)
+        #expect(table.takeSteps().messages.isEmpty)
     }
 
     /// Reports with changed bytes, and any answers of the buckets, at any times.
@@ -184,23 +184,23 @@ import Testing
             return usage
         }
         let valid = try message.serializedBytes() as [UInt8]
-        var (random, book, time, assignments) = (SplitMix64(seed: 1), QuotaBook(), now, 0)
+        var (random, table, time, assignments) = (SplitMix64(seed: 1), SubscriptionTable(), now, 0)
         for _ in FuzzRun("quota reports", usually: 2_000) {
             var bytes = valid
             random.change(&bytes)
             time = time + random.within(0...10_000_000_000)
             let stream = QuotaStreamID(rawValue: UInt64(random.below(3)))
             for usage in (try? RateLimitQuotaUsageReports(readablePartOf: bytes))?.bucketQuotaUsages ?? [] {
-                book.report(QuotaReport(usage, domain: "web", in: directory), from: stream, at: time)
+                table.report(QuotaReport(usage, domain: "web", in: directory), from: stream, at: time)
             }
-            if random.chance(oneIn: 20) { book.end(stream) }
-            book.proceed(at: time)
-            let steps = book.takeSteps()
+            if random.chance(oneIn: 20) { table.end(stream) }
+            table.proceed(at: time)
+            let steps = table.takeSteps()
             assignments += RateLimitQuotaResponse(steps.messages).bucketAction.count
             for request in steps.requests {
                 let outcome: Decision.Outcome = [.allowed, .limited, .unavailable][random.below(3)]
                 let decision = Decision(outcome: outcome, limit: random.number(), resetAfter: random.number())
-                book.decided(request.number, decision, at: time)
+                table.decided(request.number, decision, at: time)
             }
         }
         #expect(assignments > FuzzRun.share(of: 100))

@@ -6,7 +6,7 @@ import Synchronization
 ///
 /// Swift has one thread a core for all tasks. If they did this work, a few requests would keep the node from answering
 /// health checks and from stopping. And the memory that a job needs is needed only once.
-final class WorkLane: Sendable {
+final class WorkQueue: Sendable {
     /// The maximum size of the unfinished jobs of one token, in bytes.
     static let maximumWaitingBytes = 16 << 20
     /// A smaller job counts as this many bytes.

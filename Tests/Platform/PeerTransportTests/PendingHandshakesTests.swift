@@ -2,10 +2,10 @@ import PeerTransport
 import Testing
 
 @Suite("Which handshake gives way when there are too many")
-struct HandshakePlacesTests {
+struct PendingHandshakesTests {
     @Test("a flood from one address closes only its own, oldest first; a peer from elsewhere gets through")
     func flood() {
-        var places = HandshakePlaces<Int>(maximum: 4)
+        var places = PendingHandshakes<Int>(maximum: 4)
         for i in 1...4 { #expect(places.begin(i, from: "flood") == nil) }
         #expect(places.begin(100, from: "peer") == 1)
         #expect(places.begin(5, from: "flood") == 2)
@@ -19,7 +19,7 @@ struct HandshakePlacesTests {
 
     @Test("among equally busy addresses the oldest handshake gives way; ending one twice is harmless")
     func ties() {
-        var places = HandshakePlaces<Int>(maximum: 2)
+        var places = PendingHandshakes<Int>(maximum: 2)
         _ = places.begin(1, from: "a")
         _ = places.begin(2, from: "b")
         #expect(places.begin(3, from: "c") == 1)

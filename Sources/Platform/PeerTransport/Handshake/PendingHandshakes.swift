@@ -3,7 +3,7 @@
 ///
 /// The address with the most open handshakes loses its oldest one. So a single address can only displace its own
 /// connections. A real peer needs one round trip and finishes long before its connection is the oldest.
-package struct HandshakePlaces<ID: Equatable> {
+package struct PendingHandshakes<ID: Equatable> {
     private struct Place {
         var id: ID
         var address: String

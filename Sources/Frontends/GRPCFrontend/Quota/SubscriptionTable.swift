@@ -6,7 +6,7 @@ import Quotas
 /// The buckets to which data planes have subscribed at this node, and what has to be sent and bought for them.
 ///
 /// It does no I/O. ``QuotaService`` tells it what has happened, and then does what ``takeSteps()`` returns.
-struct QuotaBook {
+struct SubscriptionTable {
     /// A data plane's own name for a bucket.
     typealias Name = [String: String]
 
@@ -100,7 +100,7 @@ struct QuotaBook {
 
     private mutating func noteDemand(of id: BucketID) {
         // What does not fit is sent after the next report.
-        guard buckets[id]?.isReported == false, reported.count < QuotaBook.maximumSubscriptions else { return }
+        guard buckets[id]?.isReported == false, reported.count < SubscriptionTable.maximumSubscriptions else { return }
         buckets[id]?.isReported = true
         reported.append(id)
     }
@@ -125,7 +125,7 @@ struct QuotaBook {
             messages.append(Message(stream: stream, name: report.name, order: .allowAll))
         case .banned:
             leave(stream, report.name)
-            let nothing = QuotaAssignment(tokens: 0, seconds: QuotaBook.blanketSeconds)
+            let nothing = QuotaAssignment(tokens: 0, seconds: SubscriptionTable.blanketSeconds)
             messages.append(Message(stream: stream, name: report.name, order: .assign(nothing)))
         }
     }
@@ -176,10 +176,13 @@ struct QuotaBook {
             leave(stream, report.name)
             plane = nil
         }
-        var bytes = QuotaBook.subscriptionBytes + key.count
+        var bytes = SubscriptionTable.subscriptionBytes + key.count
         if plane == nil {
-            for entry in report.name { bytes += QuotaBook.entryBytes + entry.key.utf8.count + entry.value.utf8.count }
-            guard subscriptions.count < QuotaBook.maximumSubscriptions, bytes <= maximumBytes - totalBytes else {
+            for entry in report.name {
+                bytes += SubscriptionTable.entryBytes + entry.key.utf8.count + entry.value.utf8.count
+            }
+            guard subscriptions.count < SubscriptionTable.maximumSubscriptions, bytes <= maximumBytes - totalBytes
+            else {
                 return false
             }
             lastPlane += 1
@@ -222,7 +225,7 @@ struct QuotaBook {
     /// Schedules the next check of a bucket, unless one is already due soon enough.
     private mutating func schedule(_ id: BucketID) {
         guard let pause = buckets[id]?.division.pause else { return }
-        let next = tick + Int(pause / QuotaBook.tickTime)
+        let next = tick + Int(pause / SubscriptionTable.tickTime)
         if let planned = buckets[id]?.nextTick, planned > tick, planned <= next { return }
         buckets[id]?.nextTick = next
         agenda[next % agenda.count].append(id)
