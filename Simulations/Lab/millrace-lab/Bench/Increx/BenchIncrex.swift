@@ -50,11 +50,18 @@ extension Bench {
 
         @Option(
             help: ArgumentHelp(
+                "Compare CL.THROTTLE with another millrace program, such as an earlier release, and not with Redis.",
+                valueName: "path"))
+        var baseline: String?
+
+        @Option(
+            help: ArgumentHelp(
                 "The redis-server, if not the one on the PATH. redis-cli and redis-benchmark must be beside it.",
                 valueName: "path"))
         var redis: String?
 
         func validate() throws {
+            guard !lone || baseline == nil else { throw ValidationError("use either --lone or --baseline") }
             guard (0.01...60).contains(seconds) else { throw ValidationError("--seconds must be from 0.01 to 60") }
             guard (0...60).contains(warmUp) else { throw ValidationError("--warm-up must be from 0 to 60") }
             guard (1...100).contains(rounds) else { throw ValidationError("--rounds must be from 1 to 100") }
@@ -82,20 +89,24 @@ extension Bench {
 }
 
 extension Bench.Increx {
-    /// Starts the servers. The first contender is Redis.
+    /// Starts the servers. The first contender is the one to compare with.
     private func start(_ row: Row, _ driven: Driven, redis: URL, in owner: BenchProcesses) async throws -> [Contender] {
+        let millrace: URL = program.map { URL(filePath: $0) } ?? CommandLineSupport.program("millrace")
+        func cluster(_ name: String, of program: URL) async throws -> Contender {
+            let nodes: NodeProcesses = try NodeProcesses(program, in: owner)
+            try await nodes.settled()
+            let ports: [Int] = (1...3).map { nodes.respPort(of: driven == .one ? 1 : $0) }
+            return Contender(name, servers: Array(nodes.processes.values), ports: ports, command: row.throttle)
+        }
+        let ours: Contender = try await cluster("CL.THROTTLE", of: millrace)
+        if let baseline { return [try await cluster("baseline", of: URL(filePath: baseline)), ours] }
         let durability: RedisPeer.Durability = lone ? .none : row == .slow ? .always : .everySecond
         let peer: RedisPeer = try await RedisPeer.start(from: redis, durability, in: owner)
-        let millrace: URL = program.map { URL(filePath: $0) } ?? CommandLineSupport.program("millrace")
-        let nodes: NodeProcesses = try NodeProcesses(millrace, in: owner)
-        try await nodes.settled()
-        let ports: [Int] = (1...3).map { nodes.respPort(of: driven == .one ? 1 : $0) }
-        let servers: [Process] = Array(nodes.processes.values)
         let contenders: [Contender] = [
             Contender(
-                "Redis, INCREX", servers: peer.processes, ports: ports.map { _ in peer.port }, command: row.increx),
-            Contender("CL.THROTTLE", servers: servers, ports: ports, command: row.throttle),
-            Contender("INCREX", servers: servers, ports: ports, command: row.increx),
+                "Redis, INCREX", servers: peer.processes, ports: ours.ports.map { _ in peer.port }, command: row.increx),
+            ours,
+            Contender("INCREX", servers: ours.servers, ports: ours.ports, command: row.increx),
         ]
         return row == .hot || row == .slow ? contenders : contenders.dropLast()
     }
@@ -106,7 +117,8 @@ extension Bench.Increx {
             Bench.tell(title, round: round, of: rounds)
             for i in contenders.indices {
                 // redis-benchmark takes a number of requests, and no duration. A short run finds that number.
-                let leadIns: [Double] = round > 0 ? [] : i == 0 ? [0.3] : [0.3, warmUp].filter { $0 > 0 }
+                let isRedis: Bool = i == 0 && baseline == nil
+                let leadIns: [Double] = round > 0 ? [] : isRedis ? [0.3] : [0.3, warmUp].filter { $0 > 0 }
                 for lead in leadIns {
                     contenders[i].run(benchmark, keys: keys, depth: depth, seconds: lead, counts: false)
                 }

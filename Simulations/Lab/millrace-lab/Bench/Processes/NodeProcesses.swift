@@ -24,6 +24,9 @@ final class NodeProcesses {
     /// The folder that has their data.
     var folder: URL { owner.folder }
 
+    /// It is named after a port, because a benchmark may have two clusters.
+    private func data(of node: Int) -> URL { folder.appending(path: "node-\(ports[node - 1].peer)") }
+
     func respPort(of node: Int) -> Int { ports[node - 1].resp }
 
     func start(_ node: Int) throws {
@@ -32,7 +35,7 @@ final class NodeProcesses {
             program,
             [
                 "serve", "--node", "\(node)", "--cluster", members, "--data",
-                owner.folder.appending(path: "\(node)").path, "--resp", "127.0.0.1:\(respPort(of: node))", "--http",
+                data(of: node).path, "--resp", "127.0.0.1:\(respPort(of: node))", "--http",
                 "127.0.0.1:\(ports[node - 1].http)", "--listen", "127.0.0.1:\(ports[node - 1].peer)",
             ])
     }
@@ -40,7 +43,7 @@ final class NodeProcesses {
     /// Ends a node at once, and deletes its data.
     func lose(_ node: Int) throws {
         processes.removeValue(forKey: node)?.kill()
-        try FileManager.default.removeItem(at: owner.folder.appending(path: "\(node)"))
+        try FileManager.default.removeItem(at: data(of: node))
     }
 
     /// Waits until all nodes serve their part of the ranges.
