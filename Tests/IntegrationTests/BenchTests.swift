@@ -30,6 +30,7 @@ extension SystemTests {
             (["regions", "--program", "/nothing"], "there is no program at '/nothing'"),
             (["regions", "--program", "/bin/true"], "a node has ended with code 0"),
             (["increx", "--redis", "/nothing"], "there is no redis-server at '/nothing'"),
+            (["increx", "--lone", "--baseline", "/bin/true"], "use either --lone or --baseline"),
             (["increx", "--seconds", "0"], "--seconds must be from 0.01 to 60"),
         ])
         func aMistakeIsNamed(arguments: [String], message: String) throws {

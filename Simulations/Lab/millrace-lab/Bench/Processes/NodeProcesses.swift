@@ -24,20 +24,23 @@ final class NodeProcesses {
     /// The folder that has their data.
     var folder: URL { owner.folder }
 
-    /// It is named after a port, because a benchmark may have two clusters.
-    private func data(of node: Int) -> URL { folder.appending(path: "node-\(ports[node - 1].peer)") }
+    /// Its parent is named after a port, because a benchmark may have two clusters.
+    private func data(of node: Int) -> URL { folder.appending(path: "\(ports[0].peer)/\(node)") }
 
     func respPort(of node: Int) -> Int { ports[node - 1].resp }
 
     func start(_ node: Int) throws {
         let members: String = (1...3).map { "\($0)=127.0.0.1:\(announced[$0 - 1])" }.joined(separator: ",")
+        // Earlier releases do not know this option.
+        let peer: Int = ports[node - 1].peer
+        let listen: [String] = announced[node - 1] == peer ? [] : ["--listen", "127.0.0.1:\(peer)"]
         processes[node] = try owner.start(
             program,
             [
                 "serve", "--node", "\(node)", "--cluster", members, "--data",
                 data(of: node).path, "--resp", "127.0.0.1:\(respPort(of: node))", "--http",
-                "127.0.0.1:\(ports[node - 1].http)", "--listen", "127.0.0.1:\(ports[node - 1].peer)",
-            ])
+                "127.0.0.1:\(ports[node - 1].http)",
+            ] + listen)
     }
 
     /// Ends a node at once, and deletes its data.
