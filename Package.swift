@@ -186,7 +186,7 @@ let testTargets: [Target] = [
     tests("Frontends/RuleFilesTests", "RuleFiles"),
     tests("Frontends/GRPCFrontendTests", "FrontendTestSupport", "GRPCFrontend", "RuleFiles"),
     tests("Frontends/HTTPFrontendTests", "FrontendTestSupport", "HTTPFrontend"),
-    tests("Frontends/RESPFrontendTests", "FrontendTestSupport", "RESPFrontend"),
+    tests("Frontends/RESPFrontendTests", "FrontendTestSupport", "RESPFrontend", nioEmbedded),
     tests("Frontends/FrontendFuzzTests", "HTTPFrontend", "RESPFrontend", "Simulator"),
     tests("Server/MillraceServerTests", "MillraceServer", nioEmbedded),
     tests("Server/CommandTests", "millrace"),
@@ -194,9 +194,8 @@ let testTargets: [Target] = [
     tests("Simulations/StudiesTests", "Elections", "Strategies"),
     tests("Simulations/TrafficReplayTests", "TrafficReplay"),
     tests("TidyTests", "Mutants"),
-    tests(
-        "IntegrationTests", "limited-service", "millrace", "millrace-lab", "replicated-store", "simulate",
-        "worker-fleet"),
+    // They run all programs, and import none. With dependencies, they would compile last and on one core.
+    tests("IntegrationTests"),
 ]
 
 /// `MILLRACE_ONLY=RaftTests,OwnersTests swift test` builds only these targets and what they depend on. SwiftPM would
@@ -207,6 +206,7 @@ func selected(of all: [Target]) -> [Target] {
     while let name = next.popLast() {
         guard let target = all.first(where: { $0.name == name }), wanted.insert(name).inserted else { continue }
         for case .byNameItem(let name, _) in target.dependencies { next.append(name) }
+        if name == "IntegrationTests" { next += all.filter { $0.type == .executable }.map(\.name) }
     }
     return all.filter { wanted.contains($0.name) }
 }

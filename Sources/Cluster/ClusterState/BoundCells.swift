@@ -18,10 +18,8 @@ struct BoundCells: ~Copyable {
 
     var count: Int { hashed.count + paged.count }
 
-    @inline(__always) private func position(of id: BucketID) -> Int? { hashed.count > 0 ? hashed.find(id) : nil }
-
     subscript(id: BucketID) -> Entry? {
-        if let at = position(of: id) { return hashed[at] }
+        if let at = hashed.find(id) { return hashed[at] }
         return paged.count > 0 ? paged[id] : nil
     }
 
@@ -32,7 +30,7 @@ struct BoundCells: ~Copyable {
 
     /// Stores or removes an entry, and returns the one that was there.
     mutating func set(_ id: BucketID, to entry: Entry?, isShortLived: Bool) -> Entry? {
-        if let at = position(of: id) {
+        if let at = hashed.find(id) {
             let old: Entry = hashed[at]
             if let entry { hashed[at] = entry } else { hashed.remove(at: at) }
             return old
@@ -43,7 +41,7 @@ struct BoundCells: ~Copyable {
 
     /// Changes an entry, if there is one.
     mutating func update(_ id: BucketID, _ body: (inout Entry) -> Void) {
-        if let at = position(of: id) { body(&hashed[at]) } else { paged.update(id, body) }
+        if let at = hashed.find(id) { body(&hashed[at]) } else { paged.update(id, body) }
     }
 
     mutating func updateAll(_ body: (inout Entry) -> Void) {

@@ -59,7 +59,10 @@ package struct BoundTable: ~Copyable {
     private let capacity: Int
     package private(set) var tags = LimitTags()
     /// By tolerance class.
-    package private(set) var floors = Array(repeating: AxisTime.never, count: BucketID.classes)
+    package private(set) var floors = Array(repeating: AxisTime.never, count: BucketID.classes) {
+        didSet { hasFloors = floors.contains { $0 != .never } }
+    }
+    private var hasFloors: Bool = false
     /// No bound in the table is higher. An idle owner asks at every tick, so this must not need a search.
     package private(set) var highest = AxisTime.never
     /// No bound in the table is lower.
@@ -74,8 +77,11 @@ package struct BoundTable: ~Copyable {
 
     /// The bound of a bucket, or the floor of its class if the bucket is not in the table.
     package func bound(_ id: BucketID) -> AxisTime {
-        max(table[id]?.time ?? .never, floors[id.toleranceClass])
+        max(table[id]?.time ?? .never, floor(of: id))
     }
+
+    /// The floor of a bucket's class. Only tenures from before ``Format/keys`` raise floors.
+    package func floor(of id: BucketID) -> AxisTime { hasFloors ? floors[id.toleranceClass] : .never }
 
     /// The bound of a key with its tag; nil if it has none.
     package subscript(id: BucketID) -> Bound? { noted(id)?.bound }

@@ -43,14 +43,14 @@ public struct ClusterParameters: Hashable, Sendable {
     }
 
     /// How far a bucket may run ahead of `min(axis, horizon)` without a log record.
-    public func slack(of terms: BucketTerms) -> Int64 {
+    @inlinable public func slack(of terms: BucketTerms) -> Int64 {
         min(
             wideSlack(tolerance: terms.tolerance, exact: terms.isExact),
             ClusterParameters.quietTime(emissionInterval: terms.emissionInterval))
     }
 
     /// The slack that owners of earlier releases use, for a bucket with tolerance `tau`.
-    public func wideSlack(tolerance tau: Int64, exact: Bool) -> Int64 {
+    @inlinable public func wideSlack(tolerance tau: Int64, exact: Bool) -> Int64 {
         if exact { return 0 }
         return tau <= minimumSlack ? tau : max(minimumSlack, tau / slackDivisor)
     }

@@ -75,7 +75,6 @@ package struct RangeState: ~Copyable {
         stamp = max(stamp, cover.stamp)
         horizon = max(horizon, cover.horizon)
         if sweeps { bounds.dropPassed(stamp - margin) }
-        for bound in cover.bounds { bounds.prefetch(bound.id) }
         if isLegacy {
             for bound in cover.bounds { bounds.raise(bound.id, to: bound.time, axis: stamp - margin) }
         } else if cover.firstBound == appliedBounds {

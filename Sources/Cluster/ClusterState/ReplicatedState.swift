@@ -158,6 +158,7 @@ public struct ReplicatedState: ~Copyable {
             let margin = margin
             var effects: [Effect] = []
             effects.reserveCapacity(covers.count + 1)
+            for cover in covers { for bound in cover.bounds { ranges[cover.range].bounds.prefetch(bound.id) } }
             for cover in covers where ranges[cover.range].cover(cover, margin: margin) {
                 effects.append(.covered(cover.range))
             }

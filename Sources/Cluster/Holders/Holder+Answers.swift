@@ -6,29 +6,34 @@ extension Holder {
     /// Takes an owner's answer. Late, repeated and unknown ones are ignored: their tokens are lost, which is safe.
     public mutating func receive(_ answer: Answer, store: some AllowanceStore, now: ClockTime) {
         guard let i = conversations.firstIndex(where: { $0.id == answer.conversation }) else { return }
+        for item in answer.items { keys.prefetchIdentities(near: item.id) }
         take(answer.verdicts, in: i, store: store, now: now)
         // Accept only one answer per report. A second one would install the same allowances again.
         guard conversations[i].outstanding?.number == answer.number else { return }
-        conversations[i].outstanding = nil
+        let asked: [ReportItem] = conversations[i].outstanding.take()?.items ?? []
         conversations[i].unansweredSince = nil
         conversations[i].lastHeard = now
         conversations[i].readings = answer.readings
         for reading in answer.readings { bracket(reading, sent: conversations[i].firstSent, store: store, now: now) }
+        var next: Int = 0
         for item in answer.items where !conversations[i].outdated.contains(item.id) {
             let bracket = brackets[item.range.index]
             // Skip items from past epochs: the allowance would be spent against the wrong bracket.
             guard answer.readings.contains(where: { $0.range == item.range && $0.epoch == bracket.epoch }) else {
                 continue
             }
-            install(item, bracket: bracket, store: store, now: now)
+            // An answer has the order of its report, and may leave items out.
+            while next < asked.count, asked[next].id != item.id { next += 1 }
+            install(item, terms: next < asked.count ? asked[next].terms : nil, bracket: bracket, store: store, now: now)
         }
     }
 
-    private mutating func install(_ item: AnswerItem, bracket: Bracket, store: some AllowanceStore, now: ClockTime) {
+    private mutating func install(
+        _ item: AnswerItem, terms: BucketTerms?, bracket: Bracket, store: some AllowanceStore, now: ClockTime
+    ) {
         let scaled = drift.longest(now.ns)
-        let bucket = keys.bucket(item.id)
-        let interval = bucket?.terms.emissionInterval ?? 0
-        let tolerance = bucket?.room ?? 0
+        let interval = terms?.emissionInterval ?? 0
+        let tolerance = terms?.room(for: .normal) ?? 0
         let axis = bracket.base + scaled
         // A record is needed only if there is something to spend, or if the next request will certainly be refused.
         let isNeeded = item.allowance != nil || item.tat.ns + interval > axis + tolerance
@@ -96,6 +101,7 @@ extension Holder {
     }
 
     private mutating func take(_ batch: VerdictBatch, in i: Int, store: some AllowanceStore, now: ClockTime) {
+        expectDecisions(batch.verdicts.count)
         for verdict in batch.verdicts {
             // A message may name any number of tickets. Skip those that were never given out.
             guard verdict.firstTicket < nextTicket else { continue }

@@ -77,6 +77,7 @@ extension Holder {
         items.reserveCapacity(taken)
         for k in conversations[i].queue.placesByBucket(ofFirst: taken) {
             var waiting = conversations[i].queue[k]
+            keys.prefetchIdentities(near: waiting.request.bucket.id)
             let ticket = nextTicket
             nextTicket += 1
             waiting.askedOf = conversations[i].tenant

@@ -11,7 +11,7 @@ extension Holder {
     /// This holder's weight for a bucket, as its reports state it.
     func weight(of id: BucketID, now: ClockTime) -> UInt32 {
         switch role {
-        case .node: min(Report.maximumWeight, keys[id]?.hunger.weight(now: now) ?? 1)
+        case .node: min(Report.maximumWeight, keys.hunger(id)?.weight(now: now) ?? 1)
         case .client(let weight): weight
         }
     }

@@ -204,6 +204,11 @@ public struct Holder: ~Copyable {
         conversations.reduce(tickets.count + unrouted.count + accounts.waitingCount) { $0 + $1.queue.count }
     }
 
+    /// Makes room for this many decisions at once, if they are the first ones.
+    package mutating func expectDecisions(_ count: Int) {
+        if decided.isEmpty, count > 1 { decided.reserveCapacity(count) }
+    }
+
     /// The decisions made since the last call.
     public mutating func takeDecided() -> [Decided] { decided.takeAll() }
 

@@ -30,7 +30,7 @@ struct HotKeys {
 
     private var entries: [Entry?]
     /// The identity of each entry. With many quiet keys, most look-ups find another key and touch only this.
-    private var ids: [BucketID?]
+    private var ids: [BucketID]
     /// The range of each entry. It is all that the limits which callers bring for one key have in common.
     private var ranges: [RangeID]
 
@@ -38,7 +38,7 @@ struct HotKeys {
     init(capacity: Int = HotKeys.capacity) {
         precondition(capacity > 1 && capacity & (capacity - 1) == 0, "\(capacity) is not a power of two")
         entries = Array(repeating: nil, count: capacity)
-        ids = Array(repeating: nil, count: capacity)
+        ids = Array(repeating: .none, count: capacity)
         ranges = Array(repeating: RangeID(0), count: capacity)
     }
 
@@ -51,10 +51,18 @@ struct HotKeys {
         return ids[first] == id ? first : ids[first ^ 1] == id ? first ^ 1 : nil
     }
 
+    /// Makes a later look-up faster, above all that of a key which is not remembered.
+    func prefetchIdentities(near id: BucketID) {
+        ids.withUnsafeBufferPointer { ids in
+            UnsafeRawPointer(ids.baseAddress! + cell(id)).prefetch()
+            UnsafeRawPointer(ids.baseAddress! + (cell(id) ^ 1)).prefetch()
+        }
+    }
+
     /// Makes a later ``ask(_:key:asked:now:)`` faster.
     func prefetch(_ id: BucketID) {
         let first = cell(id) & ~1
-        ids.withUnsafeBufferPointer { UnsafeRawPointer($0.baseAddress! + first).prefetch() }
+        prefetchIdentities(near: id)
         entries.withUnsafeBufferPointer { entries in
             // The first 56 bytes may lie in two cache lines.
             for cell in first...first + 1 {
@@ -84,12 +92,12 @@ struct HotKeys {
     /// Whether the key in this place was refused in the last few seconds.
     private func isRefused(_ cell: Int, now: ClockTime) -> Bool {
         // With many quiet keys, this runs for most requests. So it reads only a few fields, and copies no entry.
-        ids[cell] != nil && entries[cell]!.traffic.wasRefused(now: now)
+        ids[cell] != .none && entries[cell]!.traffic.wasRefused(now: now)
     }
 
     /// Nil if a busy key has the place.
     private func idleSince(_ cell: Int, now: ClockTime) -> ClockTime? {
-        guard ids[cell] != nil else { return ClockTime(ns: .min) }
+        guard ids[cell] != .none else { return ClockTime(ns: .min) }
         let demand = entries[cell]!.demand
         return now - demand.updatedAt < HotKeys.idle && !demand.isNegligible ? nil : demand.updatedAt
     }
@@ -98,6 +106,9 @@ struct HotKeys {
 
     /// The bucket of a key, without a copy of its whole entry.
     func bucket(_ id: BucketID) -> RequestedBucket? { find(id).map { entries[$0]!.bucket } }
+
+    /// A key's refusals, without a copy of its whole entry.
+    func hunger(_ id: BucketID) -> Hunger? { find(id).map { entries[$0]!.hunger } }
 
     /// Notes that `asked` nanoseconds of virtual time were asked for. Adds the key if there is room.
     mutating func ask(_ bucket: RequestedBucket, key: [UInt8], asked: Int64, now: ClockTime) {
@@ -114,7 +125,7 @@ struct HotKeys {
 
     /// Takes the settings of changed rules. Reports about a key whose requests the table decides have no other source.
     mutating func follow(_ directory: RuleDirectory) {
-        for cell in ids.indices where ids[cell] != nil {
+        for cell in ids.indices where ids[cell] != .none {
             let entry = entries[cell]!
             if let bucket = directory.current(entry.bucket, key: entry.key) { entries[cell]!.bucket = bucket }
         }
@@ -148,7 +159,7 @@ struct HotKeys {
     mutating func top(_ count: Int, now: ClockTime, where matches: (Entry) -> Bool) -> [Entry] {
         var found: [Entry] = []
         for i in entries.indices {
-            guard let id = ids[i], let entry = refresh(id, now: now), matches(entry) else { continue }
+            guard ids[i] != .none, let entry = refresh(ids[i], now: now), matches(entry) else { continue }
             found.append(entry)
         }
         found.sort {

@@ -78,7 +78,10 @@ extension NodeRuntime {
     private mutating func passOnDecisions(now: ClockTime) -> Bool {
         var hasWork = false
         let all: [Holder.Decided] = holder.takeDecided()
-        outputs.decided.reserveCapacity(outputs.decided.count + all.count)
+        if outputs.decided.isEmpty, all.indices.allSatisfy({ all[$0].sink >= 0 }) {
+            outputs.decided = all
+            return holder.hasAccountWork
+        }
         for decided in all {
             switch decided.sink {
             case Holder.clientSink: lender.decided(decided, holder: holder, now: now)

@@ -226,6 +226,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         // Indexing a `Span` borrows each request instead of copying it.
         let requests = requests.span
         ownKeys.removeAll(keepingCapacity: true)
+        holder.expectDecisions(requests.count)
         for i in requests.indices {
             let (id, range) = (requests[i].bucket.id, requests[i].bucket.range)
             ownKeys.append(owner.isServing(range) ? holder.identity(of: requests[i].bucket, key: requests[i].key) : nil)

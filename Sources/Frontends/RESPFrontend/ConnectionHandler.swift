@@ -15,7 +15,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
     typealias OutboundOut = ByteBuffer
 
     private var session: Session
-    private let number: UInt32
+    let number: UInt32
     private let mailbox: ConnectionMailbox
     private let slots: any SlotHandler
     private let totals: SharedCounts
@@ -43,8 +43,10 @@ final class ConnectionHandler: ChannelDuplexHandler {
     private var isStopping = false
     /// Whether ``proceed()`` is running. Flushing may call it again.
     private var isProceeding = false
-    /// Whether the mailbox is going to call ``proceed()``.
+    /// Whether the mailbox is going to call ``proceedIfComplete()``.
     private var isTouched = false
+    /// Whether all undecided requests came with the last read.
+    private var hasOnePipeline: Bool = false
     private var hasHeard = false
     /// When each admitted request that waits for its turn is due.
     private var due: [UInt32: NIODeadline] = [:]
@@ -199,6 +201,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
         }
         totals.take(&session.counts)
         if !session.requests.isEmpty {
+            hasOnePipeline = session.undecided.count == session.requests.count
             mailbox.submit(session.requests)
             // A burst needs a large array. Thousands of idle connections must not keep it.
             session.requests.removeAll(keepingCapacity: session.requests.count <= 16)
@@ -321,12 +324,21 @@ final class ConnectionHandler: ChannelDuplexHandler {
         return session.answered(reply, answer)
     }
 
-    /// Handles a decision of the runtime. True if the caller must call ``proceed()`` afterwards.
+    /// Handles a decision of the runtime. True if the caller must call ``proceedIfComplete()`` afterwards.
     func take(_ decision: Decision, for place: UInt32) -> Bool {
         let wait = session.decided(place, decision)
         if wait > 0, let context { due[place] = context.eventLoop.now + .nanoseconds(wait) }
         defer { isTouched = true }
         return !isTouched
+    }
+
+    /// Sends the replies to new decisions, and returns true. It returns false instead if they should wait for the rest
+    /// of their pipeline, whose keys may have other owners: one write costs as much as several decisions.
+    func proceedIfComplete() -> Bool {
+        isTouched = false
+        if hasOnePipeline, !session.undecided.isEmpty, !isStalled, due.isEmpty { return false }
+        proceed()
+        return true
     }
 
     /// Tells a client that has subscribed to it that the primary has moved.

@@ -6,6 +6,11 @@ import NIOCore
 final class ConnectionMailbox: LoopMailbox, @unchecked Sendable {
     private var connections: [UInt32: ConnectionHandler] = [:]
     private var lastNumber: UInt32 = 0
+    /// The connections that have held replies back since the timer was set.
+    private var holding: Set<UInt32> = []
+
+    /// How long a reply waits at most for the later ones of its pipeline.
+    static let maximumHold: TimeAmount = .milliseconds(10)
 
     /// A number for a new connection. It forms the upper half of the connection's request numbers. No open connection
     /// has it, but numbers of closed connections are reused after 2^32 others.
@@ -39,11 +44,25 @@ final class ConnectionMailbox: LoopMailbox, @unchecked Sendable {
 
     override func receive(_ decisions: [(number: UInt64, decision: Decision)]) {
         var touched: [ConnectionHandler] = []
+        var last: ConnectionHandler?
         for (number, decision) in decisions {
+            if last?.number != UInt32(number >> 32) { last = connections[UInt32(number >> 32)] }
             // The client may have disconnected meanwhile.
-            guard let connection = connections[UInt32(number >> 32)] else { continue }
+            guard let connection = last else { continue }
             if connection.take(decision, for: UInt32(truncatingIfNeeded: number)) { touched.append(connection) }
         }
-        for connection in touched { connection.proceed() }
+        for connection in touched where !connection.proceedIfComplete() { hold(connection.number) }
+    }
+
+    /// All connections share one timer, because cancelling a timer scans all timers of the loop.
+    private func hold(_ number: UInt32) {
+        if holding.isEmpty {
+            eventLoop.scheduleTask(in: ConnectionMailbox.maximumHold) { [self] in
+                let numbers: Set<UInt32> = holding
+                holding = []
+                for number in numbers { connections[number]?.proceed() }
+            }
+        }
+        holding.insert(number)
     }
 }

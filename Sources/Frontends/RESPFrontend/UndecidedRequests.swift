@@ -6,7 +6,7 @@ import LimiterCore
 /// there too, and not be decided from an allowance. Accounts are counted in a few lanes, and not one by one: two
 /// accounts that share a lane only take the slower way more often.
 struct UndecidedRequests {
-    private var count: Int = 0
+    private(set) var count: Int = 0
     private var lanes: InlineArray<32, UInt32> = InlineArray(repeating: 0)
 
     var isEmpty: Bool { count == 0 }

@@ -14,6 +14,8 @@ open class LoopMailbox: DecisionSink, @unchecked Sendable {
     private final let handler: any PendingRequestHandler
     private final let inbox = Mutex<[(number: UInt64, decision: Decision)]>([])
     private final var outbox: [PendingRequest] = []
+    /// The size of the last batch. The next one is probably as large.
+    private final var lastBatch: Int = 0
 
     /// A batch of this size is submitted at once, so the runtime can work while the front end is still reading.
     package static let fullBatch = 128
@@ -28,19 +30,24 @@ open class LoopMailbox: DecisionSink, @unchecked Sendable {
     public final func submit(_ requests: [PendingRequest]) {
         eventLoop.preconditionInEventLoop()
         guard !requests.isEmpty else { return }
-        if outbox.isEmpty { eventLoop.execute { self.flush() } }
+        if outbox.isEmpty {
+            eventLoop.execute { self.flush() }
+            outbox.reserveCapacity(lastBatch)
+        }
         outbox.append(contentsOf: requests)
         if outbox.count >= LoopMailbox.fullBatch { flush() }
     }
 
     private final func flush() {
-        if !outbox.isEmpty { handler.submit(outbox.takeAll(), to: self) }
+        guard !outbox.isEmpty else { return }
+        lastBatch = min(outbox.count, LoopMailbox.fullBatch)
+        handler.submit(outbox.takeAll(), to: self)
     }
 
     public final func deliver(_ decisions: [(number: UInt64, decision: Decision)]) {
         guard !decisions.isEmpty else { return }
         let isFirst = inbox.withLock { inbox in
-            defer { inbox.append(contentsOf: decisions) }
+            defer { if inbox.isEmpty { inbox = decisions } else { inbox += decisions } }
             return inbox.isEmpty
         }
         if isFirst { eventLoop.execute { self.drain() } }

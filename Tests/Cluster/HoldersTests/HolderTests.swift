@@ -45,6 +45,24 @@ struct HolderTests {
         #expect(try hear(epoch: 2, axis: 20, tat: 20) == nil, "the bucket is full, so the owner must be asked")
     }
 
+    @Test("A quiet key gets a record in the table only if it is exhausted, also if the holder does not remember it")
+    func quietKeysTakeNoRoom() throws {
+        let test = TestHolder()
+        test.holder.keys = HotKeys(capacity: 2)
+        let limit = try Limit(tokens: 1, per: Self.second, burst: 5)
+        for key in 0..<20 { test.submit(test.bucket(limit, key: "\(key)")) }
+        let report = try #require(test.reports().first)
+        let exhausted: BucketID = report.items[7].id
+        let items: [AnswerItem] = report.items.dropFirst().map { item in
+            let seconds: Int64 = item.id == exhausted ? 15 : 12
+            return AnswerItem(
+                range: item.range, id: item.id, tat: AxisTime(ns: seconds * Self.second), mayFall: true, allowance: nil)
+        }
+        test.answer(report, axis: 10 * Self.second, items: items)
+        let recorded: [BucketID] = report.items.map(\.id).filter { test.store.table.contains($0) }
+        #expect(recorded == [exhausted])
+    }
+
     @Test("A busy key stays with its rule when other rules come and go")
     func busyKeysFollowTheirRules() throws {
         let test = TestHolder()

@@ -43,26 +43,35 @@ extension ByteReader {
             Bound(id: try reader.readBucketID(), time: try reader.readPoint())
         }
         guard format >= .keys, !bounds.isEmpty else { return bounds }
-        let tags = try readEach(limit: bounds.count, bytesEach: 24) {
-            (reader: inout ByteReader) throws(DecodingFailure) -> LimitTag in
-            LimitTag(limit: try reader.read(), emissionInterval: try reader.read(), unit: try reader.read())
+        let count: Int = try readCount(limit: bounds.count, bytesEach: 24)
+        if count == 1 {
+            let tag: LimitTag = try readTag()
+            for i in bounds.indices { bounds[i].tag = tag }
+            return bounds
         }
-        guard tags.allSatisfy({ $0.emissionInterval > 0 && $0.unit > 0 }) else {
-            throw DecodingFailure("a bound's limit has no rate, before offset \(consumed)")
-        }
+        var tags: [LimitTag] = []
+        for _ in 0..<count { tags.append(try readTag()) }
         var used = 0
         for i in bounds.indices {
-            let index = tags.count > 1 ? Int(try read(UInt32.self)) : 0
+            let index = Int(try read(UInt32.self))
             guard index < tags.count, index <= used else {
                 throw DecodingFailure("a bound names the wrong limit, at offset \(consumed)")
             }
             used = max(used, index + 1)
             bounds[i].tag = tags[index]
         }
-        guard used == tags.count, used == 1 || Set(tags).count == used else {
+        guard used == tags.count, Set(tags).count == used else {
             throw DecodingFailure("a limit is listed that no bound needs, before offset \(consumed)")
         }
         return bounds
+    }
+
+    private mutating func readTag() throws(DecodingFailure) -> LimitTag {
+        let tag: LimitTag = LimitTag(limit: try read(), emissionInterval: try read(), unit: try read())
+        guard tag.emissionInterval > 0, tag.unit > 0 else {
+            throw DecodingFailure("a bound's limit has no rate, before offset \(consumed)")
+        }
+        return tag
     }
 
     package mutating func readStamps() throws(DecodingFailure) -> [Stamp] {

@@ -39,7 +39,7 @@ extension Tenure {
     var hasRoomForBounds: Bool { pendingBounds.count < Command.maximumBounds }
 
     func spending(of id: BucketID, at axis: AxisTime) -> Int64 {
-        activities.count == 0 ? 0 : activities.find(id).map { activities[$0].spending(at: axis) } ?? 0
+        activities.find(id).map { activities[$0].spending(at: axis) } ?? 0
     }
 
     /// The position of a key's activity, which it adds if there is none.

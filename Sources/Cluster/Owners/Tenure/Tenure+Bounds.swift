@@ -127,6 +127,7 @@ extension Tenure {
     private mutating func append(_ bound: AxisTime, of id: BucketID, _ record: inout BucketRecord) {
         if !isLegacy, record.proposed == .never { firstBounds.append(proposedBounds) }
         record.proposed = bound
+        if pendingBounds.isEmpty { pendingBounds.reserveCapacity(8) }
         pendingBounds.append(Bound(id: id, time: bound, tag: isLegacy ? .none : tags[record.tag]))
         proposedBounds += 1
     }

@@ -58,7 +58,7 @@ extension Tenure {
         // Most keys of fast limits have none, and their records say so.
         let mayHaveOne: Bool =
             isLegacy || record.proposed > axis - parameters.margin || record.loweredAt > log.appliedBounds
-        return mayHaveOne ? log.bounds.bound(id) : log.bounds.floors[id.toleranceClass]
+        return mayHaveOne ? log.bounds.bound(id) : log.bounds.floor(of: id)
     }
 
     /// Stores a bucket that was changed after ``open(_:id:to:budget:log:axis:)``.
@@ -105,8 +105,8 @@ extension Tenure {
     /// Where a key without a bound of its own starts: at or beyond everything that earlier tenures could hand out.
     private func start(of named: NamedBucket, log: borrowing RangeState) -> AxisTime {
         // Only legacy tenures write bounds under the holder's identity. Most tables have none, and need no look-up.
-        let hasLegacy = log.bounds.tags.keys(of: .none) > 0
-        let bound = hasLegacy ? log.bounds.bound(named.id) : log.bounds.floors[named.id.toleranceClass]
+        let hasLegacy = log.bounds.tags.hasUntagged
+        let bound = hasLegacy ? log.bounds.bound(named.id) : log.bounds.floor(of: named.id)
         let wide = parameters.wideSlack(tolerance: named.terms.tolerance, exact: named.terms.isExact)
         return max(bound, log.floor + parameters.slack(of: named.terms), log.wideFloor + wide) + parameters.margin
     }

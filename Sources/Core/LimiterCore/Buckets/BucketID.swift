@@ -17,13 +17,13 @@ public struct BucketID: Hashable, Comparable, Sendable, BitwiseCopyable, CustomS
         self.low = low
     }
 
-    @usableFromInline init(uncheckedHigh high: UInt64) {
+    @inlinable init(uncheckedHigh high: UInt64) {
         self.high = high
         low = 0
     }
 
     /// The mark of an empty cell in a table.
-    @usableFromInline static var none: BucketID { BucketID(uncheckedHigh: 0) }
+    @inlinable package static var none: BucketID { BucketID(uncheckedHigh: 0) }
 
     /// The identity for a hash of a bucket with tolerance `tau`.
     @inline(__always)

@@ -25,7 +25,7 @@ public struct HeldSpan: Hashable, Sendable, BitwiseCopyable {
 
     /// A span that ends further than this ahead of the axis is *long*: if it is not used, it does not expire soon
     /// enough, and must go back to its owner.
-    package static let longLife: Int64 = 2_000_000_000
+    @inlinable package static var longLife: Int64 { 2_000_000_000 }
 }
 
 // Taking spans out of the table, to lend them or to hold them until it is clear whether they are needed. This works

@@ -60,6 +60,8 @@ public struct KeyedTable<Value: BitwiseCopyable>: ~Copyable {
     /// The position of `id`, or nil. Positions are valid until the next insertion, removal or sweep.
     @inlinable @inline(__always)
     public func find(_ id: BucketID) -> Int? {
+        // Many tables are empty most of the time, and their cells are in no cache.
+        guard used > 0 else { return nil }
         var i = home(id)
         while true {
             let there = cells[i].id
@@ -75,6 +77,8 @@ public struct KeyedTable<Value: BitwiseCopyable>: ~Copyable {
         let cell = UnsafeRawPointer(cells + home(id))
         cell.prefetch()
         (cell + 64).prefetch()
+        // A search often goes on to the next cells.
+        if MemoryLayout<Cell>.stride > 64 { (cell + 128).prefetch() }
     }
 
     /// The value at a position that ``find(_:)`` or ``insert(_:_:)`` returned.

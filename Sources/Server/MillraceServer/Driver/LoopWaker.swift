@@ -11,7 +11,8 @@ final class LoopWaker: @unchecked Sendable {
     private enum State: UInt8, AtomicRepresentable { case idle, working, asked }
 
     private static let longestRun: TimeAmount = .milliseconds(1)
-    private static let pause: TimeAmount = .microseconds(20)
+    /// Long enough for the loop to find no task that is due, and too short for its thread to fall asleep.
+    private static let pause: TimeAmount = .microseconds(4)
 
     private let loop: any EventLoop
     private let state: Atomic<State> = Atomic(.idle)

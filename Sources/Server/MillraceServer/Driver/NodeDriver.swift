@@ -420,6 +420,7 @@ final class NodeDriver: @unchecked Sendable {
         while start < decided.count {
             let id = decided[start].sink
             var batch: [(number: UInt64, decision: Decision)] = []
+            batch.reserveCapacity((start..<decided.count).prefix { decided[$0].sink == id }.count)
             var spans: [(number: UInt64, span: HeldSpan)] = []
             while start < decided.count, decided[start].sink == id {
                 batch.append((decided[start].number, decided[start].decision))
