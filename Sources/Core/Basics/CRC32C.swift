@@ -24,14 +24,21 @@ public enum CRC32C {
 
     private static func checksum(buffer: UnsafeBufferPointer<UInt8>, seed: UInt32) -> UInt32 {
         tables.withUnsafeBufferPointer { table in
+            let table: UnsafePointer<UInt32> = table.baseAddress!
             var crc = ~seed
             var i = 0
             let raw = UnsafeRawBufferPointer(buffer)
             while i + 8 <= raw.count {
-                let word = UInt64(littleEndian: raw.loadUnaligned(fromByteOffset: i, as: UInt64.self)) ^ UInt64(crc)
-                var next: UInt32 = 0
-                for k in 0..<8 { next ^= table[(7 - k) * 256 + Int((word >> (8 * UInt64(k))) & 0xFF)] }
-                crc = next
+                let word: Int = Int(littleEndian: raw.loadUnaligned(fromByteOffset: i, as: Int.self)) ^ Int(crc)
+                // Written out, because a loop over a range is many times slower in a debug build.
+                crc = table[0x700 | word & 0xFF]
+                crc ^= table[0x600 | word &>> 8 & 0xFF]
+                crc ^= table[0x500 | word &>> 16 & 0xFF]
+                crc ^= table[0x400 | word &>> 24 & 0xFF]
+                crc ^= table[0x300 | word &>> 32 & 0xFF]
+                crc ^= table[0x200 | word &>> 40 & 0xFF]
+                crc ^= table[0x100 | word &>> 48 & 0xFF]
+                crc ^= table[word &>> 56 & 0xFF]
                 i += 8
             }
             while i < raw.count {
