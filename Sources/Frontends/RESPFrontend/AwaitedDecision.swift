@@ -16,6 +16,8 @@ package struct AwaitedDecision {
     var version: ProtocolVersion = .resp2
     /// Where ``UndecidedRequests`` counts it; nil unless it asks an account.
     var lane: UInt8?
+    /// What ``UndecidedRequests`` knows it by; nil unless it asks for tokens.
+    var keyHash: UInt32?
 
     /// A request to a token bucket.
     package init(_ question: Question) { self.question = question }

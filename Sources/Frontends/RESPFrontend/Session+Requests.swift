@@ -111,6 +111,10 @@ extension Session {
 
     /// Asks for tokens, and answers with the five integers of `CL.THROTTLE`.
     mutating func ask(_ bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64, drift: DriftBound) {
+        guard !undecided.conflict(with: bucket, key: key, cost: cost) else {
+            postponed = (bucket, Array(key), cost, drift)
+            return
+        }
         guard let decision = decideHere(bucket, key: key, cost: cost, drift: drift) else {
             return submit(Question(of: cost, from: bucket), to: bucket, key: key, cost: cost, form: .throttle)
         }
@@ -141,8 +145,8 @@ extension Session {
         counts.add(.submitted)
         var bucket: RequestedBucket = bucket
         bucket.listsLimits = form != .throttle
-        var awaited: AwaitedDecision = undecided.add(question, to: bucket)
-        (awaited.form, awaited.version) = (form, output.version)
+        var awaited: AwaitedDecision = undecided.add(question, to: bucket, key: key, cost: cost, form: form)
+        awaited.version = output.version
         let place = replies.append(.waiting(awaited))
         requests.append(
             question.request(

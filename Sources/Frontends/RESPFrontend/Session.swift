@@ -36,6 +36,8 @@ package struct Session: ~Copyable {
     var undecided: UndecidedRequests = UndecidedRequests()
     /// The `DEL` for which all further commands wait.
     var deletion: Deletion?
+    /// A request that waits for earlier ones to its key. All further commands wait for it.
+    var postponed: (bucket: RequestedBucket, key: [UInt8], cost: Int64, drift: DriftBound)?
     package var counts = LocalCounts()
     var identity = Identity()
     var database = Database.first
@@ -78,7 +80,12 @@ package struct Session: ~Copyable {
     // MARK: Events
 
     /// Whether no more commands may be consumed for now.
-    package var isBlocked: Bool { isOutputFull || deletion != nil }
+    package var isBlocked: Bool { isOutputFull || deletion != nil || postponed != nil && isPostponedInConflict }
+
+    private var isPostponedInConflict: Bool {
+        guard let (bucket, key, cost, _) = postponed else { return false }
+        return key.withUnsafeBytes { undecided.conflict(with: bucket, key: $0, cost: cost) }
+    }
 
     /// Whether there is no room for another reply.
     var isOutputFull: Bool { replies.isFull || output.count + replies.heldBytes >= options.maximumOutput }
@@ -90,7 +97,9 @@ package struct Session: ~Copyable {
     }
 
     /// Whether all commands are answered.
-    package var isSettled: Bool { replies.isEmpty && requests.isEmpty && slotRequests.isEmpty && unexecuted.isEmpty }
+    package var isSettled: Bool {
+        replies.isEmpty && requests.isEmpty && slotRequests.isEmpty && unexecuted.isEmpty && postponed == nil
+    }
 
     /// Executes the commands at the beginning of `bytes`, until none is left or the session is blocked. Returns the
     /// number of bytes that were consumed. Pass the others again, with further input appended.
@@ -104,6 +113,9 @@ package struct Session: ~Copyable {
         }
         checkToken()
         var taken = 0
+        if !isBlocked, let (bucket, key, cost, drift) = postponed.take() {
+            key.withUnsafeBytes { ask(bucket, key: $0, cost: cost, drift: drift) }
+        }
         while !isBlocked {
             // A transaction has begun its reply, so it is completed even if the session is ending.
             if !unexecuted.isEmpty {

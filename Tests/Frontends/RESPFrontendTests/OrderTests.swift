@@ -29,6 +29,32 @@ import TestSupport
         #expect(conversation.send("PING") == "+PONG", "the queue is empty again")
     }
 
+    @Test(
+        "A request waits for an earlier one to its key that has another cost or limit",
+        arguments: ["99 10 86400 0", "99 10 86400 50", "199 10 86400 60"], [false, true])
+    func differentRequestsKeepTheirOrder(second: String, isTransaction: Bool) throws {
+        let node = try TestNode()
+        node.limiter.isHolding = true
+        var conversation = Conversation(node)
+        let commands: String = ["k 99 10 86400 60", "k 99 10 86400 60", "other \(second)", "k \(second)"]
+            .map { "CL.THROTTLE \($0)\n" }.joined()
+        _ = conversation.send(isTransaction ? "MULTI\n\(commands)EXEC" : commands)
+        let first = conversation.takeRequests()
+        try #require(first.count == 3, "equal requests and other keys do not wait")
+        var later: [PendingRequest] = []
+        for (i, request) in first.enumerated() {
+            _ = conversation.session.decided(conversation.place(request), node.limiter.decide(request))
+            conversation.feed([])
+            later += conversation.takeRequests()
+            #expect(later.count == min(i, 1))
+        }
+        let last = try #require(later.first)
+        _ = conversation.session.decided(conversation.place(last), node.limiter.decide(last))
+        let replies: Int = conversation.take().count { $0 == "*" }
+        #expect(replies == 4)
+        #expect(conversation.session.isSettled == true)
+    }
+
     @Test func anAdmissionIsAnsweredWhenItIsDue() throws {
         let node = try TestNode()
         node.limiter.isHolding = true
