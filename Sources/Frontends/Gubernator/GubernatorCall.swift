@@ -78,10 +78,12 @@ struct GubernatorCall: Sendable {
         return advance(check.key)
     }
 
-    /// The next requests for a key, once the last ones are answered: an exclusive one, or all up to the next such one.
+    /// The next requests for a key, once the last ones are answered: all that can be decided together.
     private mutating func advance(_ key: [UInt8]) -> [PendingRequest] {
-        guard var lane = lanes[key], lane.submitted == 0 else { return [] }
-        let shared: Int = lane.queue.prefix { checks[$0]?.isExclusive == false }.count
+        guard var lane = lanes[key], lane.submitted == 0, let first = lane.queue.first.flatMap({ checks[$0] }) else {
+            return []
+        }
+        let shared: Int = lane.queue.prefix { checks[$0]?.canBeDecided(with: first) == true }.count
         let next: ArraySlice<Int> = lane.queue.prefix(max(1, shared))
         (lane.queue, lane.submitted) = (lane.queue.dropFirst(next.count), next.count)
         lanes[key] = lane

@@ -30,7 +30,13 @@ struct GubernatorCheck: Sendable {
     }
 
     /// Whether it may take several steps, between which no other request for its key should come.
-    var isExclusive: Bool { !request.behavior.isDisjoint(with: [.resetRemaining, .drainOverLimit]) }
+    private var isExclusive: Bool { !request.behavior.isDisjoint(with: [.resetRemaining, .drainOverLimit]) }
+
+    /// Whether both may be at the runtime together. It keeps the order of requests to a window. At a bucket, a request
+    /// may overtake one that waits for the log, so they must be equal.
+    func canBeDecided(with other: GubernatorCheck) -> Bool {
+        !isExclusive && !other.isExclusive && (bucket.isAccount && other.bucket.isAccount || request == other.request)
+    }
 
     /// A window drains by itself.
     private var drainsBucket: Bool { request.behavior.contains(.drainOverLimit) && !bucket.isAccount }
