@@ -29,7 +29,7 @@ extension Mutant {
             "The log takes the bounds of a repeated cover again, which undoes later ones.",
             .insert(
                 "if cover.firstBound < appliedBounds { for bound in cover.bounds { bounds.set(bound, axis: stamp - margin) } }",
-                before: "for bound in cover.bounds { bounds.prefetch(bound.id) }", in: range)),
+                before: "horizon = max(horizon, cover.horizon)", in: range)),
         Mutant(
             "keys.uses-falling-bound",
             "An owner hands out what a bound covers although it has proposed to lower it.",

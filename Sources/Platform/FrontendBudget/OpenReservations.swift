@@ -45,7 +45,8 @@ package final class OpenReservations: Sendable {
                 && entry.reservations.allSatisfy { left >= byBucket[$0.bucket, default: 0] }
         }
 
-        /// Whether the entry may use ``keptPlaces``. They are for callers with few reservations, and limited by address.
+        /// Whether the entry may use ``keptPlaces``. They are for callers with few reservations, and each address
+        /// gets only some.
         private func hasKeptRoom(for entry: Entry) -> Bool {
             byCaller[entry.caller, default: 0] < OpenReservations.fewPlaces
                 && keptByAddress[entry.address, default: 0] + entry.places <= OpenReservations.keptPlacesOfAddress

@@ -111,8 +111,8 @@ public struct RaftNode: Sendable {
     /// left.
     ///
     /// While it is false, members cannot change. A node that returns with an empty disk gets the log, but does not
-    /// count as a voter until this is true. Older versions cannot say whether they have lost entries, so the leader also
-    /// takes a late rejection for that, and probes the follower's log again.
+    /// count as a voter until this is true. Older versions cannot say whether they have lost entries, so the leader
+    /// also takes a late rejection for that, and probes the follower's log again.
     public var mayChangeMembers = true
 
     private let inPlace = InPlace()
