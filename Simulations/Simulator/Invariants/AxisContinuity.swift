@@ -8,8 +8,9 @@ import Raft
 /// When a tenure begins, its axis reads at most what the last tenure's axis reads at that moment. If no process knows
 /// that axis any more, the limit is what a clock can have counted since it was last seen.
 ///
-/// Only tenures with a cover in the log count, since the others can hand out nothing. The invariant reads that from the
-/// committed entries. A process's anchors do not tell: they are what is being checked.
+/// A tenure counts once the log has a stamp of it, from a cover or a release. Only a cover replaces the anchors, so
+/// after a release without one, the next tenure may continue either axis. The invariant reads this from the committed
+/// entries. A process's anchors do not tell: they are what is being checked.
 final class AxisContinuity: Invariant {
     /// A reading of a tenure's axis.
     private struct Reading {
@@ -26,6 +27,8 @@ final class AxisContinuity: Invariant {
         var isReleased = false
         /// The newest epoch with a cover.
         var covered: UInt64 = 0
+        /// That epoch, and the later ones with a part of a release.
+        var stamped: [UInt64] = []
     }
 
     /// The first reading of a tenure, and how far that was ahead.
@@ -80,11 +83,13 @@ final class AxisContinuity: Invariant {
         case .assign(let assignments):
             for assignment in assignments where assignment.replaces == logged[assignment.range.index].epoch {
                 logged[assignment.range.index] = Logged(
-                    epoch: lastEntry, covered: logged[assignment.range.index].covered)
+                    epoch: lastEntry, covered: logged[assignment.range.index].covered,
+                    stamped: logged[assignment.range.index].stamped)
             }
         case .release(let part) where part.epoch == logged[part.range.index].epoch:
             logged[part.range.index].parts.insert(part.chunk)
             logged[part.range.index].isReleased = logged[part.range.index].parts.count == Int(part.count)
+            stamped(part.range, in: part.epoch, at: time)
         case .covers(let covers, _):
             for cover in covers { covered(cover.range, in: cover.epoch, at: time) }
         default:
@@ -95,7 +100,14 @@ final class AxisContinuity: Invariant {
     private func covered(_ range: RangeID, in epoch: UInt64, at time: Int64) {
         let i = range.index
         guard epoch != logged[i].covered, epoch == logged[i].epoch, !logged[i].isReleased else { return }
-        logged[i].covered = epoch
+        (logged[i].covered, logged[i].stamped) = (epoch, [])
+        stamped(range, in: epoch, at: time)
+    }
+
+    private func stamped(_ range: RangeID, in epoch: UInt64, at time: Int64) {
+        let i: Int = range.index
+        guard logged[i].stamped.last != epoch else { return }
+        logged[i].stamped.append(epoch)
         guard let tenure = begun[i][epoch], tenure.excess > 0 else { return }
         violated("range \(range) began \(tenure.excess) ns too far at node \(tenure.node + 1)", at: time)
     }
@@ -107,7 +119,11 @@ final class AxisContinuity: Invariant {
         let reading = Reading(epoch: process.runtime.epoch(of: range), axis: axis, time: cluster.time)
         // The first tenure of a range cannot be wrong.
         let last = begun[range.index][logged[range.index].covered]?.reading ?? newest[range.index]
-        let excess = last.map { axis - limit(of: range, after: $0, beside: node, cluster) } ?? 0
+        let stamped: [Reading] = logged[range.index].stamped.compactMap { begun[range.index][$0]?.reading }
+        let limits: [Int64] = (last.map { [$0] + stamped } ?? []).map {
+            limit(of: range, after: $0, beside: node, cluster)
+        }
+        let excess: Int64 = axis - (limits.max() ?? axis)
         begun[range.index][reading.epoch] = Beginning(reading: reading, excess: excess, node: node)
     }
 

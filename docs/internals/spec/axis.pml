@@ -1,11 +1,13 @@
 /*
  * The axis: how a new owner continues the clock of a range.
  *
- * Invariant: a new owner's axis never starts ahead of the axis by which spans were handed out before it. It is
- * "granters are never too late" of docs/internals/proof.md, under "One axis"; docs/internals/design.md, section 4.
+ * Invariant: a new owner's axis never starts ahead of the axis by which spans were handed out before it, or of
+ * one that was released since. It is "granters are never too late" of docs/internals/proof.md, under "One axis";
+ * docs/internals/design.md, section 4.
  *
  * Each node has a clock of its own, which may miss any tick but not two in a row. So the drift grows with the interval.
- * That matters because an anchor with two stamps adds up two intervals. Stamps from outages are in outage.pml.
+ * That matters because an anchor with two stamps adds up two intervals. Stamps from outages are certain here; those
+ * from wall clocks, and those that come late, are in outage.pml.
  */
 
 #define NODES   2
@@ -18,6 +20,7 @@
 
 typedef Anchor {       /* Anchors.Anchor; its times are ages by the node's clock */
     bool isKnown;
+    bool isFromCover;
     byte epoch;
     byte stamp;
     byte age;          /* the axis had reached the stamp this long ago (clock) */
@@ -26,22 +29,26 @@ typedef Anchor {       /* Anchors.Anchor; its times are ages by the node's clock
 
 typedef Node {
     bool hasMissed;    /* whether its clock has missed the last tick */
-    byte applied;      /* the number of covers that it has applied */
+    byte applied;      /* the number of covers and outages that it has applied */
     Anchor anchor
 }
 Node node[NODES];
 
-/* What the log says about the range, now and after each cover. */
+/* What the log says about the range, now and after each cover or outage. */
 byte epoch;
 byte owner;
 byte stamp = START;
 byte covers;
 byte epochAt[COVERS], stampAt[COVERS];
+bool isOutageAt[COVERS];
+bool isReleased;
 
 bool hasBegun;         /* whether the owner has applied its assignment */
 byte axis;             /* the newest tenure's axis */
 byte lastGranter;      /* the node of the last tenure that could hand out spans, and ... */
 byte lastAxis;         /* ... that tenure's axis */
+byte releaser;         /* the same for a tenure that was released since; the axis is 0 if there is none */
+byte releasedAxis;
 
 /* A cover on its way to the log. It may arrive after the end of its tenure. */
 byte coverEpoch, coverStamp;
@@ -75,15 +82,16 @@ byte ticks;
 
 /* The earlier stamp also says when the axis reached the new one, if both are on the same axis. */
 #ifndef NO_GUARD_EARLIER_EPOCH
-#define hasEarlier(n) (known(n).epoch == nextEpoch(n))
+#define hasEarlier(n) (known(n).isFromCover && known(n).epoch == nextEpoch(n))
 #else
-#define hasEarlier(n) (known(n).epoch != 0)
+#define hasEarlier(n) known(n).isFromCover
 #endif
 #define ageByEarlier(n) (known(n).appliedAge - longest(nextStamp(n) - known(n).stamp))
 
 inline setAnchor(n, newEpoch, newStamp, newAge) {
     known(n).age = newAge;
     known(n).appliedAge = 0;
+    known(n).isFromCover = false;
     known(n).epoch = newEpoch;
     known(n).stamp = newStamp;
     known(n).isKnown = (newStamp != 0)
@@ -96,10 +104,46 @@ inline learn(n) {
     :: isOld(n) -> skip
     :: !isOld(n) && hasEarlier(n) && ageByEarlier(n) > 0 ->
         setAnchor(n, nextEpoch(n), nextStamp(n), ageByEarlier(n));
+        known(n).isFromCover = true;
         printf("%d: node %d dates it back by %d\n", ticks, n, known(n).age)
+    :: else -> setAnchor(n, nextEpoch(n), nextStamp(n), 0); known(n).isFromCover = true
+    fi;
+    node[n].applied++
+}
+
+/* Anchors.measured */
+inline learnOutage(n) {
+    printf("%d: node %d applies the outage's stamp %d\n", ticks, n, nextStamp(n));
+    if
+    :: known(n).epoch == nextEpoch(n) && known(n).stamp + shortest(known(n).age) >= nextStamp(n) -> skip
     :: else -> setAnchor(n, nextEpoch(n), nextStamp(n), 0)
     fi;
     node[n].applied++
+}
+
+inline append(isOutage) {
+    epochAt[covers] = epoch;
+    stampAt[covers] = stamp;
+    isOutageAt[covers] = isOutage;
+    covers++
+}
+
+/* Owner.stamps */
+#define mayMeasure(n) (covers > 0 && covers < COVERS && !isBehind(n) && (known(n).epoch == epoch || isReleased))
+
+inline measure(n) {
+    stamp = reading(n);
+    append(true);
+    printf("%d: the log takes stamp %d from an outage of node %d\n", ticks, stamp, n)
+}
+
+/* The stamp of a release replaces no anchor. */
+inline release() {
+    stamp = max(stamp, axis);
+    isReleased = true;
+    releaser = owner;
+    releasedAxis = axis;
+    printf("%d: epoch %d is released, stamp %d\n", ticks, epoch, stamp)
 }
 
 /* A snapshot may hide a takeover that left the stamp as it was. */
@@ -138,6 +182,7 @@ inline assign(n) {
     epoch++;
     owner = n;
     hasBegun = false;
+    isReleased = false;
     axis = 0;
     if
     :: !mayOwn(1 - n) -> setAnchor(1 - n, 0, 0, 0); node[1 - n].applied = covers
@@ -151,7 +196,7 @@ inline begin() {
     hasBegun = true;
     axis = reading(owner);
     printf("%d: node %d begins epoch %d at axis %d; the last one reads %d\n", ticks, owner, epoch, axis, lastAxis);
-    assert(covers == 0 || axis <= lastAxis)
+    assert(covers == 0 || axis <= max(lastAxis, releasedAxis))
 }
 
 inline propose() {
@@ -169,11 +214,11 @@ inline propose() {
 /* The cover reaches the log. From now on, the owner may hand out spans. */
 inline cover() {
     if
-    :: counts ->
+    :: counts && !isReleased && covers < COVERS ->
         stamp = max(stamp, coverStamp);
-        epochAt[covers] = epoch;
-        stampAt[covers] = stamp;
-        covers++;
+        append(false);
+        releaser = 0;
+        releasedAxis = 0;
         lastGranter = owner;
         lastAxis = axis;
         printf("%d: the log takes a cover of epoch %d, stamp %d\n", ticks, coverEpoch, stamp)
@@ -186,7 +231,8 @@ inline cover() {
 inline advance(n, counted) {
     node[n].hasMissed = !counted;
     known(n).age = known(n).age + (counted && known(n).isKnown);
-    known(n).appliedAge = known(n).appliedAge + (counted && known(n).epoch != 0);
+    known(n).appliedAge = known(n).appliedAge + (counted && known(n).isFromCover);
+    releasedAxis = releasedAxis + (counted && releasedAxis > 0 && releaser == n);
     axis = axis + (counted && hasBegun && owner == n);
     lastAxis = lastAxis + (counted && covers > 0 && lastGranter == n)
 }
@@ -200,7 +246,9 @@ inline tick(first, second) {
 inline step(n) {
     if
     :: d_step { epoch < TENURES -> assign(n) }
-    :: d_step { isBehind(n) -> learn(n) }
+    :: d_step { isBehind(n) && !isOutageAt[node[n].applied] -> learn(n) }
+    :: d_step { isBehind(n) && isOutageAt[node[n].applied] -> learnOutage(n) }
+    :: d_step { mayMeasure(n) && reading(n) > stamp -> measure(n) }
     :: d_step { mayOwn(n) -> restore(n) }
     :: d_step { known(n).isKnown -> restart(n) }
     fi
@@ -212,7 +260,8 @@ init {
     :: step(0)
     :: step(1)
     :: d_step { !hasBegun && !isBehind(owner) -> begin() }
-    :: d_step { hasBegun && epoch < TENURES && covers < COVERS -> propose() }
+    :: d_step { hasBegun && !isReleased && epoch < TENURES && covers < COVERS -> propose() }
+    :: d_step { hasBegun && !isReleased && epoch == TENURES - 1 -> release() }
     :: d_step { coverEpoch != 0 -> cover() }
     :: d_step { ticks < END -> tick(1, 1) }
     :: d_step { ticks < END && !node[0].hasMissed -> tick(0, 1) }
