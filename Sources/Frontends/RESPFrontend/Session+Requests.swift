@@ -66,24 +66,26 @@ extension Session {
     }
 
     private mutating func throttle(_ limit: Limit, key: UnsafeRawBufferPointer, cost: Int64) {
-        withStoredKey(key) { session, key, directory in
-            session.ask(directory.bucket(limit: limit, key: key.bytes), key: key, cost: cost, drift: directory.drift)
+        withStoredKey(key) { session, key in
+            let bucket: RequestedBucket = session.directory!.bucket(limit: limit, key: key.bytes)
+            session.ask(bucket, key: key, cost: cost, drift: session.directory!.drift)
         }
     }
 
     /// Calls `body` with a key of the connection's database as the cluster knows it, or adds an error.
+    ///
+    /// In `body`, ``directory`` is not nil. Passing it would retain an object that all threads share, for each request.
     @inline(__always)
-    mutating func withStoredKey(
-        _ key: UnsafeRawBufferPointer, _ body: (inout Session, UnsafeRawBufferPointer, RuleDirectory) -> Void
-    ) {
+    mutating func withStoredKey(_ key: UnsafeRawBufferPointer, _ body: (inout Session, UnsafeRawBufferPointer) -> Void)
+    {
         guard isShortEnough(key, prefixBytes: database.prefix.count) else { return }
-        guard let directory else { return refuse(.starting, Decision.Cause.starting.errorText) }
-        guard database.number != 0 else { return body(&self, key, directory) }
+        guard directory != nil else { return refuse(.starting, Decision.Cause.starting.errorText) }
+        guard database.number != 0 else { return body(&self, key) }
         let prefix = database.prefix
         withUnsafeTemporaryAllocation(byteCount: prefix.count + key.count, alignment: 1) { memory in
             memory.copyBytes(from: prefix)
             UnsafeMutableRawBufferPointer(rebasing: memory[prefix.count...]).copyMemory(from: key)
-            body(&self, UnsafeRawBufferPointer(rebasing: memory[..<(prefix.count + key.count)]), directory)
+            body(&self, UnsafeRawBufferPointer(rebasing: memory[..<(prefix.count + key.count)]))
         }
     }
 
@@ -115,18 +117,20 @@ extension Session {
             postponed = (bucket, Array(key), cost, drift)
             return
         }
-        guard let decision = decideHere(bucket, key: key, cost: cost, drift: drift) else {
+        guard let reply = decideHere(bucket, key: key, cost: cost, drift: drift, reply: { ThrottleReply($0) }) else {
             return submit(Question(of: cost, from: bucket), to: bucket, key: key, cost: cost, form: .throttle)
         }
-        let reply = ThrottleReply(decision)
         if replies.isEmpty { output.throttle(reply) } else { replies.append(.throttle(reply)) }
     }
 
     /// Decides a request from the node's table; nil if only the runtime can decide it.
+    ///
+    /// It returns what `reply` makes of the decision, because a copy of a decision costs as much as making it.
     @inline(__always)
-    mutating func decideHere(_ bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64, drift: DriftBound)
-        -> Decision?
-    {
+    mutating func decideHere<Reply>(
+        _ bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64, drift: DriftBound,
+        reply: (Decision) -> Reply
+    ) -> Reply? {
         if bucket.isAccount, undecided.mayInclude(bucket.id) { return nil }
         let now = burstClock ?? path.clock()
         burstClock = now
@@ -134,7 +138,7 @@ extension Session {
         counts.add(.decidedHere)
         count(decision)
         path.tell(decision, about: bucket, key: Array(key), cost: cost, at: now)
-        return decision
+        return reply(decision)
     }
 
     /// Passes a request to the runtime, and keeps a place for its reply.
@@ -165,9 +169,9 @@ extension Session {
 
 extension ThrottleReply {
     @inline(__always)
-    init(_ decision: Decision) {
+    init(_ decision: borrowing Decision) {
         self.init(
-            isLimited: !decision.isAllowed, limit: decision.limit, remaining: decision.remaining,
+            isLimited: decision.outcome != .allowed, limit: decision.limit, remaining: decision.remaining,
             retryAfterNs: decision.retryAfter, resetAfterNs: decision.resetAfter)
     }
 }

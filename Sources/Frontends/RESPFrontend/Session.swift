@@ -1,4 +1,5 @@
 import AccessTokens
+import Basics
 package import LimiterCore
 package import Slots
 
@@ -59,6 +60,7 @@ package struct Session: ~Copyable {
     private var generation = -1
     /// The time for all requests of the current read. Set when the first one needs it.
     var burstClock: ClockTime?
+    private let inPlace: InPlace = InPlace()
 
     package init(
         number: UInt32, clientID: Int, peer: String, options: RESPServer.Options, path: DecisionPath,
@@ -93,7 +95,7 @@ package struct Session: ~Copyable {
     /// The memory of the replies that are not sent yet and of the commands of a transaction, in bytes.
     package var heldBytes: Int {
         output.count + replies.heldBytes + replies.waitingBytes + (transaction?.commands.count ?? 0)
-            + unexecuted.endIndex + (deletion?.heldBytes ?? 0)
+            + unexecuted.endIndex + (deletion?.heldBytes ?? 0) + (postponed?.key.count ?? 0)
     }
 
     /// Whether all commands are answered.

@@ -1,3 +1,4 @@
+import Basics
 import LimiterCore
 
 /// Counts a connection's requests that are at the runtime, so that later ones do not overtake them.
@@ -9,17 +10,22 @@ import LimiterCore
 /// An owner may decide the requests to one bucket in any order, because some wait for the log. That shows only if they
 /// differ. So the session postpones a request while a different one for its key is undecided.
 struct UndecidedRequests {
-    /// Hashes of a request for tokens. Keys with the same hash only wait for each other.
+    /// Hashes of a request for tokens. A caller that makes them collide only delays its own connection.
     private struct Fingerprint {
         let key: UInt32
         /// Of its limit, cost and priority.
         let kind: UInt64
 
         init(_ bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64) {
-            // FNV-1a.
-            var hash: UInt32 = UInt32(truncatingIfNeeded: bucket.ruleIndex) &* 0x811C_9DC5
-            for byte in key { hash = (hash ^ UInt32(byte)) &* 0x0100_0193 }
-            self.key = hash
+            var hash: FNV1a = FNV1a()
+            hash.combine(UInt64(truncatingIfNeeded: bucket.ruleIndex))
+            var at: Int = 0
+            while at + 4 <= key.count {
+                hash.combine(UInt64(key.loadUnaligned(fromByteOffset: at, as: UInt32.self)))
+                at += 4
+            }
+            for byte in key[at...] { hash.combine(UInt64(byte)) }
+            self.key = UInt32(truncatingIfNeeded: hash.value ^ hash.value >> 32)
             kind = bucket.id.high ^ (UInt64(truncatingIfNeeded: cost) << 1 | (bucket.priority == .critical ? 1 : 0))
         }
     }

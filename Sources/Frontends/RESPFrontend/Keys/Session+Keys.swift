@@ -10,18 +10,19 @@ extension Session {
         } catch {
             return refuse(.badArguments, "ERR \(error.text)")
         }
-        withStoredKey(parser.argument(1, in: bytes)) { session, key, directory in
+        withStoredKey(parser.argument(1, in: bytes)) { session, key in
             guard !increment.isTooLarge else {
-                let window: RequestedBucket = directory.bucket(window: .look, key: key.bytes)
+                let window: RequestedBucket = session.directory!.bucket(window: .look, key: key.bytes)
                 return session.submit(.neverPasses, to: window, key: key, cost: 0, form: .increment)
             }
-            let window: RequestedBucket = directory.bucket(window: increment.window, key: key.bytes)
-            guard let decision = session.decideHere(window, key: key, cost: increment.cost, drift: directory.drift)
-            else {
+            let window: RequestedBucket = session.directory!.bucket(window: increment.window, key: key.bytes)
+            let counter: WindowCounter? = session.decideHere(
+                window, key: key, cost: increment.cost, drift: session.directory!.drift
+            ) { WindowCounter($0, cost: increment.cost) }
+            guard let counter else {
                 let question: Question = Question(of: increment.cost, from: window)
                 return session.submit(question, to: window, key: key, cost: increment.cost, form: .increment)
             }
-            let counter: WindowCounter = WindowCounter(decision, cost: increment.cost)
             if session.replies.isEmpty {
                 session.output.increment(value: counter.value, added: counter.added)
             } else {
@@ -32,8 +33,9 @@ extension Session {
 
     /// `GET key`, `TTL key` and `PTTL key`
     mutating func look(for form: AwaitedDecision.Form, _ bytes: UnsafeRawBufferPointer) {
-        withStoredKey(parser.argument(1, in: bytes)) { session, key, directory in
-            session.submit(.look, to: directory.bucket(window: .look, key: key.bytes), key: key, cost: 0, form: form)
+        withStoredKey(parser.argument(1, in: bytes)) { session, key in
+            session.submit(
+                .look, to: session.directory!.bucket(window: .look, key: key.bytes), key: key, cost: 0, form: form)
         }
     }
 

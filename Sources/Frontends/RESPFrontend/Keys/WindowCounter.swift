@@ -11,7 +11,7 @@ struct WindowCounter {
     /// A decision from an allowance has no details, since they would cost an allocation. Then the counter is within the
     /// limit, and an admission has taken all of `cost`.
     @inline(__always)
-    init(_ decision: Decision, cost: Int64) {
+    init(_ decision: borrowing Decision, cost: Int64) {
         let isOpen: Bool
         if let details = decision.account, let window = details.limits.first, !decision.hasNoRoom {
             (value, added, isOpen) = (window.used, details.tokens, window.endsAt != nil)

@@ -118,12 +118,22 @@ struct Word: Equatable, BitwiseCopyable, Sendable {
         let count = bytes.count
         guard count > 0, count <= 16 else { return nil }
         self.count = UInt8(truncatingIfNeeded: count)
-        for i in 0..<min(8, count) { first = first << 8 | UInt64(Word.lowercased(bytes[i])) }
-        for i in min(8, count)..<count { second = second << 8 | UInt64(Word.lowercased(bytes[i])) }
+        if count < 8 {
+            first = Word.lowercased(bytes.reduce(0) { $0 << 8 | UInt64($1) })
+        } else {
+            // The two parts may overlap.
+            first = Word.lowercased(bytes.loadUnaligned(as: UInt64.self))
+            second = Word.lowercased(bytes.loadUnaligned(fromByteOffset: count &- 8, as: UInt64.self))
+        }
     }
 
+    /// Eight bytes at once. A sum carries into a byte's top bit if the byte is at least `A`, or beyond `Z`.
     @inline(__always)
-    private static func lowercased(_ byte: UInt8) -> UInt8 {
-        byte &- UInt8(ascii: "A") < 26 ? byte | 0x20 : byte
+    private static func lowercased(_ bytes: UInt64) -> UInt64 {
+        let ones: UInt64 = 0x0101_0101_0101_0101
+        let low: UInt64 = bytes & (0x7F * ones)
+        let fromA: UInt64 = low &+ (0x80 - UInt64(UInt8(ascii: "A"))) * ones
+        let beyondZ: UInt64 = low &+ (0x7F - UInt64(UInt8(ascii: "Z"))) * ones
+        return bytes | (fromA & ~beyondZ & ~bytes & (0x80 * ones)) >> 2
     }
 }

@@ -132,6 +132,19 @@ func written(_ version: ProtocolVersion = .resp2, _ write: (inout ReplyBuffer) -
 @Suite struct CommandNameTests {
     static func named(_ text: String) -> CommandName? { Array(text.utf8).withUnsafeBytes { CommandName($0) } }
 
+    @Test(arguments: [CommandName.get, .sentinel, .throttle])
+    func onlyLettersMayChangeTheirCase(command: CommandName) {
+        let (lower, upper) = (Array(command.text.utf8), Array(command.text.uppercased().utf8))
+        for place in lower.indices {
+            let accepted = (UInt8.min...UInt8.max).filter { byte in
+                var name = lower
+                name[place] = byte
+                return name.withUnsafeBytes { CommandName($0) } == command
+            }
+            #expect(Set(accepted) == [lower[place], upper[place]])
+        }
+    }
+
     @Test func upperAndLowerCase() {
         for command in CommandName.allCases {
             #expect(Self.named(command.text) == command)
