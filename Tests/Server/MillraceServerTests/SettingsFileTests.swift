@@ -111,6 +111,15 @@ final class SettingsFileTests {
         #expect(try start(base, environment: ["MILLRACE_URL": "http://a:1"]).options.http == nil)
     }
 
+    @Test(arguments: [
+        ("http: " + String(repeating: "[", count: 200), "nested deeper"), ("udp: true: 1", "not valid YAML"),
+        ("node: 2", "'node' is set twice"), ("{{ extra }}: 1", "render it first"),
+    ])
+    func brokenYAMLIsRefusedWithItsLine(line: String, reason: String) {
+        let text: String = failure { try start(base + line) }
+        #expect(text.contains("node.yaml:4") && text.contains(reason))
+    }
+
     @Test func stampsFollowNestedFilesAndIgnoreHiddenOnes() throws {
         try FileManager.default.createDirectory(at: folder.appending(path: "in"), withIntermediateDirectories: true)
         _ = try write("in/a.yaml", "1")

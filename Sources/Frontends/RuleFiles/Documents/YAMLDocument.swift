@@ -55,7 +55,7 @@ package struct YAMLDocument: ~Copyable {
     /// - Parameters:
     ///   - origin: the place of the text's first character, if it is an indented block of a file.
     ///   - aliasBytes: what aliases and merges have stood for so far. Several texts can share the limit.
-    static func readAll(
+    package static func readAll(
         _ text: String, origin: Position = .start, allowsRepeats: Bool = true, aliasBytes: inout Int
     ) throws(DocumentError) -> [Document] {
         try refuseBombs(Array(text.utf8))

@@ -1,5 +1,4 @@
 import RuleFiles
-import Yams
 
 /// The file of `--config`: YAML or JSON, with the settings' names as keys.
 enum SettingsFile {
@@ -15,21 +14,21 @@ enum SettingsFile {
     static func entries(of file: TextFile) throws(StartFailure) -> [String: Settings.Entry] {
         var entries: [String: Settings.Entry] = [:]
         var seen: Set<String> = []
-        for (key, value) in try mapping(of: file) {
-            let name: String = key.string ?? ""
-            let place: String = "\(file.name):\(key.mark?.line ?? 1)"
+        for field in try fields(of: file) {
+            let (name, value): (String, Document) = (field.key, field.value)
+            let place: String = "\(file.name):\(field.position.line)"
             func failure(_ reason: String) -> StartFailure {
-                StartFailure(.configuration, "\(place): '\(name)' \(reason)")
+                StartFailure(.configuration, "\(place): '\(Document.excerpt(name))' \(reason)")
             }
             guard Settings.names.contains(name) else {
                 throw failure("is not a setting: \(Settings.suggestion(for: name))")
             }
             guard seen.insert(name).inserted else { throw failure("is set twice: keep one") }
-            if value.null != nil {
+            if value.isNull {
                 if guards.contains(name) {
                     throw failure("has no value: give it one, or remove the line to do without")
                 }
-            } else if let text: String = value.scalar?.string {
+            } else if let text: String = value.scalar {
                 entries[name] = (text, place)
             } else if let separator: String = separators[name], let items: [String] = texts(of: value) {
                 entries[name] = (items.joined(separator: separator), place)
@@ -41,31 +40,29 @@ enum SettingsFile {
         return entries
     }
 
-    private static func mapping(of file: TextFile) throws(StartFailure) -> Yams.Node.Mapping {
+    private static func fields(of file: TextFile) throws(StartFailure) -> [Document.Entry] {
         guard file.text.utf8.count <= maximumBytes else {
             throw StartFailure(.configuration, "\(file.name): a configuration file has at most 1 MiB")
         }
-        var documents: [Yams.Node] = []
+        let documents: [Document]
         do {
-            let parser: Yams.Parser = try Yams.Parser(yaml: file.text)
-            // Generators write documents without content.
-            while let root: Yams.Node = try parser.nextRoot() { if root.null == nil { documents.append(root) } }
+            var aliasBytes: Int = 0
+            documents = try YAMLDocument.readAll(file.text, aliasBytes: &aliasBytes)
         } catch {
-            throw StartFailure(.configuration, "\(file.name) is not YAML: \(error)")
+            throw StartFailure(.configuration, "\(file.name):\(error.position.line): \(error.message)")
         }
-        guard let root: Yams.Node = documents.last else { return [:] }
-        guard documents.count == 1, let mapping: Yams.Node.Mapping = root.mapping else {
+        guard let root: Document = documents.last else { return [] }
+        guard documents.count == 1, case .map(let fields) = root.content else {
             throw StartFailure(
-                .configuration,
-                "\(file.name):\(root.mark?.line ?? 1): write one document, with one 'name: value' a line")
+                .configuration, "\(file.name):\(root.position.line): write one document, with one 'name: value' a line")
         }
-        return mapping
+        return fields
     }
 
     /// The items of a list; nil if it is no list, or if an item is not a plain value.
-    private static func texts(of list: Yams.Node) -> [String]? {
-        guard let items: Yams.Node.Sequence = list.sequence else { return nil }
-        let texts: [String] = items.compactMap { $0.null == nil ? $0.scalar?.string : nil }
+    private static func texts(of list: Document) -> [String]? {
+        guard case .list(let items) = list.content else { return nil }
+        let texts: [String] = items.compactMap(\.scalar)
         return texts.count == items.count ? texts : nil
     }
 }
