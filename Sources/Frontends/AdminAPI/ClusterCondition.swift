@@ -31,6 +31,10 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
         let total: Int = status.members.count
         let count: String = Self.count(up: up.count, of: total)
         problems = Self.problems(of: status)
+        let missed: [Int] = abstaining.filter(voters.joined().contains)
+        if problems.isEmpty, !missed.isEmpty, status.leader != nil {
+            problems = ["\(Self.subject(missed, "does", "do")) not vote yet. A new disk votes when it has the log."]
+        }
         // Messages may go through third nodes. So a node that can decide has a majority, whatever it reaches itself.
         if status.leader == nil || (spare < 0 && status.health != "ok") {
             (state, title) = (.down, "Down")

@@ -36,7 +36,8 @@ import Testing
 
     @Test("Only votes that count are a spare")
     func votes() {
-        #expect(ClusterCondition(of: status(of: 3), voters: [[1, 2, 3]], abstaining: [3]).state == .atRisk)
+        let abstaining = ClusterCondition(of: status(of: 3), voters: [[1, 2, 3]], abstaining: [3])
+        #expect(abstaining.state == .atRisk && abstaining.problems.first?.hasPrefix("Node 3 does not vote") == true)
         // Nodes 4 and 5 are joining.
         #expect(ClusterCondition(of: status(of: 5, dead: [3]), voters: [[1, 2, 3]]).state == .atRisk)
         #expect(
