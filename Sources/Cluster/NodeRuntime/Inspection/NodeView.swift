@@ -95,9 +95,12 @@ extension NodeRuntime {
         if directory == nil { return "the cluster has not been formed yet" }
         // Whoever restarts nodes one by one must wait here, or a second lost disk would end the cluster.
         if raft.isReplacingDisk { return "this node has a new disk and does not vote yet: keep the others running" }
-        let ownerless = RangeID.all.count { state.owner(of: $0) == nil && !isChangingHands($0, now: now) }
+        var (ownerless, isolated): (Int, Int) = (0, 0)
+        for range in RangeID.all {
+            if state.owner(of: range) == nil, !isChangingHands(range, now: now) { ownerless += 1 }
+            if holder.isIsolated(range, now: now) { isolated += 1 }
+        }
         if ownerless > 0 { return "\(ownerless) of \(RangeID.count) key ranges have no owner yet" }
-        let isolated = RangeID.all.count { holder.isIsolated($0, now: now) }
         if isolated > 0 { return "the owners of \(isolated) key ranges do not answer" }
         return nil
     }

@@ -49,8 +49,12 @@ final class NodeDriver: @unchecked Sendable {
     let demandReceiver = Callback<(DemandNotice, NodeID)>()
     let quotaFigures = Mutex(QuotaFigures())
     let roster: Mutex<Roster>
-    /// Receives the state of the cluster for Redis clients, at every tick.
+    /// Receives the state of the cluster for Redis clients, many times a second.
     let topologyReceiver: Callback<Topology> = Callback()
+    /// When the node last published that it is ready, and under which leader; nil while it is not ready.
+    private var lastReady: (at: ClockTime, leader: NodeID?)?
+    /// In nanoseconds.
+    private static let publishingInterval: Int64 = 40_000_000
     /// Reached when the node can decide for the first time, by the current rules.
     let firstReady = Milestone()
     private let onFatal: @Sendable (StartFailure) -> Void
@@ -221,9 +225,7 @@ final class NodeDriver: @unchecked Sendable {
             finish(now)
             due -= 1
         } while due > 0 && ticker.isResting
-        noteReadiness(now)
-        let leader: NodeID? = runtime.leader
-        topologyReceiver.call(roster.withLock { $0.topology(leader: leader, isConnected: transport.isConnected) })
+        publishState(now)
         observer.tick(&runtime, log: wal, transport: transport, now: now)
         recorder.tick(transport, now: now)
     }
@@ -248,13 +250,21 @@ final class NodeDriver: @unchecked Sendable {
                     + "then start the node again"))
     }
 
-    /// Why the node could not decide at the last tick; nil if it could.
+    /// Why the node could not decide a moment ago; nil if it could.
     var readiness: String? { readinessBox.withLock { $0 } }
 
-    private func noteReadiness(_ now: ClockTime) {
+    /// Tells other threads of the node's readiness and its peers. That costs a sixth of a tick, so a node that is ready
+    /// and keeps its leader does it less often.
+    private func publishState(_ now: ClockTime) {
+        let leader: NodeID? = runtime.leader
+        if let lastReady, lastReady.leader == leader, now - lastReady.at < NodeDriver.publishingInterval, !isDraining {
+            return
+        }
+        topologyReceiver.call(roster.withLock { $0.topology(leader: leader, isConnected: transport.isConnected) })
         var new = isDraining ? "the node is stopping" : runtime.notReadyReason(now: now) ?? missingEntries(now)
         if runtime.isForming, let searchResult { new = new.map { "\($0); \(searchResult)" } }
         readinessBox.withLock { $0 = new }
+        lastReady = new == nil ? (now, leader) : nil
         if new == nil { firstReady.reach() }
     }
 
