@@ -125,7 +125,7 @@ extension Holder {
                         decision.account = AccountDetails(limits: [rate], blockedUntil: .max)
                     }
                     if !decision.isAllowed, waiting.sink != Holder.clientSink {
-                        keys.update(waiting.request.bucket.id) { $0.hunger.noteRefusal(now: now) }
+                        keys.update(waiting.request.bucket.id) { $0.shortfall.noteRefusal(now: now) }
                     }
                     decide(
                         waiting, decision,

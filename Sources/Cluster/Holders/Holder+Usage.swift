@@ -3,15 +3,15 @@ package import LimiterCore
 // What this holder and its clients have spent, on its way to the owners.
 
 extension Holder {
-    /// Records the total weight of a bucket's hungry clients.
+    /// Records the total weight of a bucket's unsatisfied clients.
     package mutating func weigh(_ id: BucketID, clients weight: Int64, now: ClockTime) {
-        keys.update(id) { $0.hunger.weigh(clients: UInt32(clamping: weight), now: now) }
+        keys.update(id) { $0.shortfall.weigh(clients: UInt32(clamping: weight), now: now) }
     }
 
     /// This holder's weight for a bucket, as its reports state it.
     func weight(of id: BucketID, now: ClockTime) -> UInt32 {
         switch role {
-        case .node: min(Report.maximumWeight, keys.hunger(id)?.weight(now: now) ?? 1)
+        case .node: min(Report.maximumWeight, keys.shortfall(id)?.weight(now: now) ?? 1)
         case .client(let weight): weight
         }
     }
@@ -64,7 +64,7 @@ extension Holder {
             keys.update(use.id) { entry in
                 entry.demand.add((spent + refused).value)
                 entry.traffic.count(admitted: use.used, refused: Int64(use.refused))
-                if use.refused > 0 { entry.hunger.noteRefusal(now: now) }
+                if use.refused > 0 { entry.shortfall.noteRefusal(now: now) }
             }
             let i = conversation(with: owner, now: now)
             // If an owner stays silent for a long time, the rest is dropped: usage is for statistics only.

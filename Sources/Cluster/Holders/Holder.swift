@@ -86,7 +86,11 @@ public struct Holder: ~Copyable {
     package internal(set) var drift = DriftBound.standard
     /// The rules in force; nil until they are known.
     public var directory: RuleDirectory? {
-        didSet { if let directory { keys.follow(directory) } }
+        didSet {
+            guard let directory else { return }
+            // Reports about a key whose requests the table decides have no other source for its rule's settings.
+            keys.updateEach { $0.bucket = directory.current($0.bucket, key: $0.key) ?? $0.bucket }
+        }
     }
     var accounts = OpenAccounts()
     /// Whether a client sends empty reports, to tell a node that waits for the log from one that has stopped.
@@ -221,7 +225,13 @@ public struct Holder: ~Copyable {
     package mutating func hotKeys(
         _ count: Int, now: ClockTime, where matches: (RequestedBucket) -> Bool
     ) -> [(bucket: RequestedBucket, key: [UInt8], tokens: Int64, admittedPerSecond: Double, refusedPerSecond: Double)] {
-        keys.top(count, now: now) { matches($0.bucket) }.map {
+        var found: [HotKeys.Entry] = []
+        keys.updateEach { entry in
+            entry.refresh(now: now)
+            if matches(entry.bucket) { found.append(entry) }
+        }
+        found.sort { ($1.traffic.perSecond, $0.bucket.id) < ($0.traffic.perSecond, $1.bucket.id) }
+        return found.prefix(count).map {
             (
                 $0.bucket, $0.key, $0.traffic.tokens(of: $0.bucket, now: now), $0.traffic.admittedPerSecond,
                 $0.traffic.refusedPerSecond

@@ -13,7 +13,7 @@ struct HotKeys {
         var demand: Demand
         var traffic: KeyTraffic
         var bucket: RequestedBucket
-        var hunger = Hunger()
+        var shortfall = Shortfall()
 
         mutating func refresh(now: ClockTime) {
             demand.refresh(now: now)
@@ -108,7 +108,7 @@ struct HotKeys {
     func bucket(_ id: BucketID) -> RequestedBucket? { find(id).map { entries[$0]!.bucket } }
 
     /// A key's refusals, without a copy of its whole entry.
-    func hunger(_ id: BucketID) -> Hunger? { find(id).map { entries[$0]!.hunger } }
+    func shortfall(_ id: BucketID) -> Shortfall? { find(id).map { entries[$0]!.shortfall } }
 
     /// Notes that `asked` nanoseconds of virtual time were asked for. Adds the key if there is room.
     mutating func ask(_ bucket: RequestedBucket, key: [UInt8], asked: Int64, now: ClockTime) {
@@ -121,14 +121,6 @@ struct HotKeys {
         entries[cell] = Entry(
             key: key, demand: Demand(asked: asked, now: now), traffic: KeyTraffic(now: now),
             bucket: bucket.with(.normal))
-    }
-
-    /// Takes the settings of changed rules. Reports about a key whose requests the table decides have no other source.
-    mutating func follow(_ directory: RuleDirectory) {
-        for cell in ids.indices where ids[cell] != .none {
-            let entry = entries[cell]!
-            if let bucket = directory.current(entry.bucket, key: entry.key) { entries[cell]!.bucket = bucket }
-        }
     }
 
     /// Lets `body` read or change a key's entry. Returns nil if the key is not remembered.
@@ -150,22 +142,13 @@ struct HotKeys {
         }
     }
 
+    /// Lets `body` read or change each entry.
+    mutating func updateEach(_ body: (inout Entry) -> Void) {
+        for cell in ids.indices where ids[cell] != .none { body(&entries[cell]!) }
+    }
+
     /// Calls `body` for each key.
     func forEachEntry(_ body: (Entry) -> Void) {
         for case let entry? in entries { body(entry) }
-    }
-
-    /// The keys with the most decisions recently.
-    mutating func top(_ count: Int, now: ClockTime, where matches: (Entry) -> Bool) -> [Entry] {
-        var found: [Entry] = []
-        for i in entries.indices {
-            guard ids[i] != .none, let entry = refresh(ids[i], now: now), matches(entry) else { continue }
-            found.append(entry)
-        }
-        found.sort {
-            let (a, b) = ($0.traffic.perSecond, $1.traffic.perSecond)
-            return a != b ? a > b : $0.bucket.id < $1.bucket.id
-        }
-        return Array(found.prefix(count))
     }
 }

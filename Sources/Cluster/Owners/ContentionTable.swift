@@ -3,9 +3,9 @@ import LimiterCore
 
 /// Divides buckets fairly among the holders that compete for them, in proportion to their weights.
 ///
-/// While other holders are hungry, a holder over its fair share sees a few tokens fewer in the bucket. This *closed*
-/// part grows with the number of holders that are behind. Tokens that no hungry holder takes stay in the bucket, so
-/// none are lost. Holders that are behind use the closed part to catch up.
+/// While other holders are unsatisfied, a holder over its fair share sees a few tokens fewer in the bucket. This
+/// *closed* part grows with the number of holders that are behind. Tokens that no unsatisfied holder takes stay in the
+/// bucket, so none are lost. Holders that are behind use the closed part to catch up.
 ///
 /// This is weighted max-min fairness without queues, based on start-time fair queueing (Goyal, Vin and Cheng, 1996):
 /// each holder has a score, which is what it was granted divided by its weight.
@@ -16,8 +16,8 @@ struct ContentionTable {
         var weight: Int64
         /// The virtual time that it was granted for each unit of weight, decaying over about a second.
         var granted: Double
-        /// The time until which it counts as hungry, because it wanted more than it got.
-        var hungryUntil: ClockTime
+        /// The time until which it counts as unsatisfied, because it wanted more than it got.
+        var unsatisfiedUntil: ClockTime
         var lastSeen: ClockTime
         /// When one of its requests was last refused.
         var refusedAt: ClockTime
@@ -33,11 +33,11 @@ struct ContentionTable {
     static let maximumBuckets = 256
     /// The maximum number of holders of a bucket that are tracked separately. Any further holders count as one.
     static let maximumHolders = 64
-    /// How long a holder that got less than it wanted stays hungry, in nanoseconds.
-    static let hungerLasts: Int64 = 60_000_000
-    /// How long a holder stays hungry in a bucket with many tokens. It is longer, since otherwise a light user would be
-    /// refused once before every grant.
-    static let longHungerLasts: Int64 = 1_000_000_000
+    /// How long a holder that got less than it wanted stays unsatisfied, in nanoseconds.
+    static let shortfallLasts: Int64 = 60_000_000
+    /// How long a holder stays unsatisfied in a bucket with many tokens. It is longer, since otherwise a light user
+    /// would be refused once before every grant.
+    static let longShortfallLasts: Int64 = 1_000_000_000
     /// How long after its last report a holder still gets a share of the bucket.
     static let presenceLasts = Report.presenceLasts
     /// The time constant of ``Competitor/granted``.
@@ -64,7 +64,7 @@ struct ContentionTable {
         /// The total weight of all holders that share the bucket, including this one.
         var total: Int64 = 1
         /// The virtual time that this holder cannot use, because it has had more than its share while others are
-        /// hungry.
+        /// unsatisfied.
         var closed: Int64 = 0
 
         /// The holder's part of `time` nanoseconds, rounded towards zero.
@@ -82,21 +82,21 @@ struct ContentionTable {
         entries[index].competitors[mine].weight = weight
         let granted = entries[index].competitors[mine].granted
         var total: Int64 = 0
-        var hungry: Int64 = 0
+        var unsatisfied: Int64 = 0
         var behind: Int64 = 0
         let lead = Double(max(terms.emissionInterval, terms.room(for: .normal) / 64)) / Double(weight)
         for (i, other) in entries[index].competitors.enumerated() {
             // The asking holder counts, however long it was away.
             if i == mine || other.lastSeen + ContentionTable.presenceLasts >= now { total += other.weight }
-            if i != mine, other.hungryUntil > now {
-                hungry += 1
+            if i != mine, other.unsatisfiedUntil > now {
+                unsatisfied += 1
                 if granted > other.granted + lead { behind += 1 }
             }
         }
         var share = Share(weight: weight, total: total)
         // The closed part grows with the number of holders that are behind. So the holder that is furthest behind comes
         // first, and then the next.
-        if behind > 0 { share.closed = Amount(ContentionTable.closed(terms)).share(behind, of: hungry) }
+        if behind > 0 { share.closed = Amount(ContentionTable.closed(terms)).share(behind, of: unsatisfied) }
         return share
     }
 
@@ -112,16 +112,16 @@ struct ContentionTable {
 
     /// Records what a holder was granted, and whether it wanted more.
     mutating func note(
-        _ place: Int32, holder: UInt64, granted: Int64, isHungry: Bool, of terms: BucketTerms, at now: ClockTime
+        _ place: Int32, holder: UInt64, granted: Int64, isUnsatisfied: Bool, of terms: BucketTerms, at now: ClockTime
     ) {
         let index = Int(place) - 1
         let mine = competitor(holder, in: index, at: now)
         entries[index].competitors[mine].granted += Double(granted) / Double(entries[index].competitors[mine].weight)
         entries[index].competitors[mine].lastSeen = now
-        if isHungry {
-            entries[index].competitors[mine].hungryUntil = now + ContentionTable.hunger(terms)
+        if isUnsatisfied {
+            entries[index].competitors[mine].unsatisfiedUntil = now + ContentionTable.shortfall(terms)
         } else if !ContentionTable.isRoomy(terms) {
-            entries[index].competitors[mine].hungryUntil = now
+            entries[index].competitors[mine].unsatisfiedUntil = now
         }
     }
 
@@ -130,7 +130,9 @@ struct ContentionTable {
         terms.room(for: .normal) / 4 >= closed(terms) && terms.room(for: .normal) / 16 >= terms.emissionInterval
     }
 
-    private static func hunger(_ terms: BucketTerms) -> Int64 { isRoomy(terms) ? longHungerLasts : hungerLasts }
+    private static func shortfall(_ terms: BucketTerms) -> Int64 {
+        isRoomy(terms) ? longShortfallLasts : shortfallLasts
+    }
 
     /// Records what a holder was granted outside of an answer, and whether it was refused something.
     mutating func charge(_ place: Int32, holder: UInt64, granted: Int64 = 0, isRefused: Bool, at now: ClockTime) {
@@ -178,7 +180,8 @@ struct ContentionTable {
         let longAgo = now + -ContentionTable.presenceLasts
         entries[index].competitors.append(
             Competitor(
-                holder: holder, weight: 1, granted: level, hungryUntil: longAgo, lastSeen: now, refusedAt: longAgo))
+                holder: holder, weight: 1, granted: level, unsatisfiedUntil: longAgo, lastSeen: now, refusedAt: longAgo)
+        )
         return entries[index].competitors.count - 1
     }
 }

@@ -14,7 +14,7 @@ struct FairShare {
         /// The virtual time of one of the larger recent requests: a smaller allowance would be of no use.
         var request: Int64 = 0
         /// Whether the holder has got less than it wanted.
-        var isHungry: Bool
+        var isUnsatisfied: Bool
 
         var isShared: Bool { place > 0 }
     }
@@ -41,7 +41,7 @@ struct FairShare {
 
     /// Returns what a holder may have of the bucket with this identity.
     mutating func begin(_ item: ReportItem, of id: BucketID, for holder: UInt64, now: ClockTime) -> Turn {
-        var turn = Turn(holder: holder, isHungry: item.refused > 0)
+        var turn = Turn(holder: holder, isUnsatisfied: item.refused > 0)
         let wants = item.want > 0 || item.refused > 0
         guard wants || isContended(id, now: now) else { return turn }
         turn.place = place(of: id, now: now)
@@ -57,7 +57,8 @@ struct FairShare {
     /// Records the virtual time that the holder was granted in its turn.
     mutating func end(_ turn: Turn, granted: Int64, of terms: BucketTerms, now: ClockTime) {
         guard turn.isShared else { return }
-        table.note(turn.place, holder: turn.holder, granted: granted, isHungry: turn.isHungry, of: terms, at: now)
+        table.note(
+            turn.place, holder: turn.holder, granted: granted, isUnsatisfied: turn.isUnsatisfied, of: terms, at: now)
     }
 
     /// Records a decision that came after the holder's turn.

@@ -28,7 +28,7 @@ struct ContentionFuzzTests {
         }
         for holder in 1...holders {
             table.note(
-                place, holder: holder, granted: holder == 1 ? .max : 0, isHungry: true, of: terms, at: now)
+                place, holder: holder, granted: holder == 1 ? .max : 0, isUnsatisfied: true, of: terms, at: now)
             table.charge(place, holder: holder, isRefused: true, at: now)
         }
         let share = table.share(place, holder: 1, weight: Self.greatest, of: terms, at: now)
@@ -78,7 +78,7 @@ struct ContentionFuzzTests {
                 #expect((0...tolerance).contains(share.portion(of: tolerance)))
                 table.note(
                     place, holder: holder, granted: random.pick([0, 0, 1, tolerance, .max]),
-                    isHungry: random.chance(percent: 90), of: terms, at: now)
+                    isUnsatisfied: random.chance(percent: 90), of: terms, at: now)
                 table.charge(place, holder: holder, granted: random.pick([0, .max]), isRefused: true, at: now)
                 #expect((0...most).contains(table.refusedWeight(place, at: now)))
             }

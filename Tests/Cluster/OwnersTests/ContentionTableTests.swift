@@ -27,35 +27,35 @@ struct ContentionTableTests {
     func alone() {
         var table = ContentionTable()
         let place = table.addPlace(at: at(0))
-        table.note(place, holder: 1, granted: 50_000_000, isHungry: true, of: Self.bucket, at: at(0))
+        table.note(place, holder: 1, granted: 50_000_000, isUnsatisfied: true, of: Self.bucket, at: at(0))
         #expect(terms(&table, place, holder: 1, at: at(5)) == (1, 0))
         #expect(table.holders(place, at: at(5)) == 1)
     }
 
-    @Test("While a holder with less is hungry, a part is closed to the one that has had more")
+    @Test("While a holder with less is unsatisfied, a part is closed to the one that has had more")
     func closedToWhoIsAhead() {
         var table = ContentionTable()
         let place = table.addPlace(at: at(0))
-        table.note(place, holder: 2, granted: 0, isHungry: true, of: Self.narrow, at: at(0))
-        table.note(place, holder: 1, granted: 50_000_000, isHungry: true, of: Self.narrow, at: at(0))
+        table.note(place, holder: 2, granted: 0, isUnsatisfied: true, of: Self.narrow, at: at(0))
+        table.note(place, holder: 1, granted: 50_000_000, isUnsatisfied: true, of: Self.narrow, at: at(0))
         #expect(terms(&table, place, holder: 1, of: Self.narrow, at: at(5)) == (2, 20_000_000))
         #expect(terms(&table, place, holder: 2, of: Self.narrow, at: at(5)) == (2, 0))
-        // Hunger lasts 60 ms, or until the holder gets what it wants.
+        // A shortfall lasts 60 ms, or until the holder gets what it wants.
         #expect(terms(&table, place, holder: 1, of: Self.narrow, at: at(59)).closed == 20_000_000)
         #expect(terms(&table, place, holder: 1, of: Self.narrow, at: at(60)).closed == 0)
-        table.note(place, holder: 2, granted: 1_000_000, isHungry: true, of: Self.narrow, at: at(61))
+        table.note(place, holder: 2, granted: 1_000_000, isUnsatisfied: true, of: Self.narrow, at: at(61))
         #expect(terms(&table, place, holder: 1, of: Self.narrow, at: at(62)).closed == 20_000_000)
-        table.note(place, holder: 2, granted: 1_000_000, isHungry: false, of: Self.narrow, at: at(63))
+        table.note(place, holder: 2, granted: 1_000_000, isUnsatisfied: false, of: Self.narrow, at: at(63))
         #expect(terms(&table, place, holder: 1, of: Self.narrow, at: at(64)).closed == 0)
     }
 
-    @Test("In a bucket with many tokens, hunger lasts a second, even if it was satisfied in the meantime")
-    func longHunger() {
+    @Test("In a bucket with many tokens, a shortfall lasts a second, even if it was satisfied in the meantime")
+    func longShortfall() {
         var table = ContentionTable()
         let place = table.addPlace(at: at(0))
-        table.note(place, holder: 2, granted: 0, isHungry: true, of: Self.bucket, at: at(0))
-        table.note(place, holder: 1, granted: 50_000_000, isHungry: true, of: Self.bucket, at: at(0))
-        table.note(place, holder: 2, granted: 1_000_000, isHungry: false, of: Self.bucket, at: at(5))
+        table.note(place, holder: 2, granted: 0, isUnsatisfied: true, of: Self.bucket, at: at(0))
+        table.note(place, holder: 1, granted: 50_000_000, isUnsatisfied: true, of: Self.bucket, at: at(0))
+        table.note(place, holder: 2, granted: 1_000_000, isUnsatisfied: false, of: Self.bucket, at: at(5))
         #expect(terms(&table, place, holder: 1, at: at(999)).closed == 20_000_000)
         #expect(terms(&table, place, holder: 1, at: at(1_000)).closed == 0)
     }
@@ -64,10 +64,10 @@ struct ContentionTableTests {
     func quantum() {
         var table = ContentionTable()
         let place = table.addPlace(at: at(0))
-        table.note(place, holder: 2, granted: 0, isHungry: true, of: Self.bucket, at: at(0))
-        table.note(place, holder: 1, granted: 1_500_000, isHungry: true, of: Self.bucket, at: at(0))
+        table.note(place, holder: 2, granted: 0, isUnsatisfied: true, of: Self.bucket, at: at(0))
+        table.note(place, holder: 1, granted: 1_500_000, isUnsatisfied: true, of: Self.bucket, at: at(0))
         #expect(terms(&table, place, holder: 1, at: at(1)).closed == 0)
-        table.note(place, holder: 1, granted: 200_000, isHungry: true, of: Self.bucket, at: at(1))
+        table.note(place, holder: 1, granted: 200_000, isUnsatisfied: true, of: Self.bucket, at: at(1))
         #expect(terms(&table, place, holder: 1, at: at(2)).closed == 20_000_000)
     }
 
@@ -76,8 +76,8 @@ struct ContentionTableTests {
         func reserve(_ bucket: BucketTerms) -> Int64 {
             var table = ContentionTable()
             let place = table.addPlace(at: at(0))
-            table.note(place, holder: 2, granted: 0, isHungry: true, of: Self.bucket, at: at(0))
-            table.note(place, holder: 1, granted: 1 << 50, isHungry: true, of: Self.bucket, at: at(0))
+            table.note(place, holder: 2, granted: 0, isUnsatisfied: true, of: Self.bucket, at: at(0))
+            table.note(place, holder: 1, granted: 1 << 50, isUnsatisfied: true, of: Self.bucket, at: at(0))
             return terms(&table, place, holder: 1, of: bucket, at: at(1)).closed
         }
         #expect(
@@ -93,8 +93,8 @@ struct ContentionTableTests {
     func newcomer() {
         var table = ContentionTable()
         let place = table.addPlace(at: at(0))
-        table.note(place, holder: 1, granted: 50_000_000, isHungry: true, of: Self.bucket, at: at(0))
-        table.note(place, holder: 2, granted: 0, isHungry: true, of: Self.bucket, at: at(1))
+        table.note(place, holder: 1, granted: 50_000_000, isUnsatisfied: true, of: Self.bucket, at: at(0))
+        table.note(place, holder: 2, granted: 0, isUnsatisfied: true, of: Self.bucket, at: at(1))
         #expect(terms(&table, place, holder: 1, at: at(2)).closed == 0)
     }
 
@@ -102,8 +102,8 @@ struct ContentionTableTests {
     func forgetting() {
         var table = ContentionTable()
         let place = table.addPlace(at: at(0))
-        table.note(place, holder: 1, granted: 0, isHungry: false, of: Self.bucket, at: at(0))
-        table.note(place, holder: 2, granted: 50_000_000, isHungry: false, of: Self.bucket, at: at(500))
+        table.note(place, holder: 1, granted: 0, isUnsatisfied: false, of: Self.bucket, at: at(0))
+        table.note(place, holder: 2, granted: 50_000_000, isUnsatisfied: false, of: Self.bucket, at: at(500))
         #expect(table.holders(place, at: at(1_000)) == 2)
         #expect(table.holders(place, at: at(1_001)) == 1)
         #expect(terms(&table, place, holder: 2, at: at(1_200)).holders == 1)
@@ -111,10 +111,11 @@ struct ContentionTableTests {
         #expect(terms(&table, place, holder: 1, at: at(1_400)).holders == 2)
         // After many seconds the lead has gone.
         for second in 2...9 {
-            table.note(place, holder: 2, granted: 0, isHungry: false, of: Self.bucket, at: at(Int64(second) * 1_000))
+            table.note(
+                place, holder: 2, granted: 0, isUnsatisfied: false, of: Self.bucket, at: at(Int64(second) * 1_000))
         }
         for second in 2...9 { _ = terms(&table, place, holder: 2, at: at(Int64(second) * 1_000)) }
-        table.note(place, holder: 1, granted: 0, isHungry: true, of: Self.bucket, at: at(9_000))
+        table.note(place, holder: 1, granted: 0, isUnsatisfied: true, of: Self.bucket, at: at(9_000))
         #expect(terms(&table, place, holder: 2, at: at(9_001)).closed == 0)
     }
 
@@ -123,12 +124,12 @@ struct ContentionTableTests {
         var table = ContentionTable()
         let place = table.addPlace(at: at(0))
         for holder in 1...UInt64(ContentionTable.maximumHolders) {
-            table.note(place, holder: holder, granted: 0, isHungry: false, of: Self.bucket, at: at(0))
+            table.note(place, holder: holder, granted: 0, isUnsatisfied: false, of: Self.bucket, at: at(0))
         }
         #expect(table.holders(place, at: at(0)) == ContentionTable.maximumHolders)
-        table.note(place, holder: 1_000, granted: 5_000_000, isHungry: false, of: Self.bucket, at: at(0))
+        table.note(place, holder: 1_000, granted: 5_000_000, isUnsatisfied: false, of: Self.bucket, at: at(0))
         #expect(table.holders(place, at: at(0)) == ContentionTable.maximumHolders)
-        table.note(place, holder: 1, granted: 0, isHungry: true, of: Self.bucket, at: at(0))
+        table.note(place, holder: 1, granted: 0, isUnsatisfied: true, of: Self.bucket, at: at(0))
         #expect(terms(&table, place, holder: 1_000, at: at(1)).closed == 20_000_000)
         #expect(terms(&table, place, holder: 64, at: at(1)).closed == 20_000_000)
     }
@@ -142,15 +143,15 @@ struct ContentionTableTests {
         }
         #expect(share(1, 1) == ContentionTable.Share(weight: 1, total: 1, closed: 0))
         #expect(share(2, 5) == ContentionTable.Share(weight: 5, total: 6, closed: 0))
-        table.note(place, holder: 1, granted: 10_000_000, isHungry: true, of: Self.bucket, at: at(5))
-        table.note(place, holder: 2, granted: 50_000_000, isHungry: true, of: Self.bucket, at: at(5))
+        table.note(place, holder: 1, granted: 10_000_000, isUnsatisfied: true, of: Self.bucket, at: at(5))
+        table.note(place, holder: 2, granted: 50_000_000, isUnsatisfied: true, of: Self.bucket, at: at(5))
         #expect(share(1, 1).closed == 0 && share(2, 5).closed == 0)
-        table.note(place, holder: 2, granted: 10_000_000, isHungry: true, of: Self.bucket, at: at(5))
+        table.note(place, holder: 2, granted: 10_000_000, isUnsatisfied: true, of: Self.bucket, at: at(5))
         #expect(share(1, 1).closed == 0 && share(2, 5).closed == 20_000_000)
         // Its grants were counted with the weight that it had then.
         #expect(share(2, 100).closed == 20_000_000)
         #expect(share(3, 2) == ContentionTable.Share(weight: 2, total: 103, closed: 0))
-        table.note(place, holder: 3, granted: 0, isHungry: true, of: Self.bucket, at: at(5))
+        table.note(place, holder: 3, granted: 0, isUnsatisfied: true, of: Self.bucket, at: at(5))
         #expect(share(1, 1).closed == 0)
     }
 

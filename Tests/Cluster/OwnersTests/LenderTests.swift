@@ -356,9 +356,9 @@ struct LenderTests {
     @Test("A client that is ahead cannot use the closed part at the owner either")
     func aheadAndForwarded() throws {
         let node = try Node()
-        var hungry = node.item()
-        hungry.refused = 1
-        _ = node.report(1, [hungry], conversation: 50)
+        var unsatisfied = node.item()
+        unsatisfied.refused = 1
+        _ = node.report(1, [unsatisfied], conversation: 50)
         _ = node.report(1, [node.item(want: 20 * Node.token)])
         let answer = try #require(node.report(2, [node.item([group(1, 30)])]))
         #expect(node.lender.waitingCount > 0)

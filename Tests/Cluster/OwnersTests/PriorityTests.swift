@@ -83,7 +83,7 @@ struct PriorityTests {
     @Test("A critical request of a holder that is ahead goes before a normal one of a holder that is behind")
     func beforeFairness() throws {
         let owner = try owner()
-        // Holder 0 has had all tokens, and holder 1 is hungry.
+        // Holder 0 has had all tokens, and holder 1 is unsatisfied.
         _ = owner.ask(holder: 1, count: 1)
         _ = owner.report(holder: 1, want: owner.token)
         _ = owner.ask(holder: 0, count: 79)

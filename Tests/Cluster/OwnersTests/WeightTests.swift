@@ -70,7 +70,7 @@ struct WeightTests {
     }
 
     @Test("A holder that wants less than its share gets all it wants, and the others divide the rest by weight")
-    func hungryOrNot() throws {
+    func unsatisfiedOrNot() throws {
         let parts = try granted(
             [Asker(weight: 1, perSecond: 900), Asker(weight: 2, perSecond: 900), Asker(weight: 5, perSecond: 80)],
             rate: 800, burst: 400)
@@ -98,7 +98,7 @@ struct WeightTests {
         let request = WaitingGroup(firstTicket: 1, count: 1, time: cost * owner.token, maximumWait: 0)
         for round in 1...10 as ClosedRange<Int64> {
             owner.now = ClockTime(ns: round * 100_000_000)
-            // The other holder is hungry, and never comes for a token.
+            // The other holder is unsatisfied, and never comes for a token.
             _ = owner.report(holder: 1, refused: 1)
             #expect(owner.report(holder: 0, [request]).verdicts.map(\.admitted) == [1], "in round \(round)")
         }

@@ -15,7 +15,7 @@ public struct WaitingGroup: Hashable, Sendable, BitwiseCopyable {
     public var gathers = false
     public var priority: Priority
     /// The part of the bucket that they cannot use, in nanoseconds of virtual time. A node sets this for a client that
-    /// has had more than its share while other clients are hungry.
+    /// has had more than its share while other clients are unsatisfied.
     public var closed: Int64 = 0
 
     public init(
@@ -104,7 +104,7 @@ public struct ReportItem: Hashable, Sendable {
     /// Whether the holder will settle what it has spent of that allowance, so that callers can give it back.
     public var reportsSpent = false
     /// The holder's weight when it competes for the bucket. For a client it is configured. For a node it is the total
-    /// weight of its hungry clients and callers.
+    /// weight of its unsatisfied clients and callers.
     public var weight: UInt32 = 1
     public var waiting: [WaitingGroup]
     /// Reservations that have ended; nil if there are none.
@@ -148,7 +148,7 @@ public struct Report: Hashable, Sendable {
     public static let maximumClientWeight: UInt32 = 100
     /// The highest weight of a node: that of all its clients at their highest weight, and 1 for its own callers.
     public static let maximumWeight = UInt32(maximumClients) * maximumClientWeight + 1
-    /// How long a hungry holder still counts as sharing a bucket, in nanoseconds.
+    /// How long an unsatisfied holder still counts as sharing a bucket, in nanoseconds.
     package static let presenceLasts: Int64 = 1_000_000_000
     /// The maximum number of predecessors of a bucket. One is added with the first change after log format 11.
     public static let maximumPredecessors = VersionedRule.maximumPrevious + 1

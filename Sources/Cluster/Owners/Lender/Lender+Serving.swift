@@ -38,7 +38,7 @@ extension Lender {
                 forward(rest, of: item, to: bucket, conversation: conversation, holder: &holder, now: now)
             }
             granted += (Amount(group.time) * Int64(local.admitted)).value
-            turn.isHungry = turn.isHungry || local.admitted < group.count
+            turn.isUnsatisfied = turn.isUnsatisfied || local.admitted < group.count
         }
         guard turn.isShared else { return (nil, 0) }
         var allowance: Allowance?
@@ -50,10 +50,10 @@ extension Lender {
                 remember(allowance, of: item.id, lentTo: conversation, at: axis)
                 if allowance.isLong(at: axis) { lent[conversation]!.hasLong = true }
             }
-            turn.isHungry = turn.isHungry || (allowance?.length ?? 0) < item.want
+            turn.isUnsatisfied = turn.isUnsatisfied || (allowance?.length ?? 0) < item.want
         }
         shares.end(turn, granted: (granted + (allowance?.length ?? 0)).value, of: item.terms, now: now)
-        // The owner sees this node as a single holder, so the node reports the total weight of its hungry clients.
+        // The owner sees this node as a single holder, so the node reports the total weight of its unsatisfied clients.
         holder.weigh(item.id, clients: shares.refusedWeight(of: item.id, now: now), now: now)
         return (allowance, share.closed)
     }

@@ -81,16 +81,18 @@ extension Owner {
         let before = tenures[range].shownTat(of: bucket, axis: axis)
         for group in item.waiting {
             let isAnyRefused = decide(waiter(group), in: range, &bucket, closed: closed, state: state, now: now)
-            turn.isHungry = turn.isHungry || isAnyRefused
+            turn.isUnsatisfied = turn.isUnsatisfied || isAnyRefused
         }
         var allowance: Allowance?
         if item.want > 0, bucket.record.lendingPause > 0 {
             bucket.record.lendingPause -= 1
         } else if item.want > 0 {
             allowance = lend(item, &bucket, in: turn, state: state, now: now)
-            // A holder does not count as hungry if the bucket is too small or too slow for an allowance.
+            // A holder does not count as unsatisfied if the bucket is too small or too slow for an allowance.
             let possible = min(item.want, item.terms.room(for: .normal) / 8, Tenure.maximumAllowance(of: item.terms))
-            if possible >= item.terms.emissionInterval, (allowance?.length ?? 0) < possible { turn.isHungry = true }
+            if possible >= item.terms.emissionInterval, (allowance?.length ?? 0) < possible {
+                turn.isUnsatisfied = true
+            }
         }
         let shown = tenures[range].shownTat(of: bucket, axis: axis)
         tenures[range].shares.end(turn, granted: max(0, shown - max(before, axis)), of: item.terms, now: now)

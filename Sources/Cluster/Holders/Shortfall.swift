@@ -1,8 +1,8 @@
 import LimiterCore
 
 /// Who gets less of a key at a node than it asks for. The node competes for the bucket with their weight.
-struct Hunger {
-    /// The total weight of the hungry clients, and until when that counts.
+struct Shortfall {
+    /// The total weight of the unsatisfied clients, and until when that counts.
     private var clients: UInt32 = 0
     private var clientsUntil = ClockTime(ns: .min)
     private var callersUntil = ClockTime(ns: .min)
@@ -10,7 +10,7 @@ struct Hunger {
     /// Records that a request of this process's own callers was refused.
     mutating func noteRefusal(now: ClockTime) { callersUntil = now + Report.presenceLasts }
 
-    /// Records the total weight of the hungry clients.
+    /// Records the total weight of the unsatisfied clients.
     mutating func weigh(clients weight: UInt32, now: ClockTime) {
         (clients, clientsUntil) = (weight, now + Report.presenceLasts)
     }
