@@ -29,11 +29,13 @@ struct LentSpans {
             guard hasRoom else { return }
         }
         var known = (spans[id] ?? []).filter { $0.expiry > axis }
-        if let last = known.last, last.end == span.start, span.receipt == nil {
-            known[known.count - 1].end = span.end
-        } else {
-            known.append(span)
+        var merged: AxisSpan = span
+        // A holder merges adjacent spans in whatever order they came, and returns them as one.
+        if span.receipt == nil {
+            if let at = known.firstIndex(where: { $0.end == span.start }) { merged.start = known.remove(at: at).start }
+            if let at = known.firstIndex(where: { $0.start == span.end }) { merged.end = known.remove(at: at).end }
         }
+        known.append(merged)
         count += known.count - (spans[id]?.count ?? 0)
         spans[id] = known
     }

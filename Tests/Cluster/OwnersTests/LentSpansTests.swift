@@ -29,6 +29,16 @@ import Testing
         #expect(answers == [false, false, false, true, false, false, true, true, true, false])
     }
 
+    @Test(
+        "Adjacent spans can come back as one, in whatever order they were lent",
+        arguments: [[0, 9, 1, 2], [2, 1, 0, 9], [0, 2, 9, 1]] as [[Int64]])
+    func adjacent(starts: [Int64]) {
+        var lent = LentSpans()
+        for start in starts { lent.add(span(start, start + 1), of: Self.id, at: AxisTime(ns: 0)) }
+        let answers = [span(0, 4), span(0, 3), span(1, 2)].map { lent.takeBack($0, of: Self.id) }
+        #expect(answers == [false, true, false] && lent.time(of: Self.id) == 1)
+    }
+
     @Test("A settlement removes only what it has in common with the lent spans")
     func overlaps() {
         var lent = LentSpans(capacity: 2)
