@@ -115,7 +115,7 @@ package struct Planting {
 
         private let planted = Int(ProcessInfo.processInfo.environment["\(variable)"] ?? "") ?? -1
 
-        func isPlanted(_ bug: Int) -> Bool { bug == planted }
+        @usableFromInline func isPlanted(_ bug: Int) -> Bool { bug == planted }
 
         """
 }
