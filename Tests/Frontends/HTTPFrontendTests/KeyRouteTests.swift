@@ -75,6 +75,8 @@ import Testing
                 ("PUT", "/k", #"{"plan":"a"} x"#, 400, "after the object"),
                 ("PUT", "/k", #"{"blockFor":"soon"}"#, 400, "such as 500ms"),
                 ("PUT", "/k", #"{"blockFor":"0s"}"#, 422, "from 1 ms"),
+                ("PUT", "/k", #"{"blockFor":"5507696h"}"#, 422, "to 36 years"),
+                ("PUT", "/k", #"{"blockFor":"99999999999999999999999999999999999999999d"}"#, 422, "to 36 years"),
                 ("PUT", "/k", #"{"plan":"Pro Plus"}"#, 422, "no plan 'Pro Plus'"),
                 ("POST", "/k/grant", #"{"tokens":0}"#, 422, "a grant must have"),
                 ("POST", "/k/grant", #"{"tokens":-1}"#, 400, "negative"), ("GET", "/", "", 400, "0 bytes"),

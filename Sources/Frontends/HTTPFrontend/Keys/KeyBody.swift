@@ -66,7 +66,7 @@ enum KeyBody {
             guard let text = try json.stringOrNull(body, field: "blockFor")?.string(in: body) else {
                 return actions.append(.block(nil))
             }
-            guard let time = DurationText.parse(text) else {
+            guard let time = DurationText.parse(clamping: text) else {
                 throw ScanError(offset: start, message: "field 'blockFor': expected \(DurationText.shape)")
             }
             actions.append(.block(time))

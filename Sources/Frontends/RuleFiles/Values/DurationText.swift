@@ -17,22 +17,24 @@ package enum DurationText {
     package static let shape = "a whole number and a unit (ns, us, ms, s, m, h, d), such as 500ms, 1s or 1h"
 
     /// Parses a duration. Nil if the text is not a duration, or is longer than 292 years.
-    package static func parse(_ text: some StringProtocol) -> Int64? {
-        var value: Int64 = 0
+    package static func parse(_ text: some StringProtocol) -> Int64? { length(of: text).flatMap(Int64.init(exactly:)) }
+
+    /// The same, but a longer duration counts as 292 years. So the caller's error can name its own maximum.
+    package static func parse(clamping text: some StringProtocol) -> Int64? {
+        length(of: text).map(Int64.init(clamping:))
+    }
+
+    private static func length(of text: some StringProtocol) -> Int128? {
+        var value: Int128 = 0
         var digits = 0
         for byte in text.utf8 {
             guard (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte) else { break }
-            let (product, overflow) = value.multipliedReportingOverflow(by: 10)
-            let (sum, carry) = product.addingReportingOverflow(Int64(byte - UInt8(ascii: "0")))
-            guard !overflow, !carry else { return nil }
-            value = sum
+            value = min(value * 10 + Int128(byte - UInt8(ascii: "0")), Int128(UInt64.max))
             digits += 1
         }
         guard digits > 0 else { return nil }
         let suffix = String(decoding: text.utf8.dropFirst(digits).drop { $0 == UInt8(ascii: " ") }, as: UTF8.self)
-        guard let unit = parse(unit: suffix[...]) else { return nil }
-        let (ns, overflow) = value.multipliedReportingOverflow(by: unit)
-        return overflow ? nil : ns
+        return parse(unit: suffix[...]).map { value * Int128($0) }
     }
 
     /// The length of a unit, such as `s`, `min` or `Hours`. `M` is refused, because it may mean a minute or a month.

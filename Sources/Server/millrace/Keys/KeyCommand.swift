@@ -86,7 +86,7 @@ struct KeyCommand: AsyncParsableCommand {
         var duration: String
 
         func run() async throws {
-            guard let time = DurationText.parse(duration) else {
+            guard let time = DurationText.parse(clamping: duration) else {
                 throw ValidationError("the duration must be \(DurationText.shape)")
             }
             let text: String = DurationText.render(time)
