@@ -52,6 +52,8 @@ extension SimulatedCluster {
                 + owedFields(books.ledgers[place].key!, ledger: place)
         }
         if decision.isIsolated { return [("at", .int(time))] + limit(asked) + [("isolated", .bool(true))] }
+        // A look takes nothing, so no owner has noted its time.
+        if cost == 0 { return [("at", .int(time))] + limit(asked) }
         let later = books.places(ofRecord: books.ledgers[asked].record!)
             .filter { books.ledgers[$0].version > books.ledgers[asked].version }
         for place in [asked] + later {
