@@ -35,6 +35,9 @@ private struct ClientOrdeal {
           - name: fast
             rate: {tokens: 1000, per: 1s}
             burst: 500
+          - name: ample
+            rate: {tokens: 2000, per: 1s}
+            burst: 4000
           - name: slow
             rate: {tokens: 20, per: 1s}
             burst: 30
@@ -43,8 +46,9 @@ private struct ClientOrdeal {
             burst: 1
 
         """
-    /// The streams of each client. The total demand is about twice the limits.
-    private static let streams = ["fast:a:250", "fast:b:30", "slow:c:5", "one:d:1", "slow:e:3:5"]
+    /// The streams of each client. The total demand is about twice the limits, but `ample` stays within its own:
+    /// owners decide most requests for an empty bucket, and clients must also be killed while they hold allowances.
+    private static let streams = ["fast:a:250", "fast:b:30", "slow:c:5", "one:d:1", "slow:e:3:5", "ample:f:100"]
 
     init(_ cluster: ClusterHarness, clients count: Int) throws {
         self.cluster = cluster

@@ -77,8 +77,8 @@ import Testing
         return conditions
     }
 
-    /// The notes' twelve requests, all on one of three hosts, and twelve on each.
-    @Test func theNotesTwelveRequests() throws {
+    /// Twelve requests, all on one of three hosts, and twelve on each.
+    @Test func twelveRequests() throws {
         let one = try landing([12, 0, 0])
         let each = try landing([12, 12, 12])
         for strategy in Strategy.allCases {

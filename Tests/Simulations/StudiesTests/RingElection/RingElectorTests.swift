@@ -75,7 +75,7 @@ import TestSupport
         return ring
     }
 
-    /// The notes do not mention greater UIDs, so no UID gets further than one hop.
+    /// This variant has no rule for greater UIDs, so no UID gets further than one hop.
     @Test(arguments: 2...20)
     func toTheLetterElectsNobody(n: Int) {
         var chance = SplitMix64(seed: UInt64(n))
