@@ -79,6 +79,7 @@ public struct RecordingRegistry: Sendable {
     /// Returns the work that is due.
     public mutating func tick(now: ClockTime) -> Work {
         var work = Work()
+        guard isRecording || reader != nil || !others.isEmpty else { return work }
         if let until = reader?.until, until <= now { (reader, parts, size) = (nil, [], 0) }
         others = others.filter { $0.value.until > now }
         let sampled = ([reader?.request.sampled].compactMap { $0 } + others.values.map(\.request.sampled)).max()

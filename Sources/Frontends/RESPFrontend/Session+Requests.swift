@@ -89,11 +89,17 @@ extension Session {
         }
     }
 
+    @inline(__always)
     mutating func integer(_ index: Int, _ bytes: UnsafeRawBufferPointer) -> Int64? {
         let argument = parser.argument(index, in: bytes)
         if let value = Decimal.parse(argument) { return value }
-        refuse(.badArguments, "ERR Couldn't parse as integer: \(Session.text(argument))")
+        refuse(noInteger: argument)
         return nil
+    }
+
+    @inline(never)
+    private mutating func refuse(noInteger argument: UnsafeRawBufferPointer) {
+        refuse(.badArguments, "ERR Couldn't parse as integer: \(Session.text(argument))")
     }
 
     mutating func isShortEnough(_ key: UnsafeRawBufferPointer, prefixBytes: Int) -> Bool {
