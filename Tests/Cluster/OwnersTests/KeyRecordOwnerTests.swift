@@ -142,6 +142,19 @@ struct KeyRecordOwnerTests {
         #expect(bench.admitted == 121 && bench.covered == 121)
     }
 
+    @Test func aLostBatchIsRepeatedAsSoonAsTheNextOneIsApplied() throws {
+        let bench = try Bench(.keys)
+        for _ in 0..<3 { bench.spend(40) }
+        bench.commit(bench.nextBounds().filter { _ in bench.covered <= 120 })
+        #expect(!bench.nextBounds().isEmpty)
+        bench.ask(1)
+        bench.commit(bench.proposals(after: 10))
+        #expect(bench.admitted == 120)
+        bench.commit(bench.proposals())
+        _ = bench.proposals()
+        #expect(bench.admitted == 121)
+    }
+
     @Test func theBoundOfAQuietSlowKeyIsExact() throws {
         let bench = try Bench(.keys)
         for _ in 0..<3 { bench.spend(1) }

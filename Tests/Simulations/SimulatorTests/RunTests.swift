@@ -24,7 +24,7 @@ import Testing
             "the simulator or what it runs has changed: record anew")
     }
 
-    static let recorded = "72ce5c745271b52e"
+    static let recorded = "6a99398df189ee1d"
 
     @Test(.long) func aSavedScheduleIsTheSameRun() throws {
         let schedule = Profile.split.schedule(seed: 21, seconds: 2)

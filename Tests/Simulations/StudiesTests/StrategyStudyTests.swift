@@ -106,6 +106,17 @@ import Testing
         #expect(try strategy.run(conditions, seed: 3).messages == outcome.messages, "the same seed, the same run")
     }
 
+    /// Here the log's messages get lost, too. One lost proposal must not hold up the bounds behind it.
+    @Test(.long) func ownersAnswerOverLossyLinks() throws {
+        var conditions = try conditions(Array(repeating: 40, count: 10), tokens: 200)
+        (conditions.links, conditions.lossPermille) = (.udp, 100)
+        (conditions.settlingTime, conditions.loadTime) = (1_000_000_000, 5_000_000_000)
+        let outcomes = try (1...8).map { try Strategy.owners.run(conditions, seed: $0) }
+        let waits = outcomes.flatMap(\.latencies)
+        let (slow, unanswered) = (waits.count { $0 > 400_000_000 }, outcomes.map(\.unavailable).reduce(0, +))
+        #expect(slow < waits.count / 100 && unanswered == 0, "\(slow) are slow, \(unanswered) unanswered")
+    }
+
     @Test func aMeshTellsEveryOther() throws {
         let outcome = try Strategy.tellEveryone.run(landing([3, 0, 0, 0]), seed: 1)
         #expect(outcome.messages == 3 * 3)

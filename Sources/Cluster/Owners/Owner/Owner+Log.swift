@@ -131,15 +131,17 @@ extension Owner {
 
     mutating func batchApplied(_ number: UInt64, state: borrowing ReplicatedState, now: ClockTime) {
         guard let at = inFlight.firstIndex(where: { $0.number == number }) else { return }  // it was proposed twice
-        guard !inFlight[at].covers.contains(where: { lacksBounds(of: $0, state: state) }) else {
-            inFlight[at].wasEarly = true
-            return
+        // The batches that it has overtaken are probably lost, and later bounds wait for theirs.
+        for i in 0..<at where inFlight[i].proposedAt <= inFlight[at].proposedAt { repeatBatch(at: i, now: now) }
+        if inFlight[at].covers.contains(where: { lacksBounds(of: $0, state: state) }) {
+            repeatBatch(at: at, now: now)
+        } else {
+            commitTime = max(min(now - inFlight[at].since, Owner.maximumCommitTime), commitTime - commitTime / 16)
+            inFlight.remove(at: at)
+            stalledSince = now
         }
-        commitTime = max(min(now - inFlight[at].since, Owner.maximumCommitTime), commitTime - commitTime / 16)
-        inFlight.remove(at: at)
-        for i in inFlight.indices where inFlight[i].wasEarly { repeatBatch(at: i, now: now) }
         inFlight.removeAll { $0.covers.isEmpty }
-        stalledSince = inFlight.isEmpty ? nil : now
+        if inFlight.isEmpty { stalledSince = nil }
     }
 
     private func isOfTenure(_ cover: Cover) -> Bool {
@@ -200,7 +202,7 @@ extension Owner {
             cover.horizon = cover.stamp + parameters.horizon
             covers.append(cover)
         }
-        (inFlight[i].covers, inFlight[i].proposedAt, inFlight[i].wasEarly) = (covers, now, false)
+        (inFlight[i].covers, inFlight[i].proposedAt) = (covers, now)
         guard !covers.isEmpty else { return }
         // The number stays the same, so the first copy that is applied counts. Otherwise a log that is slower than the
         // timeout would never seem to answer.

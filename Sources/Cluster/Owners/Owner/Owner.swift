@@ -59,8 +59,6 @@ public struct Owner: ~Copyable {
         /// When it was last proposed.
         var proposedAt: ClockTime
         var covers: [Cover]
-        /// Whether it has overtaken the batch before it, so that the log did not take its bounds.
-        var wasEarly = false
     }
 
     /// A release in flight, with what to repeat until the log has it.
