@@ -18,6 +18,8 @@ extension SimulatedCluster {
         package var outageRefill = OutageRefill.always
         /// Each node's memory for keys, in bytes; nil for no `budget` entry.
         package var keyMemory: Int?
+        /// Nil for the default of real nodes.
+        package var compactAfterBytes: Int?
         /// Keep every event, not only their hash.
         package var keepsTrace = false
 
@@ -42,6 +44,7 @@ extension SimulatedCluster {
         func configure(_ configuration: inout NodeConfiguration) {
             configuration.keyMemory = keyMemory
             configuration.compactAfterEntries = conditions.compactAfterEntries
+            if let compactAfterBytes { configuration.compactAfterBytes = compactAfterBytes }
             if let misses = conditions.minimumMissesOfSoleOwner { configuration.minimumMissesOfSoleOwner = misses }
             configuration.raft.maximumRetainedBytes = conditions.retainedBytes
             configuration.raft.usesPreVote = conditions.preVote

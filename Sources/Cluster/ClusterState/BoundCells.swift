@@ -5,7 +5,7 @@ import LimiterCore
 ///
 /// Most bounds of fast limits come and go within seconds, and a hash table does that fastest. All others are in a paged
 /// table, which takes less memory. A key stays in the table where it began. So the replicas may differ in that, and
-/// nothing must depend on it.
+/// no replicated state must depend on it.
 struct BoundCells: ~Copyable {
     typealias Entry = BoundTable.Entry
 
@@ -17,6 +17,7 @@ struct BoundCells: ~Copyable {
     private let inPlace: InPlace = InPlace()
 
     var count: Int { hashed.count + paged.count }
+    var hashedCount: Int { hashed.count }
 
     subscript(id: BucketID) -> Entry? {
         if let at = hashed.find(id) { return hashed[at] }

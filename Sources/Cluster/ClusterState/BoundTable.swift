@@ -74,6 +74,8 @@ package struct BoundTable: ~Copyable {
     init(capacity: Int) { self.capacity = capacity }
 
     package var count: Int { table.count }
+    /// About how many bounds belong to fast limits. Replicas may differ in that.
+    package var shortLivedCount: Int { table.hashedCount }
 
     /// The bound of a bucket, or the floor of its class if the bucket is not in the table.
     package func bound(_ id: BucketID) -> AxisTime {

@@ -14,6 +14,7 @@ extension Holder {
 
     /// Returns a request's cost in virtual time. If no owner can be asked, it decides the request and returns nil. Only
     /// then does it need the request's record.
+    @inline(__always)
     mutating func accept(_ request: PendingRequest, _ waiting: () -> Waiting, now: ClockTime) -> Int64? {
         guard waitingCount < Holder.maximumWaiting else {
             decide(waiting(), .unavailable(.overloaded, limit: request.bucket.burst))

@@ -18,7 +18,8 @@ public struct NodeConfiguration: Sendable {
     public var raft: RaftNode.Configuration
     /// The log is compacted when this many entries have been applied since the last snapshot.
     public var compactAfterEntries: UInt64 = 50_000
-    /// The log is also compacted when the entries since the last snapshot have this many bytes.
+    /// The log is also compacted when the entries since the last snapshot have this many bytes, or more if there are
+    /// many keys.
     public var compactAfterBytes: Int = 16 << 20
     /// A node with nearly all of the cluster's misses gets all ranges, if it has at least this many a second.
     public var minimumMissesOfSoleOwner: UInt32 = 2_000

@@ -21,14 +21,19 @@ extension NodeRuntime {
     /// In bytes.
     private static var smallSnapshot: Int { 4 << 20 }
 
+    /// By how many bytes the log may be longer for the bounds of fast limits: four times their size in a snapshot. They
+    /// expire within seconds, so frequent snapshots would mostly write them in vain.
+    private var roomForShortLived: Int { RangeID.all.reduce(0) { $0 + 96 * state[$1].bounds.shortLivedCount } }
+
     mutating func compactIfDue() {
         // A large snapshot costs more than the entries that it would replace. Each node waits for another amount, so
         // that a majority is seldom busy at once.
         let divisor: Int = 16 - Int(configuration.node.rawValue % 5)
         let isWorthIt: Bool = appliedBytes >= (snapshotBytes - NodeRuntime.smallSnapshot) * 3 / divisor
+        let excess: Int = appliedBytes - configuration.compactAfterBytes
         let isLong: Bool =
             state.applied >= raft.snapshotIndex + configuration.compactAfterEntries
-            || appliedBytes >= configuration.compactAfterBytes
+            || (excess >= 0 && excess >= roomForShortLived)
         guard !isEncoding, isLong && isWorthIt || raft.needsSnapshot else { return }
         appliedBytes = 0
         isEncoding = true
