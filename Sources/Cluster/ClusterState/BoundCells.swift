@@ -10,7 +10,7 @@ struct BoundCells: ~Copyable {
     typealias Entry = BoundTable.Entry
 
     /// A snapshot copies the hash table, so it must stay small.
-    static let maximumHashed: Int = 12_288
+    static let maximumHashed: Int = 24_576
 
     private var hashed: KeyedTable<Entry> = KeyedTable(capacity: BoundCells.maximumHashed)
     private var paged: PagedTable<Entry> = PagedTable()

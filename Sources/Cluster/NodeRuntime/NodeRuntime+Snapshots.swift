@@ -21,9 +21,12 @@ extension NodeRuntime {
     /// In bytes.
     private static var smallSnapshot: Int { 4 << 20 }
 
-    /// By how many bytes the log may be longer for the bounds of fast limits: four times their size in a snapshot. They
-    /// expire within seconds, so frequent snapshots would mostly write them in vain.
-    private var roomForShortLived: Int { RangeID.all.reduce(0) { $0 + 96 * state[$1].bounds.shortLivedCount } }
+    /// By how many bytes the log may be longer for the bounds of fast limits: up to four times their size in a snapshot.
+    /// They expire within seconds, so frequent snapshots would mostly write them in vain.
+    private var roomForShortLived: Int {
+        let bounds: Int = RangeID.all.reduce(0) { $0 + state[$1].bounds.shortLivedCount }
+        return min(96 * bounds, 3 * configuration.compactAfterBytes)
+    }
 
     mutating func compactIfDue() {
         // A large snapshot costs more than the entries that it would replace. Each node waits for another amount, so

@@ -29,7 +29,7 @@ extension Owner {
     /// Makes a later decision about the record with this identity faster.
     package func prefetch(_ id: BucketID, in range: RangeID, state: borrowing ReplicatedState) {
         guard tenures[range].phase == .serving else { return }
-        tenures[range].buckets.prefetch(id)
+        tenures[range].prefetch(id)
         state[range].bounds.prefetch(id)
     }
 }

@@ -1,3 +1,4 @@
+import Basics
 import ClusterState
 import Holders
 import LimiterCore
@@ -59,6 +60,15 @@ extension Tenure {
         let mayHaveOne: Bool =
             isLegacy || record.proposed > axis - parameters.margin || record.loweredAt > log.appliedBounds
         return mayHaveOne ? log.bounds.bound(id) : log.bounds.floor(of: id)
+    }
+
+    /// Makes it faster to open this bucket, and to propose its bound.
+    @inline(__always)
+    func prefetch(_ id: BucketID) {
+        buckets.prefetch(id)
+        // An array keeps its count just before its elements. A prefetch of any address is harmless.
+        pendingBounds.withUnsafeBufferPointer { UnsafeRawPointer($0.baseAddress)?.advanced(by: -16).prefetch() }
+        firstBounds.withUnsafeBufferPointer { UnsafeRawPointer($0.baseAddress)?.advanced(by: -16).prefetch() }
     }
 
     /// Stores a bucket that was changed after ``open(_:id:to:budget:log:axis:)``.
