@@ -21,8 +21,8 @@ extension NodeRuntime {
     /// In bytes.
     private static var smallSnapshot: Int { 4 << 20 }
 
-    /// By how many bytes the log may be longer for the bounds of fast limits: up to four times their size in a snapshot.
-    /// They expire within seconds, so frequent snapshots would mostly write them in vain.
+    /// By how many bytes the log may be longer for the bounds of fast limits: up to four times their size in a
+    /// snapshot. They expire within seconds, so frequent snapshots would mostly write them in vain.
     private var roomForShortLived: Int {
         let bounds: Int = RangeID.all.reduce(0) { $0 + state[$1].bounds.shortLivedCount }
         return min(96 * bounds, 3 * configuration.compactAfterBytes)
