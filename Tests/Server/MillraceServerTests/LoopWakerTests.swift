@@ -26,16 +26,15 @@ import Testing
             hasAccepted.withLock { $0 = true }
             return channel.close()
         }.bind(host: "127.0.0.1", port: 0).get()
-        let limit = NIODeadline.now() + .seconds(30)
+        var runs = 0
         waker.work = { [unowned waker] in
+            // The work connects by itself, since other tests may keep this task waiting for a long time.
+            if runs == 0 { _ = ClientBootstrap(group: loop).connect(to: server.localAddress!) }
+            runs += 1
             let isOver = hasAccepted.withLock { $0 }
-            if isOver || .now() > limit { ended.succeed(isOver) } else { waker.wake() }
         }
-        try await loop.submit { waker.wake() }.get()
-        let client = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
-            .connect(to: server.localAddress!).get()
+        waker.wake()
         #expect(try await ended.futureResult.get())
-        try? await client.close()
         try await group.shutdownGracefully()
     }
 }

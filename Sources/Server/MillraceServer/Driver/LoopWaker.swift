@@ -11,11 +11,14 @@ final class LoopWaker: @unchecked Sendable {
     private enum State: UInt8, AtomicRepresentable { case idle, working, asked }
 
     private static let longestRun: TimeAmount = .milliseconds(1)
-    /// Long enough for the loop to find no task that is due, and too short for its thread to fall asleep.
-    private static let pause: TimeAmount = .microseconds(4)
+    /// Too short for the loop's thread to fall asleep.
+    private static let shortestPause: TimeAmount = .microseconds(4)
+    private static let longestPause: TimeAmount = .microseconds(200)
 
     private let loop: any EventLoop
     private let state: Atomic<State> = Atomic(.idle)
+    /// It must not be over when the loop looks for its next task, so it follows the speed of the machine.
+    private var pause: TimeAmount = LoopWaker.shortestPause
     /// Set it before the first call of ``wake()``.
     var work: () -> Void = {}
 
@@ -32,10 +35,9 @@ final class LoopWaker: @unchecked Sendable {
         if state.compareExchange(expected: .working, desired: .idle, ordering: .acquiringAndReleasing).exchanged {
             return
         }
-        if loop.now - start < LoopWaker.longestRun {
-            loop.execute { self.run(since: start) }
-        } else {
-            loop.scheduleTask(in: LoopWaker.pause) { self.run(since: self.loop.now) }
-        }
+        let now: NIODeadline = loop.now
+        guard now - start >= LoopWaker.longestRun else { return loop.execute { self.run(since: start) } }
+        loop.scheduleTask(deadline: now + pause) { self.run(since: self.loop.now) }
+        pause = min(max(4 * (loop.now - now), LoopWaker.shortestPause), LoopWaker.longestPause)
     }
 }
