@@ -10,3 +10,12 @@ extension UnsafeRawPointer {
         Builtin.int_prefetch_RawPointer(_rawValue, Int32(0)._value, Int32(3)._value, Int32(1)._value)
     }
 }
+
+extension Array {
+    /// Prefetches what an `append` reads first.
+    @inlinable @inline(__always)
+    package func prefetchCount() {
+        // An array keeps its count just before its elements. A prefetch of any address is harmless.
+        withUnsafeBufferPointer { UnsafeRawPointer($0.baseAddress)?.advanced(by: -16).prefetch() }
+    }
+}

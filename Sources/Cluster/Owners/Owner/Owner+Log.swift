@@ -140,6 +140,11 @@ extension Owner {
             inFlight.remove(at: at)
             stalledSince = now
         }
+        dropEmptyBatches()
+    }
+
+    /// Forgets the batches whose tenures have all ended.
+    private mutating func dropEmptyBatches() {
         inFlight.removeAll { $0.covers.isEmpty }
         if inFlight.isEmpty { stalledSince = nil }
     }
@@ -182,8 +187,7 @@ extension Owner {
     private mutating func repeatLostProposals(state: borrowing ReplicatedState, now: ClockTime) {
         let timeout = min(max(Owner.proposalTimeout, 4 * commitTime), Owner.maximumProposalTimeout)
         for i in inFlight.indices where now - inFlight[i].proposedAt > timeout { repeatBatch(at: i, now: now) }
-        inFlight.removeAll { $0.covers.isEmpty }
-        if inFlight.isEmpty { stalledSince = nil }
+        dropEmptyBatches()
         guard !releases.isEmpty else { return }
         for range in releases.keys.sorted() where now - releases[range]!.proposedAt >= timeout {
             releases[range]!.proposedAt = now

@@ -66,9 +66,8 @@ extension Tenure {
     @inline(__always)
     func prefetch(_ id: BucketID) {
         buckets.prefetch(id)
-        // An array keeps its count just before its elements. A prefetch of any address is harmless.
-        pendingBounds.withUnsafeBufferPointer { UnsafeRawPointer($0.baseAddress)?.advanced(by: -16).prefetch() }
-        firstBounds.withUnsafeBufferPointer { UnsafeRawPointer($0.baseAddress)?.advanced(by: -16).prefetch() }
+        pendingBounds.prefetchCount()
+        firstBounds.prefetchCount()
     }
 
     /// Stores a bucket that was changed after ``open(_:id:to:budget:log:axis:)``.
