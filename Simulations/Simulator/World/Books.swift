@@ -9,8 +9,9 @@ struct Books {
     private var places: [BucketID: Int] = [:]
     /// The ledgers of each key, one for each of its limits, by the identity of the owner's record.
     private var keys: [BucketID: [Int]] = [:]
-    /// Every set of rule versions that a node has had, and when the first one had it.
-    private(set) var directories: [(since: Int64, directory: RuleDirectory)] = []
+    /// Every set of rule versions that a node has had, when the first one had it, and the highest log index at which
+    /// one got it. A set comes back if a rule is deleted for the second time.
+    private var directories: [(since: Int64, index: UInt64, directory: RuleDirectory)] = []
     private var admissions = 0
     /// The records, or else the buckets, to which tokens may have come back.
     private var reused: Set<BucketID> = []
@@ -47,7 +48,7 @@ struct Books {
     /// force, which no caller may have named. Nil if the bucket is forged.
     mutating func openPlace(ofDecided id: BucketID) -> Int? {
         if let found = places[id] { return found }
-        for (_, directory) in directories.reversed() {
+        for (_, _, directory) in directories.reversed() {
             for (place, ledger) in ledgers.enumerated() where keys[ledger.record!]![0] == place {
                 guard let bucket = directory.bucket(of: ledger), bucket.id == id else { continue }
                 return openPlace(of: bucket, key: ledger.key!, in: directory)
@@ -70,7 +71,7 @@ struct Books {
         let versions: [Version] = versions(of: ledger)
         guard let change = versions.first(where: { $0.terms.emissionInterval != versions[0].terms.emissionInterval })
         else { return false }
-        return directories.contains { $0.since >= change.since && $0.directory.bucket(of: ledger) == nil }
+        return directories.contains { $0.index > change.number && $0.directory.bucket(of: ledger) == nil }
     }
 
     private func record(of id: BucketID) -> BucketID { places[id].flatMap { ledgers[$0].record } ?? id }
@@ -81,13 +82,12 @@ struct Books {
     /// The indexes of the ledgers of each key, in the order of the first requests.
     var placesByKey: [[Int]] { keys.values.sorted { $0[0] < $1[0] } }
 
-    /// Keeps a node's rules, unless these versions are known.
-    mutating func note(_ directory: RuleDirectory, at time: Int64) {
+    /// Keeps the rules that a node has after the entry `index`.
+    mutating func note(_ directory: RuleDirectory, index: UInt64, at time: Int64) {
         let versions = directory.rules.map(\.version)
-        guard !directories.contains(where: { $0.directory.rules.lazy.map(\.version).elementsEqual(versions) }) else {
-            return
-        }
-        directories.append((time, directory))
+        let known: Int? = directories.firstIndex { $0.directory.rules.lazy.map(\.version).elementsEqual(versions) }
+        guard let known else { return directories.append((time, index, directory)) }
+        directories[known].index = max(directories[known].index, index)
     }
 
     /// One limit that a key has had.
@@ -105,7 +105,7 @@ struct Books {
         }
         guard ledger.rule != nil else { return asked }
         var found: [Version] = []
-        for (since, directory) in directories {
+        for (since, _, directory) in directories {
             guard let bucket = directory.bucket(of: ledger), !found.contains(where: { $0.number == bucket.ruleVersion })
             else { continue }
             found.append(Version(number: bucket.ruleVersion, terms: bucket.terms, since: since))

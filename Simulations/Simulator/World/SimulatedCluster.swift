@@ -353,7 +353,9 @@ package final class SimulatedCluster {
                 .saved(snapshot, node: i, incarnation: process.incarnation),
                 at: time + draws.within(0...20_000_000, .snapshot, i))
         }
-        if let directory = process.outputs.directory { books.note(directory, at: time) }
+        if let directory = process.outputs.directory {
+            books.note(directory, index: process.runtime.appliedIndex, at: time)
+        }
         if process.outputs.savesAxes { saveAxes(of: i, process) }
         for id in process.outputs.returnedTo { books.tokensComeBack(to: id) }
         for loan in process.outputs.lentAllowances where !quotaCallers.buckets.contains(loan.id) {
