@@ -156,6 +156,21 @@ extension SystemTests {
             }
         }
 
+        @Test("A node stores the axes as soon as its disk takes them again")
+        func refusedAxes() throws {
+            try ClusterHarness.run(nodes: 3) { cluster in
+                let (node, axes) = (cluster.nodes[0], cluster.nodes[0].dataFolder + "/axes")
+                try #require(eventually(within: 20) { mkdir(axes + ".unfinished", 0o700) == 0 })
+                unlink(axes)
+                cluster.kill(cluster.nodes[2])
+                try cluster.waitUntilWhole()
+                try #require(eventually(within: 20) { node.logText.contains("cannot store when this node last ran") })
+                pause(seconds: 1)
+                rmdir(axes + ".unfinished")
+                #expect(eventually(within: 20) { FileManager.default.fileExists(atPath: axes) })
+            }
+        }
+
         @Test("A node starts with damaged axes, warns, and counts no outage")
         func damagedAxes() throws {
             try ClusterHarness.run(nodes: 1) { cluster in

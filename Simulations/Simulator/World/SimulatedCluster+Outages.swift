@@ -16,9 +16,8 @@ extension SimulatedCluster {
         guard let bytes = process.runtime.savedAxes(at: nodes[i].machineTime(at: time))?.encoded else { return }
         // The delay is fixed, so that writes cannot overtake each other.
         after(5_000_000) { cluster in
-            guard cluster.nodes[i].process?.incarnation == process.incarnation, !cluster.nodes[i].disk.isFull else {
-                return
-            }
+            guard cluster.nodes[i].process?.incarnation == process.incarnation else { return }
+            guard !cluster.nodes[i].disk.isFull else { return process.runtime.couldNotSaveAxes() }
             cluster.nodes[i].disk.savedAxes = bytes
         }
     }

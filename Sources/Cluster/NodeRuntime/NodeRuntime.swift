@@ -67,7 +67,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// Whether another node has measured an outage by its wall clock, and this process should say what it knows.
     var owesStamps = false
     /// The state of things when the driver was last told to store the axes.
-    var axesSaved: (changes: UInt64, applied: LogIndex, at: ClockTime)
+    var axesSaved: (changes: UInt64, applied: LogIndex, at: ClockTime, hasFailed: Bool)
     var appliedBytes = 0
     /// The size of the newest snapshot.
     var snapshotBytes = 0
@@ -101,7 +101,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     ) throws(RestoreFailure) {
         self.configuration = configuration
         self.store = store
-        axesSaved = (0, 0, now)
+        axesSaved = (0, 0, now, false)
         rest = Rest(configuration.timing)
         missRate = MissRate(configuration.timing)
         var seeds = SplitMix64(seed: configuration.seed)

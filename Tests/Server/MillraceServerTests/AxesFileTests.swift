@@ -48,9 +48,9 @@ final class AxesFileTests {
         #expect(store(1) == axes(1))
         let obstacle: URL = folder.appending(path: "axes.unfinished")
         try FileManager.default.createDirectory(at: obstacle, withIntermediateDirectories: false)
-        #expect(store(2) == axes(1))
+        #expect(store(2) == axes(1) && file.hasFailed)
         try FileManager.default.removeItem(at: obstacle)
-        #expect(store(3) == axes(3))
+        #expect(store(3) == axes(3) && !file.hasFailed)
     }
 
     @Test func theFileFollowsAFolderThatIsMoved() throws {

@@ -22,6 +22,8 @@ struct Outage {
 extension NodeRuntime {
     /// How often the axes are stored again while the log moves, in nanoseconds. Older readings lose more to drift.
     private static var savingInterval: Int64 { 60_000_000_000 }
+    /// How soon a write that has failed is tried again, in nanoseconds.
+    private static var retryInterval: Int64 { 1_000_000_000 }
 
     /// Takes what the last process on this disk has stored. Call it before the first event.
     public mutating func resume(from saved: SavedAxes, at now: MachineTime, refills: OutageRefill) {
@@ -36,6 +38,9 @@ extension NodeRuntime {
         guard outage == nil, state.format >= .keys, let cluster else { return nil }
         return SavedAxes(cluster: cluster, time: now, stamps: owner.stamps(state: state, now: now.clock))
     }
+
+    /// The disk has refused ``savedAxes(at:)``. Those that it has may be of earlier epochs, and measure no outage.
+    public mutating func couldNotSaveAxes() { axesSaved.hasFailed = true }
 
     /// Handles an applied `outage` entry. One wall clock moves no stamp, so processes that ran through the outage
     /// answer with what they know for certain.
@@ -57,9 +62,12 @@ extension NodeRuntime {
         guard outage == nil else { return reportOutage(now: now) }
         if owesStamps { propose(owner.stamps(state: state, now: now), isCertain: true) }
         owesStamps = false
-        let isOld = now - axesSaved.at > NodeRuntime.savingInterval && state.applied != axesSaved.applied
+        let age: Int64 = now - axesSaved.at
+        let isOld: Bool =
+            axesSaved.hasFailed
+            ? age > NodeRuntime.retryInterval : age > NodeRuntime.savingInterval && state.applied != axesSaved.applied
         guard state.format >= .keys, isOld || owner.anchorChanges != axesSaved.changes else { return }
-        axesSaved = (owner.anchorChanges, state.applied, now)
+        axesSaved = (owner.anchorChanges, state.applied, now, false)
         outputs.savesAxes = true
     }
 

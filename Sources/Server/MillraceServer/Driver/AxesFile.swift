@@ -60,6 +60,9 @@ final class AxesFile: Sendable {
         if !isScheduled { queue.async { self.writeWaiting() } }
     }
 
+    /// Whether the last write has failed.
+    var hasFailed: Bool { state.withLock { $0.hasFailed } }
+
     /// Blocks until everything that was saved so far is written, or has failed.
     func flush() { queue.sync {} }
 

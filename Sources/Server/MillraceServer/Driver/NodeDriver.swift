@@ -219,6 +219,7 @@ final class NodeDriver: @unchecked Sendable {
         }
         runtime.setWallClock(wall, now: now)
         watchDisk(now)
+        if axesFile.hasFailed { runtime.couldNotSaveAxes() }
         watchForCluster()
         repeat {
             runtime.tick(now: now)
