@@ -32,6 +32,7 @@ import Testing
             if runs == 0 { _ = ClientBootstrap(group: loop).connect(to: server.localAddress!) }
             runs += 1
             let isOver = hasAccepted.withLock { $0 }
+            if isOver || runs > 1_000_000 { ended.succeed(isOver) } else { waker.wake() }
         }
         waker.wake()
         #expect(try await ended.futureResult.get())
