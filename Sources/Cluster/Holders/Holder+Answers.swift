@@ -74,9 +74,11 @@ extension Holder {
         // The axis is ahead of the bracket, so one of the clocks stopped or ran at the wrong rate. The old bracket
         // would stay wrong until the owner changes, so a new one begins.
         let known = AxisTime(ns: brackets[index].base + drift.longest(now.ns))
-        let isContradicted = reading.axis - known > Holder.maximumClockError
+        // A client hears only its node's bracket, which gains on its own if the node's clock is faster.
+        let age: Int64 = role.isClient ? drift.longest(max(0, now - brackets[index].since)) : 0
+        let isContradicted = reading.axis - known > Holder.maximumClockError + (drift.longest(age) - age)
         if reading.epoch == brackets[index].epoch, !isContradicted {
-            brackets[index].base = min(brackets[index].base, base)
+            if base < brackets[index].base { (brackets[index].base, brackets[index].since) = (base, sent) }
             brackets[index].isFromEarlierNode = false
         } else if reading.epoch >= brackets[index].epoch || brackets[index].isFromEarlierNode {
             // A client cannot check epochs, so it believes only the node that it is connected to. Otherwise one wrong
@@ -86,7 +88,7 @@ extension Holder {
                 store.withEachTable { $0.discardAll() }
                 generation &+= 1
             }
-            brackets[index] = Bracket(epoch: reading.epoch, base: base, tag: brackets[index].tag &+ 1)
+            brackets[index] = Bracket(epoch: reading.epoch, base: base, tag: brackets[index].tag &+ 1, since: sent)
         }
         brackets[index].width = AxisTime(ns: brackets[index].base &+ drift.longest(now.ns)) - reading.axis
         brackets[index].readAt = now

@@ -66,6 +66,8 @@ public struct Holder: ~Copyable {
         package var width: Int64 = 0
         /// When that reading came.
         package var readAt = ClockTime(ns: 0)
+        /// When the report was sent whose answer has set ``base``.
+        var since: ClockTime = ClockTime(ns: 0)
         /// Whether an embedded client got it from a node to which it is no longer connected.
         var isFromEarlierNode = false
     }
@@ -172,8 +174,7 @@ public struct Holder: ~Copyable {
     static let lookInterval: Int64 = 50_000_000
     /// How long a request waits after the answer "not mine" before it is resent.
     static let notOwnerPause: Int64 = 20_000_000
-    /// How far an axis may be ahead of its bracket before the bracket is replaced, in nanoseconds. What a client hears
-    /// from its node is only an upper limit, and may lie a little above the client's own.
+    /// How far an axis may be ahead of its bracket before the bracket is replaced, in nanoseconds.
     static let maximumClockError: Int64 = 10_000_000
     /// Once a range's bracket is this old, the next request goes into a report to renew it. In nanoseconds.
     static let bracketRenewal: Int64 = 10_000_000_000

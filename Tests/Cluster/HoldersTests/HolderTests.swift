@@ -168,6 +168,24 @@ struct HolderTests {
         #expect(contradicted.base > first.base + Self.second && contradicted.tag != first.tag)
     }
 
+    /// What was lent or reserved under a replaced bracket cannot go back.
+    @Test("A client keeps its bracket while its node's gains on it by no more than the drift")
+    func bracketOfAFasterNode() throws {
+        let test = TestHolder(.client())
+        let bucket = test.bucket(try Limit(tokens: 10, per: Self.second, burst: 10))
+        var axis = 50 * Self.second
+        func tag(gaining gain: Int64) throws -> UInt16? {
+            test.pass(60 * Self.second)
+            axis += test.directory.drift.longest(60 * Self.second) + gain
+            test.submit(bucket)
+            test.answer(try #require(test.reports().first), axis: axis)
+            return test.bracket(of: bucket.range)?.tag
+        }
+        let first = try tag(gaining: 0)
+        for _ in 0..<3 { #expect(try tag(gaining: 30_000_000) == first) }
+        #expect(try tag(gaining: 50_000_000) != first)
+    }
+
     @Test("An epoch that is not in this node's log is ignored, because later epochs would be refused after it")
     func unknownEpochs() throws {
         let test = TestHolder()

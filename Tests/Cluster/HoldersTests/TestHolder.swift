@@ -16,14 +16,15 @@ final class TestHolder {
     let store = PlainStore()
     let directory = RuleDirectory(
         rules: [], hash: KeyedHash(secret: (1, 2)), drift: DriftBound(partsPerBillion: 500_000))
-    var holder = Holder(.node(ofCluster: 3), seed: 1, requestTimeout: 1_000_000_000, isolationAfter: 1_500_000_000)
+    var holder: Holder
     var now = ClockTime(ns: 1_000_000_000)
     private var number: UInt64 = 0
 
     /// The log index at which node 2 got all ranges.
     static let epoch: UInt64 = 2
 
-    init() {
+    init(_ role: Holder.Role = .node(ofCluster: 3)) {
+        holder = Holder(role, seed: 1, requestTimeout: 1_000_000_000, isolationAfter: 1_500_000_000)
         var state = ReplicatedState()
         let genesis = Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters())
         holder.directory = directory
