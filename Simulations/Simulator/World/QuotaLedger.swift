@@ -12,7 +12,7 @@ final class QuotaLedger {
         let caller: Int
         let asked: Int64
         /// The earliest and the latest that the cluster's clock should show: when it was asked, and when it was heard.
-        var wall: (earliest: Int64, latest: Int64)
+        var wall: (earliest: Int64, latest: Int64) = (0, .max)
         var heard: Int64 = .max
         var decision: Decision?
         /// The process that it was asked at, if that is a node's.
@@ -23,9 +23,8 @@ final class QuotaLedger {
         var connections: Int64 = 0
         var repeats: Int64 = 0
 
-        init(cost: Int64, plan: String?, caller: Int, asked: Int64, earliestWall: Int64) {
+        init(cost: Int64, plan: String?, caller: Int, asked: Int64) {
             (self.cost, self.plan, self.caller, self.asked) = (cost, plan, caller, asked)
-            wall = (earliestWall, .max)
         }
 
         var isAdmitted: Bool { cost > 0 && decision?.isAllowed == true }

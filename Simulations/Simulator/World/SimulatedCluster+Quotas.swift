@@ -49,8 +49,7 @@ extension SimulatedCluster {
         else { return nil }
         bucket.listsLimits = true
         if ledger.requests.isEmpty { setAside(bucketsOf: bucket, key: key, in: caller.directory) }
-        let request = QuotaLedger.Request(
-            cost: cost, plan: plan, caller: place, asked: time, earliestWall: earliestWall)
+        let request = QuotaLedger.Request(cost: cost, plan: plan, caller: place, asked: time)
         request.incarnation = caller.node.map { nodes[$0].process!.incarnation }
         request.connections = connections(at: place)
         ledger.requests.append(request)
@@ -130,7 +129,9 @@ extension SimulatedCluster {
     }
 
     private func hear(_ decision: Decision, about request: QuotaLedger.Request, of ledger: QuotaLedger) {
-        (request.decision, request.heard, request.wall.latest) = (decision, time, latestWall)
+        (request.decision, request.heard) = (decision, time)
+        // Wall clocks may have jumped back while the request waited.
+        request.wall = (earliestWall - (time - request.asked), latestWall)
         request.repeats = connections(at: request.caller) - request.connections
         trace.fold(UInt64(decision.outcome.rawValue))
         guard trace.keeps else { return }

@@ -26,12 +26,12 @@ import Testing
         let cluster = SimulatedCluster(seed: 1)
         let key = cluster.newKey(.daily)
         for (at, cost, end) in admissions {
-            let request = QuotaLedger.Request(cost: cost, plan: nil, caller: 0, asked: at, earliestWall: at)
+            let request = QuotaLedger.Request(cost: cost, plan: nil, caller: 0, asked: at)
             var standing = LimitStanding(kind: .quota, limit: 100, used: 0, resetAfter: 0, window: Tariff.day)
             standing.endsAt = end
             request.decision = Decision(outcome: .allowed, limit: 100)
             request.decision?.account = AccountDetails(limits: [standing])
-            (request.heard, request.wall.latest) = (at, at)
+            (request.heard, request.wall) = (at, (at, at))
             key.requests.append(request)
         }
         key.change = action.map { QuotaLedger.Change($0, asked: 10) }
