@@ -167,6 +167,19 @@ struct AssignerTests {
         #expect(!leader.tick().handOvers.isEmpty)
     }
 
+    @Test("Load balancing waits for a node that lags, but not for a silent one")
+    func noMovesWhileANodeLags() {
+        var leader = Leader()
+        leader.lagging = [NodeID(3)]
+        leader.index += 1
+        leader.run(ticks: 40, misses: [0, 0, 0])
+        leader.run(ticks: 400, misses: [5_000, 0, 0])
+        #expect(leader.counts == [32, 32, 0])
+        leader.silent = [NodeID(3)]
+        leader.run(ticks: 400, misses: [5_000, 0, 0])
+        #expect(leader.counts == [64, 0, 0])
+    }
+
     @Test("A node that is heard after all keeps its ranges")
     func refusedByAFirewall() {
         var leader = Leader()

@@ -173,6 +173,11 @@ public struct Assigner: Sendable {
         return member.lastHeard + detection > tick && member.caughtUpAt + detection > tick
     }
 
+    /// Whether a node answers, but does not keep up with the log.
+    private func isLagging(_ node: NodeID) -> Bool {
+        members[node].map { $0.lastHeard + detection > tick && $0.caughtUpAt + detection <= tick } ?? false
+    }
+
     private func hasEnded(_ node: NodeID) -> Bool { ended.contains { $0.node == node } }
 
     /// The incarnations of all voters that are alive; nil if some of them have not answered this leader yet.
@@ -346,6 +351,8 @@ public struct Assigner: Sendable {
     private mutating func balance(_ load: VoterMap<Int>, state: borrowing ReplicatedState, into plan: inout Plan) {
         guard plan.assignments.isEmpty, tick >= settledSince + detection, tick >= lastHandOver + detection / 4
         else { return }
+        // A node that lags would learn late where a range has gone, and could not serve its callers until then.
+        guard !voters.contains(where: isLagging) else { return }
         for (node, count) in surplus(of: load) {
             lastHandOver = tick
             var left = min(Assigner.maximumMoves, count)
