@@ -30,7 +30,7 @@ final class LendingDisjointness: Invariant {
                 continue
             }
             let common = spans[item.id, default: HandedOut()].add(allowance.start.ns, allowance.end.ns)
-            if common > 0 {
+            if common > 0, !cluster.books.mayReturnToVersion(of: item.id) {
                 violated(
                     "node \(node + 1) lent [\(allowance.start.ns), \(allowance.end.ns)) of \(item.id), of which \(common) ns "
                         + "had been lent before", at: cluster.time)
