@@ -65,6 +65,20 @@ import Testing
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
 
+    /// The bound that a request waits for must still lie ahead when the log has it.
+    @Test(arguments: [10_000_000, 1_000, 100, 3] as [Int64], [1, 20, 80] as [Int64])
+    func aBucketMayRefillFasterThanTheLogCommits(perSecond: Int64, syncMilliseconds: Int64) throws {
+        let rules = try [false, true].map {
+            try Rule(name: $0 ? "exact" : "plain", limit: limit(perSecond, burst: 1), exact: $0)
+        }
+        let cluster = cluster(seed: 15, rules) { $0.conditions.syncNanoseconds = syncMilliseconds * millisecond }
+        for node in 0..<3 {
+            cluster.run(for: second)
+            for rule in rules { #expect(cluster.decide(node, rule: rule.name, key: "k")?.isAllowed == true) }
+        }
+        #expect(cluster.problems().isEmpty, "\(cluster.problems())")
+    }
+
     /// Many small allowances would not fit into a holder's table. So it must ask for larger ones, and only if there is
     /// room.
     @Test func noAllowanceIsLostForWantOfRoom() throws {

@@ -104,7 +104,7 @@ extension Tenure {
             : min(
                 terms.tolerance / 10, max(quiet, busy),
                 terms.emptyTat(at: axis) + soon - end)
-        return min(terms.tolerance, max(soon, ahead))
+        return max(soon, ahead)
     }
 
     /// Puts a bound into the next batch, unless the same or a higher one has already been proposed.
