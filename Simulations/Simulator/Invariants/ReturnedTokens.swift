@@ -25,6 +25,8 @@ final class ReturnedTokens: Invariant {
         _ span: HeldSpan, used: Int64, of bucket: RequestedBucket, _ cluster: SimulatedCluster
     ) {
         kept[bucket.id, default: HandedOut()].remove(span.start.ns, span.end.ns)
+        // A rate that changes and changes back shifts the key's usage, but this span comes back in its old place.
+        for id in cluster.books.laterVersions(atRateOf: bucket.id) { kept[id]?.remove(span.start.ns, span.end.ns) }
     }
 
     override func holderReturned(_ span: HeldSpan, of bucket: RequestedBucket, _ cluster: SimulatedCluster) {

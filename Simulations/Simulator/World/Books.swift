@@ -74,6 +74,14 @@ struct Books {
         return directories.contains { $0.index > change.number && $0.directory.bucket(of: ledger) == nil }
     }
 
+    /// The buckets of the same key under later versions of its rule that have the same rate.
+    func laterVersions(atRateOf id: BucketID) -> [BucketID] {
+        guard let first: Int = places[id] else { return [] }
+        return places(ofRecord: record(of: id)).filter {
+            ledgers[$0].version > ledgers[first].version && ledgers[$0].terms.hasSameRate(as: ledgers[first].terms)
+        }.map { ids[$0] }
+    }
+
     private func record(of id: BucketID) -> BucketID { places[id].flatMap { ledgers[$0].record } ?? id }
 
     /// The indexes of a key's ledgers.
