@@ -222,6 +222,17 @@ struct KeyRecordOwnerTests {
         #expect(bench.admitted == keys && tats == [listed])
     }
 
+    @Test func aReleaseCostsNoMarginIfTheBoundIsExact() throws {
+        let bench = try Bench(.keys)
+        bench.spend(1)
+        bench.spend(1)
+        #expect(bench.state.bound(of: bench.key.id, in: bench.bucket.range).ns == 200 * Self.second)
+        bench.owner.release(bench.bucket.range, state: bench.state, now: bench.now)
+        bench.commit(bench.proposals())
+        let start = bench.state.bound(of: bench.key.id, in: bench.bucket.range) + ClusterParameters().margin
+        #expect(start.ns == 200 * Self.second)
+    }
+
     @Test func anUpgradeKeepsTheUsageAndCostsNothing() throws {
         let bench = try Bench(.misses)
         bench.spend(300)

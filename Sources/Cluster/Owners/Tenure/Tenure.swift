@@ -136,7 +136,8 @@ struct Tenure: ~Copyable {
         guard record.loweredAt <= log.appliedBounds else { return false }
         let bound = log.bounds.bound(id)
         guard record.tat > axis else { return max(bound, record.proposed) <= axis - parameters.margin }
-        let ahead = isLarge ? Tenure.negligibleLookAhead : 0
+        // The next owner starts a margin beyond the bound.
+        let ahead = isLarge ? Tenure.negligibleLookAhead : -parameters.margin
         return record.proposed == bound && (-parameters.margin...ahead).contains(bound - record.tat)
     }
 }
