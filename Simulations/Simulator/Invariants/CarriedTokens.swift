@@ -54,12 +54,12 @@ final class CarriedTokens: Invariant {
             let end = versions[(index + 1)...].map(\.since).min() ?? .max
             let admitted = ledger.admitted.filter { $0.time < end || $0.span < 0 }
                 .sorted { ($0.time, $0.number) < ($1.time, $1.number) }
-            guard let first = admitted.first else { continue }
+            guard let first: Int64 = admitted.first.map({ min($0.time, end) }) else { continue }
             let tenures = epochs[books.ids[place]]
             if let previous {
                 let isOneTenure = tenures != nil && tenures == previous.epochs && tenures!.count == 1
-                used = carried(used, through: versions[previous.index...index], in: first.time - last, isOneTenure)
-                last = max(last, first.time)
+                used = carried(used, through: versions[previous.index...index], in: first - last, isOneTenure)
+                last = max(last, first)
             }
             for (when, span, _) in admitted {
                 // What comes back late must not move the time at which the next version begins.

@@ -13,7 +13,7 @@ final class ReturnedTokens: Invariant {
         // Only the owner knows the spans of a receipt. ``Promise`` judges them.
         guard span.receipt == nil else { return }
         let common = kept[id, default: HandedOut()].add(span.start.ns, span.end.ns)
-        if common > 0, !cluster.books.mayReturnToVersion(of: id) {
+        if common > 0, !cluster.books.mayReturnToVersion(of: id), !cluster.books.hasRateAgain(id) {
             violated(
                 "[\(span.start.ns), \(span.end.ns)) of \(id) was taken for a request, but \(common) ns of it are used or kept for another",
                 at: cluster.time)
@@ -25,8 +25,6 @@ final class ReturnedTokens: Invariant {
         _ span: HeldSpan, used: Int64, of bucket: RequestedBucket, _ cluster: SimulatedCluster
     ) {
         kept[bucket.id, default: HandedOut()].remove(span.start.ns, span.end.ns)
-        // A rate that changes and changes back shifts the key's usage, but this span comes back in its old place.
-        for id in cluster.books.laterVersions(atRateOf: bucket.id) { kept[id]?.remove(span.start.ns, span.end.ns) }
     }
 
     override func holderReturned(_ span: HeldSpan, of bucket: RequestedBucket, _ cluster: SimulatedCluster) {

@@ -74,12 +74,12 @@ struct Books {
         return directories.contains { $0.index > change.number && $0.directory.bucket(of: ledger) == nil }
     }
 
-    /// The buckets of the same key under later versions of its rule that have the same rate.
-    func laterVersions(atRateOf id: BucketID) -> [BucketID] {
-        guard let first: Int = places[id] else { return [] }
-        return places(ofRecord: record(of: id)).filter {
-            ledgers[$0].version > ledgers[first].version && ledgers[$0].terms.hasSameRate(as: ledgers[first].terms)
-        }.map { ids[$0] }
+    /// Whether the key's rate had changed and changed back before this bucket's version. That shifts its usage, but
+    /// earlier reservations come back in their old places.
+    func hasRateAgain(_ id: BucketID) -> Bool {
+        guard let ledger = places[id].map({ ledgers[$0] }) else { return false }
+        let earlier: [Version] = versions(of: ledger).filter { $0.number < ledger.version }
+        return earlier.map { $0.terms.hasSameRate(as: ledger.terms) }.drop { !$0 }.contains(false)
     }
 
     private func record(of id: BucketID) -> BucketID { places[id].flatMap { ledgers[$0].record } ?? id }
