@@ -24,7 +24,8 @@ extension Tenure {
             let queued = bucket.record.proposed + (end - max(bucket.tat, axis))
             bound = max(bound, min(queued, bucket.terms.emptyTat(at: axis)))
         }
-        propose(bound, for: &bucket)
+        // Each cover wakes those that wait. If they all asked again, a backlog of bounds would never drain.
+        if isNew || bucket.record.proposed < end + ahead / 2 { propose(bound, for: &bucket) }
         bucket.isAwaited = true
         if isCovered, bucket.terms.hasOneToken(in: ahead) { preparesUntil = axis + Tenure.preparingTime }
     }
