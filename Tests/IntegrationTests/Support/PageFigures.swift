@@ -6,7 +6,12 @@ struct PageFigures {
     let expected: [Double]
 
     init(in browser: Browser, port: Int) throws {
-        let traffic = try PageFigures.traffic(port: port)
+        // The totals are the last sample of the history, which may be a second behind the tables.
+        let sample = (try PageFigures.event("history", port: port)["samples"] as? [[String: Any]])?.last
+        let totals = ["allowedPerSecond", "limitedPerSecond", "unavailablePerSecond"].map {
+            (sample?[$0] as? NSNumber)?.doubleValue ?? .nan
+        }
+        let traffic = try PageFigures.event("traffic", port: port)
         let cells = "#requests, #refused, #errors, #rules td.n, #keys td.n"
         let script = "return [...document.querySelectorAll('\(cells)')].map(cell => cell.textContent).join(' ')"
         shown = (try browser.run(script) as? String ?? "").split { " /".contains($0) }.compactMap { Double($0) }
@@ -15,7 +20,7 @@ struct PageFigures {
         }
         let rule = figures("rules", "allowedPerSecond", "limitedPerSecond", "unavailablePerSecond")
         let key = figures("keys", "admittedPerSecond", "refusedPerSecond", "tokens", "limit")
-        expected = [rule.reduce(0, +), rule[1], rule[2]] + rule + key
+        expected = [totals.reduce(0, +), totals[1], totals[2]] + rule + key
     }
 
     /// Whether they are equal but for rounding, at a time when most requests are refused and some are not.
@@ -23,15 +28,15 @@ struct PageFigures {
         (0.55...0.95).contains(expected[1] / expected[0]) && shown.elementsEqual(expected) { abs($0 - $1) <= 0.7 }
     }
 
-    private static func traffic(port: Int) throws -> [String: Any] {
+    private static func event(_ name: String, port: Int) throws -> [String: Any] {
         let socket = try Socket(port: port)
         try socket.write(Array("GET /v1/events HTTP/1.1\r\nHost: localhost\r\n\r\n".utf8))
         var bytes: [UInt8] = []
         while try socket.read(into: &bytes) {
-            guard let event = String(decoding: bytes, as: UTF8.self).firstMatch(of: /event: traffic\ndata: (.*)\n/)
-            else { continue }
-            return try JSONSerialization.jsonObject(with: Data(event.1.utf8)) as? [String: Any] ?? [:]
+            let events = String(decoding: bytes, as: UTF8.self).matches(of: /event: (\w+)\ndata: (.*)\n/)
+            guard let event = events.first(where: { $0.1 == name }) else { continue }
+            return try JSONSerialization.jsonObject(with: Data(event.2.utf8)) as? [String: Any] ?? [:]
         }
-        throw HarnessError("the node has sent no traffic")
+        throw HarnessError("the node has sent no \(name)")
     }
 }
