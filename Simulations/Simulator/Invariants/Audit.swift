@@ -18,8 +18,6 @@ final class Audit {
     /// What a fault may cost a quiet key, in nanoseconds of its refill.
     private static let faultCost: Double = 6e9
     private static let second: Int64 = 1_000_000_000
-    /// How soon after a takeover the nodes have stored its epoch, in nanoseconds.
-    private static let storingTime: Int64 = 100_000_000
 
     private let schedule: Schedule
     private let cluster: SimulatedCluster
@@ -62,21 +60,12 @@ final class Audit {
         let began = cluster.time
         probes.use(busy, times: cluster.draws.within(10...150, .probes), during: 3 * Audit.second / 2)
         probes.useWithChangingLimits(Audit.changingKey, times: 6, during: 3 * Audit.second / 2)
-        cluster.run(for: 3 * Audit.second / 2 - Audit.storingTime)
-        let takeovers: [Int] = cluster.takeovers
-        cluster.run(for: Audit.storingTime)
-        let moving: [RangeID] = RangeID.all.filter {
-            cluster.axis(of: $0) == nil || cluster.takeovers[$0.index] > takeovers[$0.index]
-        }
+        cluster.run(for: 3 * Audit.second / 2)
         // An outage must last longer than a fault may cost, or nobody would notice if it earned nothing.
         let single = SingleFault(cluster, longestOutage: 30 * Audit.second, .probes)
         let (fault, struck, isClean) = (single.fault, cluster.time, single.isClean)
-        let usual: Double = suffer(single)
-        // Nobody can measure an outage for a range whose last epoch is not stored yet.
-        let unmeasured: Double = fault.kind == .crashEverybody ? Double(cluster.time - struck) : 0
-        func cost(_ ledger: Ledger) -> Double { usual + (ledger.range.map(moving.contains) == true ? unmeasured : 0) }
-        judge(quiet + Probes.keys("new"), "after \(fault.text)", since: calm) { key, ledger in
-            cost(ledger) + rested[key, default: 0]
+        let cost = suffer(single)
+        judge(quiet + Probes.keys("new"), "after \(fault.text)", since: calm) { key, _ in cost + rested[key, default: 0]
         }
         cluster.run(for: 3 * Audit.second)
         judge(busy, "after \(fault.text)", since: calm) { _, ledger in
@@ -84,7 +73,7 @@ final class Audit {
             // The next owner admits a request in flight again, although the last one has logged its token.
             let inFlight =
                 isClean ? 0 : ledger.offered.count { (struck - Audit.second / 5...struck).contains($0.time) }
-            return cost(ledger) + traffic + Double(inFlight) / ledger.terms.worth(of: 1) + Audit.expiring(ledger)
+            return cost + traffic + Double(inFlight) / ledger.terms.worth(of: 1) + Audit.expiring(ledger)
         }
         judgeChangingKey()
         cluster.marks.reach(.audited)

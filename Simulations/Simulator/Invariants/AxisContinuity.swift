@@ -45,6 +45,8 @@ final class AxisContinuity: Invariant {
     @exclusivity(unchecked) private var logged: [Logged] = Array(repeating: Logged(), count: RangeID.count)
     @exclusivity(unchecked) private var lastEntry: LogIndex = 0
     @exclusivity(unchecked) private var served: PerNode<(incarnation: UInt64, mask: UInt64)> = PerNode()
+    /// The log's state without keys. It only tells which tenures an outage has ended.
+    private var replica: ReplicatedState = ReplicatedState()
     private let rho: Int64
 
     init(rho: Int64) {
@@ -60,6 +62,7 @@ final class AxisContinuity: Invariant {
                 let command = try? Command(decoding: entry.payload)
             else { continue }
             committed(command, at: cluster.time)
+            followOutages(command)
         }
         let mask = process.vitals.served
         let known = served[node].map { $0.incarnation == process.incarnation ? $0.mask : 0 } ?? 0
@@ -87,6 +90,7 @@ final class AxisContinuity: Invariant {
                     stamped: logged[assignment.range.index].stamped)
             }
         case .release(let part) where part.epoch == logged[part.range.index].epoch:
+            guard !logged[part.range.index].isReleased else { return }
             logged[part.range.index].parts.insert(part.chunk)
             logged[part.range.index].isReleased = logged[part.range.index].parts.count == Int(part.count)
             stamped(part.range, in: part.epoch, at: time)
@@ -94,6 +98,23 @@ final class AxisContinuity: Invariant {
             for cover in covers { covered(cover.range, in: cover.epoch, at: time) }
         default:
             break
+        }
+    }
+
+    private func followOutages(_ command: Command) {
+        switch command {
+        case .outage:
+            for case .released(let range) in replica.apply(command, at: lastEntry) {
+                logged[range.index].isReleased = true
+            }
+        case .covers(var covers, let request):
+            for i in covers.indices { covers[i].bounds = [] }
+            _ = replica.apply(.covers(covers, request), at: lastEntry)
+        case .release(var part):
+            part.tats = []
+            _ = replica.apply(.release(part), at: lastEntry)
+        case .assign, .members, .upgrade: _ = replica.apply(command, at: lastEntry)
+        default: break
         }
     }
 

@@ -69,7 +69,15 @@ extension Mutant {
         Mutant(
             "keys.outage-of-any-epoch",
             "A reading of an earlier tenure's axis moves the stamp of a later one.",
-            .expression("measured.epoch == epoch", becomes: "true", in: range)),
+            .expression("reading.epoch == coveredEpoch", becomes: "true", in: range)),
+        Mutant(
+            "keys.setback-ignored",
+            "A reading of an earlier axis counts in full, although the owner has said how far it fell back.",
+            .expression("setback.time", becomes: "0", in: range)),
+        Mutant(
+            "keys.tenure-outlives-outage",
+            "An outage moves the stamp beyond a tenure without a cover, and that tenure goes on.",
+            .insert("return [.stamped(measured.range)]", before: "(owner, release) = (nil, nil)", in: range)),
         Mutant(
             "keys.one-wall-clock",
             "After a reboot, one wall clock is enough to move the stamp.",

@@ -114,6 +114,8 @@ public struct Cover: Hashable, Sendable {
     /// How many bounds the tenure has proposed before these. Bounds can fall, so they count only in this order, and
     /// once. Otherwise a late copy of a lowering could undo a raise, and tokens would pass twice.
     public var firstBound: UInt64
+    /// It counts only in a tenure's first cover. Nil if the owner does not know it.
+    package var setback: Setback?
 
     public init(
         range: RangeID, epoch: UInt64, stamp: AxisTime, horizon: AxisTime, bounds: [Bound], firstBound: UInt64 = 0

@@ -16,7 +16,11 @@ package struct RangeState: ~Copyable {
     package internal(set) var isLegacy = true
     /// How many bounds of this epoch have been applied: see ``Cover/firstBound``.
     package internal(set) var appliedBounds: UInt64 = 0
-    /// What nodes have measured of this epoch's axis with their wall clocks, in the order of the nodes.
+    /// The last epoch that had a cover; 0 if none is known. Outages are measured on its axis.
+    package internal(set) var coveredEpoch: UInt64 = 0
+    /// How far that axis is behind earlier ones, if its owner knew.
+    var setback: Setback?
+    /// What nodes have measured of that axis with their wall clocks, in the order of the nodes.
     var estimates: [Estimate] = []
     /// The newest known reading of the range's axis.
     var stamp = AxisTime(ns: 0)
@@ -49,7 +53,7 @@ package struct RangeState: ~Copyable {
             epoch: epoch, owner: owner, floor: floor, stamp: stamp, horizon: horizon, bounds: bounds.image,
             release: release,
             wideFloor: wideFloor, isLegacy: isLegacy,
-            appliedBounds: appliedBounds, estimates: estimates)
+            appliedBounds: appliedBounds, coveredEpoch: coveredEpoch, setback: setback, estimates: estimates)
     }
 
     /// Begins a new tenure, unless another assignment came first. Returns whether it did.
@@ -57,7 +61,7 @@ package struct RangeState: ~Copyable {
         guard assignment.replaces == epoch else { return false }
         floor = max(floor, horizon)
         if isLegacy { wideFloor = floor }
-        (epoch, isLegacy, appliedBounds, estimates) = (index, format < .keys, 0, [])
+        (epoch, isLegacy, appliedBounds) = (index, format < .keys, 0)
         owner = Tenant(node: assignment.node, incarnation: assignment.incarnation)
         release = nil
         return true
@@ -71,6 +75,7 @@ package struct RangeState: ~Copyable {
         // A cover of another epoch comes from a former owner. It would not break the promise, since that owner has
         // applied its end by now. But it must not use up the new owner's tokens.
         guard cover.epoch == epoch, owner != nil else { return false }
+        if coveredEpoch != epoch { (coveredEpoch, setback, estimates) = (epoch, cover.setback, []) }
         let sweeps = dropsBounds(at: cover.stamp, in: cover.range)
         stamp = max(stamp, cover.stamp)
         horizon = max(horizon, cover.horizon)
@@ -95,21 +100,36 @@ package struct RangeState: ~Copyable {
         isLegacy ? axis.ns >> 36 : (axis.ns + Int64(range.index) << 28) >> 34
     }
 
-    /// Takes what a node has measured across an outage. Returns whether the stamp has moved.
+    /// Begins ``Format/keys``. Earlier snapshots lack the covered epoch, so all replicas derive it from what those have.
+    mutating func beginMeasuring() { coveredEpoch = horizon > floor || owner == nil ? epoch : 0 }
+
+    /// Takes what a node has measured across an outage.
     ///
     /// A wall clock may be wrong, so unless the reading is certain, the stamp moves only as far as a majority has
     /// measured.
-    mutating func measure(_ measured: Stamp, by node: NodeID, isCertain: Bool, among members: ClusterMembers) -> Bool {
-        // A later tenure may have begun below this reading. Its axis must not jump afterwards.
-        guard measured.epoch == epoch, members[node] != nil else { return false }
+    mutating func measure(
+        _ measured: Stamp, by node: NodeID, isCertain: Bool, among members: ClusterMembers
+    ) -> [Effect] {
+        guard let axis = onCoveredAxis(measured), members[node] != nil else { return [] }
         estimates.removeAll { $0.node == node || members[$0.node] == nil }
-        estimates.append(Estimate(node: node, axis: measured.axis))
+        estimates.append(Estimate(node: node, axis: axis))
         estimates.sort { $0.node < $1.node }
         let agreed = estimates.map(\.axis).sorted(by: >).dropFirst(members.all.count / 2).first ?? .never
-        let reached = isCertain ? max(agreed, measured.axis) : agreed
-        guard reached > stamp else { return false }
+        let reached = isCertain ? max(agreed, axis) : agreed
+        guard reached > stamp else { return [] }
         stamp = reached
-        return true
+        guard coveredEpoch != epoch, owner != nil else { return [.stamped(measured.range)] }
+        // This tenure may have begun below the new stamp. It has no cover, so it has handed out nothing and can end.
+        (owner, release) = (nil, nil)
+        return [.stamped(measured.range), .released(measured.range)]
+    }
+
+    /// What a reading proves of the covered epoch's axis, which may have begun below earlier ones.
+    private func onCoveredAxis(_ reading: Stamp) -> AxisTime? {
+        guard reading.epoch != 0, reading.epoch <= coveredEpoch else { return nil }
+        if reading.epoch == coveredEpoch { return reading.axis }
+        guard let setback, reading.epoch >= setback.since else { return nil }
+        return max(stamp, reading.axis - setback.time)
     }
 
     /// Takes a part of a release. Returns whether the release is complete.

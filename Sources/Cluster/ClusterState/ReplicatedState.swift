@@ -19,7 +19,7 @@ public enum Effect: Equatable, Sendable {
     case covered(RangeID)
     /// The range's stamp has moved on by the length of an outage.
     case stamped(RangeID)
-    /// The range was given back and has no owner.
+    /// The range has no owner any more: it was given back, or an outage was measured before its first cover.
     case released(RangeID)
     /// A batch of operations on slots was applied, or a change of the rules that concerns them.
     case slots([SlotEvent], RequestID?)
@@ -192,8 +192,8 @@ public struct ReplicatedState: ~Copyable {
         case .outage(let stamps, let node, let isCertain, let request):
             guard format >= .keys else { return [] }
             let members = members
-            let moved = stamps.filter { ranges[$0.range].measure($0, by: node, isCertain: isCertain, among: members) }
-            return moved.map { .stamped($0.range) } + [.done(request, refusal: nil)]
+            return stamps.flatMap { ranges[$0.range].measure($0, by: node, isCertain: isCertain, among: members) }
+                + [.done(request, refusal: nil)]
         }
     }
 
@@ -213,7 +213,10 @@ public struct ReplicatedState: ~Copyable {
     }
 
     private mutating func use(_ format: Format) {
-        if self.format < .keys, format >= .keys { lastLegacyEntry = applied }
+        if self.format < .keys, format >= .keys {
+            lastLegacyEntry = applied
+            for range in RangeID.all { ranges[range].beginMeasuring() }
+        }
         self.format = format
         let axis = latestAxis
         for i in rules.indices { rules[i].noteRefilling(after: axis) }

@@ -64,6 +64,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// Whether the leader has said that no other node needs this one.
     var mayStop = false
     var outage: Outage?
+    /// The first tick at which owners may be asked for their axes again.
+    var nextAxesQuestion: UInt64 = 0
     /// Whether another node has measured an outage by its wall clock, and this process should say what it knows.
     var owesStamps = false
     /// The state of things when the driver was last told to store the axes.
@@ -180,6 +182,10 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
                 if state.epoch(of: range) == epoch { owner.release(range, state: state, now: now) }
             case .mayStop(let incarnation):
                 if incarnation == configuration.incarnation, isDraining { mayStop = true }
+            case .readAxes(let incarnation, let askedAt):
+                send(.axes(incarnation: incarnation, askedAt: askedAt, owner.readings(now: now)), to: peer)
+            case .axes(let incarnation, let askedAt, let readings):
+                if incarnation == configuration.incarnation { owner.take(readings, askedAt: askedAt, now: now) }
             }
         case .formation(let notice):
             // Expected: the sender does not know yet that there is a cluster.

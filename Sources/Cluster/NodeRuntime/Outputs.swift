@@ -66,7 +66,9 @@ public struct Outgoing: Equatable, Sendable {
     public var mayGetLost: Bool {
         switch message {
         case .coordination(.report), .coordination(.answer), .coordination(.verdicts): true
-        case .coordination(.handOver), .coordination(.mayStop), .raft, .formation, .transferLeadership: false
+        case .coordination(.handOver), .coordination(.mayStop), .coordination(.readAxes), .coordination(.axes), .raft,
+            .formation, .transferLeadership:
+            false
         }
     }
 

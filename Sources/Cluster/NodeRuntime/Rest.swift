@@ -1,3 +1,4 @@
+import Owners
 import Raft
 
 /// Decides when a node may count several ticks at once, so that an idle process wakes up less often.
@@ -36,8 +37,10 @@ extension Outputs {
 }
 
 extension Outgoing {
-    /// Whether it is a heartbeat, or the answer to one.
+    /// Whether idle nodes send it too: a heartbeat, a question about axes, or the answer to either.
     fileprivate var isHeartbeat: Bool {
+        if case .coordination(.readAxes) = message { return true }
+        if case .coordination(.axes) = message { return true }
         guard case .raft(let message) = message else { return false }
         return switch message.body {
         case .heartbeat, .heartbeatResponse: true

@@ -1,4 +1,5 @@
 public import Basics
+public import ClusterState
 public import Holders
 public import LimiterCore
 
@@ -12,6 +13,10 @@ public enum CoordinationMessage: Hashable, Sendable {
     case handOver(range: RangeID, epoch: UInt64)
     /// The leader tells a process that is about to stop that no other one needs it to give ranges back.
     case mayStop(incarnation: UInt64)
+    /// A process asks an owner what its axes read, in case it has to take them over.
+    case readAxes(incarnation: UInt64, askedAt: ClockTime)
+    /// The answer, which repeats the question's numbers.
+    case axes(incarnation: UInt64, askedAt: ClockTime, [Stamp])
 }
 
 extension CoordinationMessage {
@@ -26,7 +31,9 @@ extension CoordinationMessage {
             try report.validate()
         case .answer(let answer): try answer.validate()
         case .verdicts(_, let batch): try batch.validate()
-        case .handOver, .mayStop: break
+        case .axes(_, _, let readings):
+            guard readings.allSatisfy(\.axis.isReading) else { throw InvalidValue("a reading that no axis can have") }
+        case .handOver, .mayStop, .readAxes: break
         }
     }
 }

@@ -32,10 +32,11 @@ struct KeyRecordTests {
 
         func assign() { append(.assign([Assignment(range: range, replaces: epoch, node: NodeID(1), incarnation: 1)])) }
 
-        func cover(_ bounds: [Bound], first: UInt64, at seconds: Int64 = 1) {
+        func cover(_ bounds: [Bound], first: UInt64, at seconds: Int64 = 1, setback: Setback? = nil) {
             let stamp = AxisTime(ns: seconds * second)
-            let cover = Cover(
+            var cover = Cover(
                 range: range, epoch: epoch, stamp: stamp, horizon: stamp + second, bounds: bounds, firstBound: first)
+            cover.setback = setback
             append(.covers([cover], request))
         }
 
@@ -102,6 +103,7 @@ struct KeyRecordTests {
 
     @Test func wallClocksCountAsFarAsAMajorityAgrees() {
         let log = Log()
+        log.cover([], first: 0, at: 0)
         log.measure(1_000_000, by: 1)
         log.measure(2_000_000, by: 1)
         log.measure(3_000_000, by: 7)
@@ -113,11 +115,51 @@ struct KeyRecordTests {
     @Test func aMachineThatKeptRunningIsBelievedInItsEpoch() {
         let log = Log()
         let earlier = log.epoch
+        log.cover([], first: 0)
         log.measure(60, by: 3, isCertain: true)
         #expect(log.stamp == 60)
         log.assign()
+        log.cover([], first: 0, at: 60)
         log.measure(90, by: 2, isCertain: true, epoch: earlier)
         #expect(log.stamp == 60)
+    }
+
+    @Test func aReadingOfAnEarlierAxisCountsLessTheSetback() throws {
+        let log = Log()
+        let first = log.epoch
+        log.assign()
+        let second = log.epoch
+        log.assign()
+        log.cover([], first: 0, setback: Setback(since: second, time: 7 * Self.second))
+        log.cover([], first: 0)
+        log.state = try ReplicatedState(snapshot: log.state.snapshot())
+        log.measure(900, by: 1, isCertain: true, epoch: first)
+        log.measure(90, by: 2, isCertain: true, epoch: second)
+        #expect(log.stamp == 83)
+    }
+
+    @Test func anOutageEndsATenureThatHasNoCoverYet() {
+        let log = Log()
+        let earlier = log.epoch
+        log.cover([], first: 0)
+        log.assign()
+        log.measure(90, by: 2, isCertain: true, epoch: earlier)
+        log.set(100, first: 0)
+        #expect(log.stamp == 90 && log.bound < 0)
+        #expect(log.state.owner(of: Self.range) == nil)
+    }
+
+    @Test(arguments: [false, true]) func anOldSnapshotMeasuresAsItsEntriesDo(isMoving: Bool) throws {
+        let (log, copy) = (Log(.misses), Log())
+        log.cover([], first: 0)
+        if isMoving { log.assign() }
+        copy.state = try ReplicatedState(snapshot: log.state.snapshot())
+        for replica in [log, copy] {
+            replica.append(.upgrade(to: .keys))
+            replica.measure(90, by: 2, isCertain: true)
+            #expect(replica.stamp == (isMoving ? 1 : 90))
+        }
+        #expect(log.state.snapshot() == copy.state.snapshot())
     }
 
     @Test func aRuleThatWasLockedChangesAnyNumberOfTimesAfterTheUpgrade() throws {

@@ -24,35 +24,47 @@ byte savedLag[NODES];
 
 /* What the log says about the range. */
 byte epoch;
+byte coveredEpoch;
+byte since;            /* the first epoch whose readings count */
+byte setback;
 byte stamp = START;
 byte estimate[NODES];  /* 0 for none */
 
 byte now = START;
 byte lag;              /* of the newest tenure */
 byte anchorLag;        /* of the last tenure that was covered, which is all that other nodes know */
-bool isCovered;
 bool isReleased;
 
+/* The bracket of the next owner, as tight as it can be: an epoch (0 for none), and the lag of its axis. */
+byte bracketEpoch;
+byte bracketLag;
+
 #define axis (now - lag)
+#define isCovered (coveredEpoch == epoch)
 
 /* A new tenure. Its axis begins at or before that of the last one, and not before the stamp: see axis.pml. */
 inline assign(reading) {
     lag = now - (reading);
     epoch++;
-    isCovered = false;
     isReleased = false;
-#ifndef NO_GUARD_NEW_ESTIMATES
-    estimate[0] = 0;
-    estimate[1] = 0;
-    estimate[2] = 0;
-#endif
     printf("%d: epoch %d begins at axis %d\n", now, epoch, axis)
 }
 
 inline cover() {
+    if
+    :: !isCovered ->
+#ifndef NO_GUARD_NEW_ESTIMATES
+        estimate[0] = 0;
+        estimate[1] = 0;
+        estimate[2] = 0;
+#endif
+        since = (bracketEpoch == 0 -> epoch : bracketEpoch);
+        setback = (bracketEpoch == 0 -> 0 : lag - bracketLag)
+    :: else
+    fi;
     stamp = axis;
     anchorLag = lag;
-    isCovered = true;
+    coveredEpoch = epoch;
     printf("%d: epoch %d is covered, stamp %d\n", now, epoch, stamp)
 }
 
@@ -66,21 +78,27 @@ inline release() {
 
 /* An epoch without a cover may have begun below the anchor. */
 #ifndef NO_GUARD_BEGUN
-#define maySave (isCovered || isReleased)
+#define named coveredEpoch
 #else
-#define maySave true
+#define named epoch
 #endif
 
 inline save(n) {
-    savedEpoch[n] = epoch;
+    savedEpoch[n] = named;
     savedLag[n] = anchorLag;
-    printf("%d: node %d stores axis %d of epoch %d\n", now, n, now - anchorLag, epoch)
+    printf("%d: node %d stores axis %d of epoch %d\n", now, n, now - anchorLag, named)
 }
 
 #ifndef NO_GUARD_OWN_EPOCH
-#define counts(n) (savedEpoch[n] == epoch)
+#define counts(n) (savedEpoch[n] != 0 && savedEpoch[n] >= since)
 #else
 #define counts(n) (savedEpoch[n] != 0)
+#endif
+
+#ifndef NO_GUARD_SETBACK
+#define behind(n) (savedEpoch[n] == coveredEpoch -> 0 : setback)
+#else
+#define behind(n) 0
 #endif
 
 #define low(a, b) min(estimate[a], estimate[b])
@@ -98,7 +116,15 @@ inline save(n) {
 #endif
 
 inline measure(n, hasRebooted, gain) {
-    estimate[n] = now - savedLag[n] + gain;
+    estimate[n] = max(now - savedLag[n] + gain - behind(n), 0);
+#ifndef NO_GUARD_ENDS
+    if
+    :: !isCovered && (agreed > stamp || isCertain(hasRebooted) && estimate[n] > stamp) ->
+        lag = anchorLag;
+        isReleased = true
+    :: else
+    fi;
+#endif
     stamp = max(stamp, agreed);
     stamp = max(stamp, (isCertain(hasRebooted) -> estimate[n] : 0));
     printf("%d: node %d has measured %d in epoch %d; stamp %d, axis %d\n", now, n, estimate[n], savedEpoch[n], stamp,
@@ -108,7 +134,7 @@ inline measure(n, hasRebooted, gain) {
 
 inline step(n) {
     if
-    :: d_step { maySave -> save(n) }
+    :: d_step { coveredEpoch != 0 -> save(n) }
     :: d_step { counts(n) -> measure(n, false, 0) }
     :: d_step { counts(n) -> measure(n, true, 0) }
     fi
@@ -121,6 +147,7 @@ init {
     :: d_step { epoch < TENURES -> assign(axis) }
     :: d_step { !isReleased -> cover() }
     :: d_step { !isReleased -> release() }
+    :: d_step { isCovered && !isReleased -> bracketEpoch = epoch; bracketLag = lag }
     :: step(0)
     :: step(1)
     :: step(2)

@@ -51,7 +51,9 @@ extension Command {
                 writer.write(cover.stamp.ns)
                 writer.write(cover.horizon.ns)
                 writer.write(cover.bounds, as: format)
-                if format >= .keys { writer.write(cover.firstBound) }
+                guard format >= .keys else { return }
+                writer.write(cover.firstBound)
+                writer.write(setback: cover.setback)
             }
         case .release(let chunk):
             writer.write(UInt8(5))
@@ -279,10 +281,11 @@ extension ByteReader {
     mutating func readCovers(_ format: Format) throws(DecodingFailure) -> [Cover] {
         let covers = try readEach(limit: RangeID.count, bytesEach: 29) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Cover in
-            Cover(
+            var cover: Cover = Cover(
                 range: try reader.readRange(), epoch: try reader.read(), stamp: try reader.readPoint(),
-                horizon: try reader.readPoint(), bounds: try reader.readBounds(format, limit: Command.maximumBounds),
-                firstBound: format >= .keys ? try reader.read() : 0)
+                horizon: try reader.readPoint(), bounds: try reader.readBounds(format, limit: Command.maximumBounds))
+            if format >= .keys { (cover.firstBound, cover.setback) = (try reader.read(), try reader.readSetback()) }
+            return cover
         }
         let bounds = covers.reduce(0) { $0 + $1.bounds.count }
         guard bounds <= Command.maximumBounds else {

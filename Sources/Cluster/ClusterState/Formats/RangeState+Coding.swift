@@ -20,6 +20,7 @@ extension RangeState {
         guard format >= .keys else { return }
         (wideFloor, isLegacy, appliedBounds) = (try reader.readPoint(), try reader.readBool(), try reader.read())
         guard appliedBounds < 1 << 62 else { throw DecodingFailure("\(appliedBounds) bounds in one tenure") }
+        (coveredEpoch, setback) = (try reader.read(), try reader.readSetback())
         estimates = try reader.readEach(limit: ClusterMembers.maximumCount, bytesEach: 12) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Estimate in
             Estimate(node: try reader.readNode(), axis: try reader.readPoint())

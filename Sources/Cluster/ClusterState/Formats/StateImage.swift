@@ -19,6 +19,8 @@ public struct StateImage: Sendable {
         var wideFloor: AxisTime
         var isLegacy: Bool
         var appliedBounds: UInt64
+        var coveredEpoch: UInt64
+        var setback: Setback?
         var estimates: [RangeState.Estimate]
     }
 
@@ -92,6 +94,8 @@ public struct StateImage: Sendable {
         writer.write(range.wideFloor.ns)
         writer.write(range.isLegacy)
         writer.write(range.appliedBounds)
+        writer.write(range.coveredEpoch)
+        writer.write(setback: range.setback)
         writer.write(each: range.estimates) { writer, estimate in
             writer.write(estimate.node.rawValue)
             writer.write(estimate.axis.ns)

@@ -59,6 +59,7 @@ extension NodeRuntime {
 
     /// Tells the log of an outage. After that, it says when the axes should be stored.
     mutating func followOutages(now: ClockTime) {
+        askForAxes(now: now)
         guard outage == nil else { return reportOutage(now: now) }
         if owesStamps { propose(owner.stamps(state: state, now: now), isCertain: true) }
         owesStamps = false
@@ -69,6 +70,19 @@ extension NodeRuntime {
         guard state.format >= .keys, isOld || owner.anchorChanges != axesSaved.changes else { return }
         axesSaved = (owner.anchorChanges, state.applied, now, false)
         outputs.savesAxes = true
+    }
+
+    /// Keeps a bracket of each axis, so that an outage counts even if it begins while this process takes a range over.
+    private mutating func askForAxes(now: ClockTime) {
+        guard ticks >= nextAxesQuestion, raft.leader != nil, state.format >= .keys else { return }
+        nextAxesQuestion = ticks + configuration.timing.ticks(configuration.timing.detection) / 2
+        for node in owner.ownersToAsk(state: state, now: now) {
+            if node == configuration.node {
+                owner.take(owner.readings(now: now), askedAt: now, now: now)
+            } else {
+                send(.readAxes(incarnation: configuration.incarnation, askedAt: now), to: node)
+            }
+        }
     }
 
     private mutating func reportOutage(now: ClockTime) {

@@ -168,7 +168,7 @@ extension PeerCodec {
             .readResponse(try reader.readReadID(), index: try reader.read())
         case .forward:
             .forward(payload: Array(try reader.readCounted(limit: Limits.payloadBytes)))
-        case .report, .answer, .verdicts, .handOver, .mayStop, .formation, .transferLeadership:
+        case .report, .answer, .verdicts, .handOver, .mayStop, .readAxes, .axes, .formation, .transferLeadership:
             preconditionFailure("\(kind) is not a kind of Raft message")
         }
     }

@@ -51,12 +51,16 @@ public enum PeerCodec {
         case verdicts = 34
         case handOver = 35
         case mayStop = 36
+        case readAxes = 37
+        case axes = 38
         case formation = 48
         case transferLeadership = 49
 
         var isKnownToOldNodes: Bool {
             switch self {
-            case .forgotten, .removed, .read, .readResponse, .mayStop, .formation, .transferLeadership: false
+            case .forgotten, .removed, .read, .readResponse, .mayStop, .readAxes, .axes, .formation,
+                .transferLeadership:
+                false
             default: true
             }
         }
@@ -113,6 +117,15 @@ public enum PeerCodec {
         case .mayStop(let incarnation):
             writer = self.writer(version, .mayStop, bytes: 8)
             writer.write(incarnation)
+        case .readAxes(let incarnation, let askedAt):
+            writer = self.writer(version, .readAxes, bytes: 16)
+            writer.write(incarnation)
+            writer.write(askedAt.ns)
+        case .axes(let incarnation, let askedAt, let readings):
+            writer = self.writer(version, .axes, bytes: 20 + 17 * readings.count)
+            writer.write(incarnation)
+            writer.write(askedAt.ns)
+            writer.write(readings)
         }
         return writer.bytes
     }
@@ -151,6 +164,12 @@ public enum PeerCodec {
         case .handOver:
             return .coordination(.handOver(range: try reader.readRange(), epoch: try reader.read()))
         case .mayStop: return .coordination(.mayStop(incarnation: try reader.read()))
+        case .readAxes:
+            return .coordination(.readAxes(incarnation: try reader.read(), askedAt: ClockTime(ns: try reader.read())))
+        case .axes:
+            let (incarnation, askedAt): (UInt64, Int64) = (try reader.read(), try reader.read())
+            return .coordination(
+                .axes(incarnation: incarnation, askedAt: ClockTime(ns: askedAt), try reader.readStamps()))
         case .formation: return .formation(try FormationNotice(from: &reader))
         case .transferLeadership:
             let target = try reader.read(UInt32.self)

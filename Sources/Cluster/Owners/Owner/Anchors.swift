@@ -48,9 +48,6 @@ struct Anchors {
         changes += 1
     }
 
-    /// A range was given back. Its anchor counts for that epoch too, even if it was never covered.
-    mutating func released() { changes += 1 }
-
     /// Records the epoch and stamp from an adopted snapshot.
     mutating func restored(_ range: RangeID, epoch: UInt64, stamp: AxisTime, clock: ClockTime) {
         if let known = anchors[range.index], known.epoch == epoch, known.stamp == stamp { return }
@@ -64,7 +61,6 @@ struct Anchors {
     mutating func forgetAll() { (anchors, changes) = (Array(repeating: nil, count: RangeID.count), changes + 1) }
 
     /// The epoch of the range's anchor: the last one in which this process saw a cover applied, or an outage measured.
-    /// An outage is also measured in an epoch that was released without a cover.
     func epoch(of range: RangeID) -> UInt64? { anchors[range.index]?.epoch }
 
     /// A reading that the range's axis has certainly reached: the last stamp, plus what our clock has counted since,

@@ -112,6 +112,9 @@ extension Owner {
                     bounds: Array(tenures[range].pendingBounds.prefix(taken)),
                     firstBound: tenures[range].isLegacy
                         ? 0 : tenures[range].proposedBounds - UInt64(tenures[range].pendingBounds.count)))
+            if !tenures[range].isCovered {
+                covers[covers.count - 1].setback = brackets.setback(of: range, axis: axis, now: now, drift: drift)
+            }
             tenures[range].pendingBounds.removeFirst(taken)
             count { $0.boundsProposed += UInt64(taken) }
             room -= taken

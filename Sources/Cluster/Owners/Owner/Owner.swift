@@ -13,6 +13,7 @@ public struct Owner: ~Copyable {
     /// again.
     private var lastEpochs = [UInt64](repeating: 0, count: RangeID.count)
     var anchors = Anchors()
+    var brackets: TakeoverBrackets = TakeoverBrackets()
     /// Whether ranges were assigned since the last tick. A process that has just started has only old stamps.
     var mayHaveNewPeers = false
     var conversations = Conversations<NodeID>(maximumCount: Owner.maximumConversations)
@@ -178,22 +179,6 @@ public struct Owner: ~Copyable {
         anchors.epoch(of: range) == state.epoch(of: range) || state.horizon(of: range) > state.floor(of: range)
     }
 
-    /// How far the axes have come at least, for those ranges whose current epoch this process has an anchor for.
-    package func stamps(state: borrowing ReplicatedState, now: ClockTime) -> [Stamp] {
-        RangeID.all.compactMap { range in
-            let epoch = state.epoch(of: range)
-            // An epoch that has no cover yet may begin below our anchor.
-            guard hasBegun(range, state: state) || state.owner(of: range) == nil, anchors.epoch(of: range) != nil else {
-                return nil
-            }
-            let axis = anchors.axis(of: range, stamp: state.stamp(of: range), at: now, drift: drift)
-            return Stamp(range: range, epoch: epoch, axis: axis)
-        }
-    }
-
-    /// Grows whenever earlier ``stamps(state:now:)`` lose their use.
-    package var anchorChanges: UInt64 { anchors.changes }
-
     public func axis(of range: RangeID, at now: ClockTime) -> AxisTime? {
         tenures[range].phase == .serving ? tenures[range].axis(at: now) : nil
     }
@@ -225,10 +210,9 @@ public struct Owner: ~Copyable {
                 tenures[range].boundsApplied(log: state[range])
                 serveWaiting(range, state: state, now: now)
             case .stamped(let range):
-                let stamp = Stamp(range: range, epoch: state.epoch(of: range), axis: state.stamp(of: range))
+                let stamp = Stamp(range: range, epoch: state[range].coveredEpoch, axis: state.stamp(of: range))
                 anchors.measured(stamp, clock: now, drift: drift)
             case .released(let range):
-                anchors.released()
                 end(range)
             case .done(let request, _):
                 guard request.incarnation == tenant.incarnation else { continue }
@@ -275,6 +259,7 @@ public struct Owner: ~Copyable {
     public mutating func distrustClock() {
         for range in RangeID.all where tenures[range].phase == .serving { end(range) }
         anchors.forgetAll()
+        brackets = TakeoverBrackets()
     }
 
     /// Whether a tenant is this process, and not an earlier one on the same node.

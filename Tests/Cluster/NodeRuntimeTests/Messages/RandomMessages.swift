@@ -1,4 +1,5 @@
 import Basics
+import ClusterState
 import Holders
 import LimiterCore
 import NodeRuntime
@@ -10,7 +11,7 @@ import TestSupport
 
 extension SplitMix64 {
     /// The number of kinds of messages.
-    static let kinds = 23
+    static let kinds = 25
 
     mutating func message(ofKind kind: Int) -> PeerMessage {
         switch kind {
@@ -20,6 +21,12 @@ extension SplitMix64 {
         case 16:
             .coordination(
                 chance(oneIn: 2) ? .handOver(range: range(), epoch: number()) : .mayStop(incarnation: number()))
+        case 23: .coordination(.readAxes(incarnation: number(), askedAt: ClockTime(ns: number())))
+        case 24:
+            .coordination(
+                .axes(
+                    incarnation: number(), askedAt: ClockTime(ns: number()),
+                    [Stamp(range: range(), epoch: number(), axis: AxisTime(ns: within(0...1 << 60)))]))
         case 19...22:
             .raft(Message(from: node(), to: node(), disk: number(), term: number(), body: rareBody(ofKind: kind)))
         case 18:

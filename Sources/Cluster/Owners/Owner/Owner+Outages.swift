@@ -1,0 +1,42 @@
+package import Basics
+package import ClusterState
+package import LimiterCore
+
+// What a process knows of the axes, so that an outage can be measured (design, section 4).
+
+extension Owner {
+    /// How far the axes have come at least, for those ranges that this process has an anchor for.
+    package func stamps(state: borrowing ReplicatedState, now: ClockTime) -> [Stamp] {
+        RangeID.all.compactMap { range in
+            guard anchors.epoch(of: range) != nil else { return nil }
+            let axis: AxisTime = anchors.axis(of: range, stamp: state.stamp(of: range), at: now, drift: drift)
+            // An epoch that has no cover yet may begin below our anchor.
+            return Stamp(range: range, epoch: state[range].coveredEpoch, axis: axis)
+        }
+    }
+
+    /// Grows whenever earlier ``stamps(state:now:)`` should be replaced.
+    package var anchorChanges: UInt64 { anchors.changes }
+
+    /// The nodes that should be asked for their ``readings(now:)``, perhaps including this one.
+    package mutating func ownersToAsk(state: borrowing ReplicatedState, now: ClockTime) -> [NodeID] {
+        var nodes: [NodeID] = []
+        for range in RangeID.all {
+            guard let node = state.owner(of: range)?.node, !nodes.contains(node) else { continue }
+            if brackets.asks(about: range, epoch: state[range].coveredEpoch, now: now) { nodes.append(node) }
+        }
+        return nodes
+    }
+
+    /// What the axes of this process's covered tenures read. No later axis can be ahead of them.
+    package func readings(now: ClockTime) -> [Stamp] {
+        RangeMask(served).filter { tenures[$0].isCovered }
+            .map { Stamp(range: $0, epoch: tenures[$0].epoch, axis: tenures[$0].axis(at: now)) }
+            .filter(\.axis.isReading)
+    }
+
+    /// Takes an owner's answer to the question that this process asked at `askedAt`.
+    package mutating func take(_ readings: [Stamp], askedAt: ClockTime, now: ClockTime) {
+        brackets.take(readings, askedAt: askedAt, now: now)
+    }
+}
