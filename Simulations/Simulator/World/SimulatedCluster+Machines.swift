@@ -194,6 +194,7 @@ extension SimulatedCluster {
                 return cluster.end(process, at: i, by: deadline, ended)
             }
             cluster.marks.reach(hasDrained ? .cleanStop : .lateStop)
+            cluster.saveAxesAtStop(of: i, process)
             cluster.crash(i, parts: 3)
             ended(cluster, i)
         }

@@ -22,6 +22,14 @@ extension SimulatedCluster {
         }
     }
 
+    /// A process that stops stores the axes once more, and waits for the disk.
+    func saveAxesAtStop(of i: Int, _ process: SimulatedNode.Process) {
+        guard !nodes[i].disk.isFull, let saved = process.runtime.savedAxes(at: nodes[i].machineTime(at: time)) else {
+            return
+        }
+        nodes[i].disk.savedAxes = saved.encoded
+    }
+
     /// Gives a new process the axes that are on its disk.
     func resume(_ runtime: inout NodeRuntime<TableStore>, at i: Int) {
         guard let bytes = nodes[i].disk.savedAxes else { return }

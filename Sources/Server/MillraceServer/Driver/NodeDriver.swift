@@ -184,7 +184,7 @@ final class NodeDriver: @unchecked Sendable {
 
     func stop() -> EventLoopFuture<Void> {
         loop.preconditionInEventLoop()
-        // The ranges may have got new epochs since the last tick.
+        // The stored axes may be old, or from stamps that arrived late.
         if !isStopped { saveAxes() }
         isStopped = true
         ticker.stop()
