@@ -211,7 +211,24 @@ func selected(of all: [Target]) -> [Target] {
     return all.filter { wanted.contains($0.name) }
 }
 
-let targets = selected(of: sources + simulations + examples + testTargets)
+/// Makes each target depend directly on all targets that it may import. SwiftPM compiles a module again only if a
+/// direct dependency has changed. Otherwise a second build could link two layouts of one type, and corrupt memory.
+func withIndirectDependencies(_ all: [Target]) -> [Target] {
+    func names(_ target: Target?) -> [String] {
+        (target?.dependencies ?? []).compactMap { if case .byNameItem(let name, _) = $0 { name } else { nil } }
+    }
+    for target in all {
+        var next: [String] = names(target)
+        while let name = next.popLast() {
+            let new: [String] = names(all.first { $0.name == name }).filter { !names(target).contains($0) }
+            target.dependencies += new.map { .byName(name: $0) }
+            next += new
+        }
+    }
+    return all
+}
+
+let targets = selected(of: withIndirectDependencies(sources + simulations + examples + testTargets))
 
 let products: [Product] =
     ["MillraceClient", "MillraceThrottled", "MillraceOutgoing", "MillraceHummingbird", "Raft", "WriteAheadLog"]
