@@ -100,7 +100,8 @@ package struct RangeState: ~Copyable {
         isLegacy ? axis.ns >> 36 : (axis.ns + Int64(range.index) << 28) >> 34
     }
 
-    /// Begins ``Format/keys``. Earlier snapshots lack the covered epoch, so all replicas derive it from what those have.
+    /// Begins ``Format/keys``. Earlier snapshots lack the covered epoch, so all replicas derive it from what those
+    /// have.
     mutating func beginMeasuring() { coveredEpoch = horizon > floor || owner == nil ? epoch : 0 }
 
     /// Takes what a node has measured across an outage.

@@ -1,5 +1,3 @@
-import Basics
-
 /// How far a tenure's axis is behind those of earlier tenures, at most. A node may have stored only an earlier axis
 /// when an outage begins. Its reading then counts, less this time (design, section 4).
 package struct Setback: Hashable, Sendable {
@@ -15,25 +13,5 @@ package struct Setback: Hashable, Sendable {
     package init?(since: UInt64, time: Int64) {
         guard (0...Setback.longest).contains(time) else { return nil }
         (self.since, self.time) = (since, time)
-    }
-}
-
-extension ByteWriter {
-    mutating func write(setback: Setback?) {
-        write(setback != nil)
-        guard let setback else { return }
-        write(setback.since)
-        write(setback.time)
-    }
-}
-
-extension ByteReader {
-    mutating func readSetback() throws(DecodingFailure) -> Setback? {
-        guard try readBool() else { return nil }
-        let (since, time): (UInt64, Int64) = (try read(), try read())
-        guard let setback = Setback(since: since, time: time) else {
-            throw DecodingFailure("no axis can fall back by \(time) ns")
-        }
-        return setback
     }
 }
