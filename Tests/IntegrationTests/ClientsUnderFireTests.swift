@@ -77,7 +77,7 @@ private struct ClientOrdeal {
     func run() throws {
         defer { for client in clients { client.process.destroy() } }
         // Begin without faults, until all clients are connected and served.
-        let isServed = try eventually(within: 60) { try admissions(of: clients).count > 2_000 }
+        let isServed = try eventually(within: 60) { try areServed(since: 0, alone: 2_000) }
         #expect(
             isServed,
             "the clients are not served: \(Binary.text(of: cluster.folder.file("client-output")).suffix(2_000))")
@@ -120,8 +120,8 @@ private struct ClientOrdeal {
         for i in frozen.keys { clients[i].process.send(SIGCONT) }
         try cluster.waitUntilWhole()
         pause(seconds: 2)
-        let before = try admissions(of: clients).count
-        let isServedAgain = try eventually(within: 30, every: 1) { try admissions(of: clients).count > before + 200 }
+        let healed = MachineClock.now()
+        let isServedAgain = try eventually(within: 30, every: 1) { try areServed(since: healed, alone: 200) }
         #expect(isServedAgain, "clients are served again")
         // A graceful shutdown reports the last usage and causes no error.
         clients[0].process.send(SIGTERM)
@@ -142,6 +142,14 @@ private struct ClientOrdeal {
         print(
             "  \(noted.count) admissions, of which \(try admissions(of: clients).count) by clients alone; in the calm phase "
                 + String(format: "%.3f of the limit was used", used / possible))
+    }
+
+    /// Whether every stream has been admitted since `time`, and clients have admitted more than `alone` by themselves.
+    private func areServed(since time: Int64, alone: Int) throws -> Bool {
+        let own = try admissions(of: clients).filter { $0.at >= time }
+        guard own.count > alone else { return false }
+        return Set((own + (try cluster.admissions().filter { $0.at >= time })).map(\.bucket)).count
+            >= Self.streams.count
     }
 
     private func admissions(of clients: [Client]) throws -> [LoggedAdmission] {
