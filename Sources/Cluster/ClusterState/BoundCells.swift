@@ -79,12 +79,28 @@ struct BoundCells: ~Copyable {
 
         /// Calls `body` with each identity and entry, in ascending order.
         func forEach(_ body: (BucketID, Entry) -> Void) {
-            var rest: [(id: BucketID, entry: Entry)] = hashed.sorted { $0.id > $1.id }
+            var rest: [(id: BucketID, entry: Entry)] = descending()
             paged.forEach { id, entry in
                 while let next = rest.last, next.id < id { body(next.id, rest.removeLast().entry) }
                 body(id, entry)
             }
             for (id, entry) in rest.reversed() { body(id, entry) }
+        }
+
+        /// Identities are hashes, so their first bits nearly sort them. That leaves little for comparisons.
+        private func descending() -> [(id: BucketID, entry: Entry)] {
+            let bits: Int = Int.bitWidth - hashed.count.leadingZeroBitCount
+            func bin(_ id: BucketID) -> Int { Int(~id.high >> (64 - bits)) }
+            var next: [Int] = Array(repeating: 0, count: 1 << bits + 1)
+            for (id, _) in hashed { next[bin(id) + 1] += 1 }
+            for i in 1..<next.count { next[i] += next[i - 1] }
+            var sorted: [(id: BucketID, entry: Entry)] = hashed
+            for cell in hashed {
+                sorted[next[bin(cell.id)]] = cell
+                next[bin(cell.id)] += 1
+            }
+            sorted.sort { $0.id > $1.id }
+            return sorted
         }
     }
 

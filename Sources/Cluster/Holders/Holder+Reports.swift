@@ -103,15 +103,17 @@ extension Holder {
         // For a client's bucket, the node looks them up.
         item.predecessors = role.isClient ? [] : predecessors(of: bucket, key: request.key, now: now)
         item.name = name(bucket, key: request.key)
-        item.key = identity(of: bucket, key: request.key)
+        item.key = identity(of: request)
         items.append(item)
         return items.count - 1
     }
 
     /// The buckets that the key had under earlier versions of its rule, and that may not have refilled yet.
-    func predecessors(of bucket: RequestedBucket, key: [UInt8], now: ClockTime) -> [RuleDirectory.Predecessor] {
+    func predecessors(of bucket: RequestedBucket, key: @autoclosure () -> [UInt8], now: ClockTime) -> [RuleDirectory
+        .Predecessor]
+    {
         let axis = bracket(of: bucket.range).map { AxisTime(ns: $0.base + drift.longest(now.ns)) }
-        return directory?.predecessors(of: bucket, key: key, axis: axis ?? .never) ?? []
+        return directory?.predecessors(of: bucket, key: key(), axis: axis ?? .never) ?? []
     }
 
     /// Adds the usage that waits for this owner, as much as fits.
@@ -184,10 +186,10 @@ extension Holder {
         return min(maximumCount, queue.count)
     }
 
-    private func name(_ bucket: RequestedBucket, key: [UInt8]) -> ItemName? {
+    private func name(_ bucket: RequestedBucket, key: @autoclosure () -> [UInt8]) -> ItemName? {
         guard role.isClient else { return nil }
         let rule = bucket.ruleIndex < 0 ? nil : directory?.ruleName(ofAnyVersion: bucket)
-        return ItemName(rule: rule.map { Array($0.utf8) } ?? [], version: bucket.ruleVersion, key: key)
+        return ItemName(rule: rule.map { Array($0.utf8) } ?? [], version: bucket.ruleVersion, key: key())
     }
 }
 

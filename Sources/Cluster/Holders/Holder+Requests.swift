@@ -22,7 +22,7 @@ extension Holder {
         }
         guard let time = request.time else {
             // Such a request comes from a trial rule or a plan whose burst is smaller than its cost.
-            keys.ask(request.bucket, key: request.key, asked: 0, now: now)
+            keys.ask(request.bucket, key: request.keyBytes, asked: 0, now: now)
             keys.update(request.bucket.id) { $0.traffic.count(admitted: 0, refused: 1) }
             decide(waiting(), Decision(outcome: .limited, limit: request.bucket.burst))
             return nil
@@ -36,7 +36,7 @@ extension Holder {
             return nil
         }
         let asked = request.purpose == .take && request.isDemand ? time : 0
-        keys.ask(request.bucket, key: request.key, asked: asked, now: now)
+        keys.ask(request.bucket, key: request.keyBytes, asked: asked, now: now)
         return time
     }
 

@@ -30,7 +30,7 @@ extension Holder {
         let maximumTokens = bucket.room / interval
         let spent = keys[bucket.id]?.demand.hasBegun == true ? min(maximumTokens, used / bucket.terms.unit) : 0
         let asked = (Amount(spent) + min(maximumTokens, refused)) * interval
-        keys.ask(bucket, key: key, asked: asked.value, now: now)
+        keys.ask(bucket, key: KeyBytes(key), asked: asked.value, now: now)
         keys.update(bucket.id) { $0.traffic.count(admitted: used, refused: refused) }
         guard let owner = owners[bucket.range.index] else { return }
         let i = conversation(with: owner, now: now)

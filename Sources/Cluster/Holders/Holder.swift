@@ -204,6 +204,10 @@ public struct Holder: ~Copyable {
         return directory.identity(of: bucket, key: key.span.bytes)
     }
 
+    package func identity(of request: borrowing PendingRequest) -> KeyIdentity? {
+        namesKeys ? directory?.identity(of: request) : nil
+    }
+
     /// The number of requests that wait for an owner or for their account.
     public var waitingCount: Int {
         conversations.reduce(tickets.count + unrouted.count + accounts.waitingCount) { $0 + $1.queue.count }

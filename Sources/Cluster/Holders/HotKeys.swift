@@ -8,12 +8,14 @@ import LimiterCore
 /// busy keys would often share it.
 struct HotKeys {
     struct Entry {
-        // Placing a new key reads only the first 56 bytes, so keep these three together.
-        var key: [UInt8]
+        // Placing a new key reads only 56 bytes from the last word of the key on, so keep these three together.
+        var keyBytes: KeyBytes
         var demand: Demand
         var traffic: KeyTraffic
         var bucket: RequestedBucket
         var shortfall = Shortfall()
+
+        var key: [UInt8] { keyBytes.array }
 
         mutating func refresh(now: ClockTime) {
             demand.refresh(now: now)
@@ -64,9 +66,9 @@ struct HotKeys {
         let first = cell(id) & ~1
         prefetchIdentities(near: id)
         entries.withUnsafeBufferPointer { entries in
-            // The first 56 bytes may lie in two cache lines.
+            // The 56 bytes that it reads may lie in two cache lines.
             for cell in first...first + 1 {
-                let entry = UnsafeRawPointer(entries.baseAddress! + cell)
+                let entry = UnsafeRawPointer(entries.baseAddress! + cell) + (MemoryLayout<KeyBytes>.size - 8)
                 entry.prefetch()
                 (entry + 55).prefetch()
             }
@@ -111,7 +113,7 @@ struct HotKeys {
     func shortfall(_ id: BucketID) -> Shortfall? { find(id).map { entries[$0]!.shortfall } }
 
     /// Notes that `asked` nanoseconds of virtual time were asked for. Adds the key if there is room.
-    mutating func ask(_ bucket: RequestedBucket, key: [UInt8], asked: Int64, now: ClockTime) {
+    mutating func ask(_ bucket: RequestedBucket, key: KeyBytes, asked: Int64, now: ClockTime) {
         if let cell = find(bucket.id) {
             entries[cell]!.demand.add(asked)
             return
@@ -119,7 +121,7 @@ struct HotKeys {
         guard let cell = room(for: bucket.id, now: now) else { return }
         (ids[cell], ranges[cell]) = (bucket.id, bucket.range)
         entries[cell] = Entry(
-            key: key, demand: Demand(asked: asked, now: now), traffic: KeyTraffic(now: now),
+            keyBytes: key, demand: Demand(asked: asked, now: now), traffic: KeyTraffic(now: now),
             bucket: bucket.with(.normal))
     }
 

@@ -235,7 +235,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         holder.expectDecisions(requests.count)
         for i in requests.indices {
             let (id, range) = (requests[i].bucket.id, requests[i].bucket.range)
-            ownKeys.append(owner.isServing(range) ? holder.identity(of: requests[i].bucket, key: requests[i].key) : nil)
+            ownKeys.append(owner.isServing(range) ? holder.identity(of: requests[i]) : nil)
             holder.prefetch(id)
             owner.prefetch(ownKeys[i]?.id ?? id, in: range, state: state)
         }

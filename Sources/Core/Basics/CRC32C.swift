@@ -29,16 +29,18 @@ public enum CRC32C {
             var i = 0
             let raw = UnsafeRawBufferPointer(buffer)
             while i + 8 <= raw.count {
-                let word: Int = Int(littleEndian: raw.loadUnaligned(fromByteOffset: i, as: Int.self)) ^ Int(crc)
+                let word: Int = Int(littleEndian: raw.loadUnaligned(fromByteOffset: i, as: Int.self))
+                let low: Int = word ^ Int(crc)
                 // Written out, because a loop over a range is many times slower in a debug build.
-                crc = table[0x700 | word & 0xFF]
-                crc ^= table[0x600 | word &>> 8 & 0xFF]
-                crc ^= table[0x500 | word &>> 16 & 0xFF]
-                crc ^= table[0x400 | word &>> 24 & 0xFF]
-                crc ^= table[0x300 | word &>> 32 & 0xFF]
+                // The first four do not wait for the last step.
+                crc = table[0x300 | word &>> 32 & 0xFF]
                 crc ^= table[0x200 | word &>> 40 & 0xFF]
                 crc ^= table[0x100 | word &>> 48 & 0xFF]
                 crc ^= table[word &>> 56 & 0xFF]
+                crc ^= table[0x700 | low & 0xFF]
+                crc ^= table[0x600 | low &>> 8 & 0xFF]
+                crc ^= table[0x500 | low &>> 16 & 0xFF]
+                crc ^= table[0x400 | low &>> 24 & 0xFF]
                 i += 8
             }
             while i < raw.count {

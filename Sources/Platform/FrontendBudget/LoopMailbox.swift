@@ -13,12 +13,16 @@ open class LoopMailbox: DecisionSink, @unchecked Sendable {
     public final let eventLoop: any EventLoop
     private final let handler: any PendingRequestHandler
     private final let inbox = Mutex<[(number: UInt64, decision: Decision)]>([])
+    /// It takes turns with the inbox, so that neither grows anew for each batch.
+    private final var spareInbox: [(number: UInt64, decision: Decision)] = []
     private final var outbox: [PendingRequest] = []
-    /// The size of the last batch. The next one is probably as large.
-    private final var lastBatch: Int = 0
+    /// The size of the largest recent batch. The next one may be as large.
+    private final var recentBatch: Int = 0
 
     /// A batch of this size is submitted at once, so the runtime can work while the front end is still reading.
     package static let fullBatch = 128
+    /// An inbox that has grown beyond this is freed.
+    private static let largestSpare: Int = 4_096
 
     public init(eventLoop: any EventLoop, handler: any PendingRequestHandler) {
         self.eventLoop = eventLoop
@@ -32,7 +36,7 @@ open class LoopMailbox: DecisionSink, @unchecked Sendable {
         guard !requests.isEmpty else { return }
         if outbox.isEmpty {
             eventLoop.execute { self.flush() }
-            outbox.reserveCapacity(lastBatch)
+            outbox.reserveCapacity(recentBatch)
         }
         outbox.append(contentsOf: requests)
         if outbox.count >= LoopMailbox.fullBatch { flush() }
@@ -40,14 +44,14 @@ open class LoopMailbox: DecisionSink, @unchecked Sendable {
 
     private final func flush() {
         guard !outbox.isEmpty else { return }
-        lastBatch = min(outbox.count, LoopMailbox.fullBatch)
+        recentBatch = min(max(outbox.count, recentBatch * 7 / 8), 2 * LoopMailbox.fullBatch)
         handler.submit(outbox.takeAll(), to: self)
     }
 
     public final func deliver(_ decisions: [(number: UInt64, decision: Decision)]) {
         guard !decisions.isEmpty else { return }
         let isFirst = inbox.withLock { inbox in
-            defer { if inbox.isEmpty { inbox = decisions } else { inbox += decisions } }
+            defer { inbox += decisions }
             return inbox.isEmpty
         }
         if isFirst { eventLoop.execute { self.drain() } }
@@ -57,11 +61,11 @@ open class LoopMailbox: DecisionSink, @unchecked Sendable {
     open func deliver(spans: [(number: UInt64, span: HeldSpan)]) {}
 
     private final func drain() {
-        receive(
-            inbox.withLock { inbox in
-                defer { inbox = [] }
-                return inbox
-            })
+        var decisions: [(number: UInt64, decision: Decision)] = spareInbox.takeAll()
+        inbox.withLock { swap(&$0, &decisions) }
+        receive(decisions)
+        decisions.removeAll(keepingCapacity: decisions.capacity <= LoopMailbox.largestSpare)
+        spareInbox = decisions
     }
 
     /// Passes decisions on to the connections. Called on the event loop.

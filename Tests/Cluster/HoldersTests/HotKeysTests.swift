@@ -11,7 +11,7 @@ import Testing
         var keys = HotKeys(capacity: 8)
         func ask(_ i: Int, at time: Int64) -> [Bool] {
             let bucket = RequestedBucket(id: ids[i], range: RangeID(0), limit: limit)
-            keys.ask(bucket, key: [], asked: 1, now: ClockTime(ns: time))
+            keys.ask(bucket, key: KeyBytes([]), asked: 1, now: ClockTime(ns: time))
             return ids.map { keys.bucket($0) != nil }
         }
         let known = [ask(0, at: 0), ask(1, at: 1), ask(2, at: 2), ask(2, at: 1_000_000_000), ask(0, at: 2_000_000_000)]
@@ -27,7 +27,7 @@ import Testing
         var keys = HotKeys(capacity: 2)
         for step in 0...12 as ClosedRange<UInt64> {
             let bucket = RequestedBucket(id: BucketID(high: step, low: 1), range: RangeID(0), limit: limit)
-            keys.ask(bucket, key: [], asked: 1, now: ClockTime(ns: Int64(step) * 300_000_000))
+            keys.ask(bucket, key: KeyBytes([]), asked: 1, now: ClockTime(ns: Int64(step) * 300_000_000))
             if step == 0 { keys.update(refused) { $0.traffic.count(admitted: 0, refused: 1) } }
             #expect(keys.bucket(bucket.id) != nil)
             #expect((keys.bucket(refused) != nil) == (step < 10), "step \(step)")

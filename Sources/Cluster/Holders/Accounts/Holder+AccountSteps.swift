@@ -73,7 +73,7 @@ extension Holder {
         let admitted: Int64 = view.rate == nil ? admitted : 0
         guard admitted > 0 || refused > 0 else { return }
         let bucket: RequestedBucket = view.rate ?? view.account
-        keys.ask(bucket, key: key, asked: 0, now: now)
+        keys.ask(bucket, key: KeyBytes(key), asked: 0, now: now)
         keys.update(bucket.id) { $0.traffic.count(admitted: admitted, refused: refused) }
     }
 }

@@ -81,16 +81,19 @@ extension Owner {
         tenures[range].wasUsed = false
     }
 
-    /// Between ticks, a few bounds wait for the batch in flight, so that batches grow with the load.
+    /// Between ticks, bounds wait for the batch in flight unless many requests need them. So batches grow with the
+    /// load.
     private func mayPropose(isTick: Bool) -> Bool {
         guard inFlight.count < Owner.maximumBatches else { return false }
         return inFlight.isEmpty || isTick
-            || RangeMask(dirtyRanges).reduce(0) { $0 + tenures[$1].pendingBounds.count } >= GroupCommit.largeBatch
+            || waitingCount >= GroupCommit.largeBatch
+                && RangeMask(dirtyRanges).reduce(0) { $0 + tenures[$1].pendingBounds.count } >= GroupCommit.largeBatch
     }
 
     private mutating func proposeCovers(state: borrowing ReplicatedState, now: ClockTime) {
         piggyback(state: state, now: now)
         var covers: [Cover] = []
+        covers.reserveCapacity(dirtyRanges.nonzeroBitCount)
         var room = maximumBounds
         // If there is no room for all, the ranges take turns.
         for range in RangeMask(dirtyRanges, from: nextRange) {

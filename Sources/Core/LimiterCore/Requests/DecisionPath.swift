@@ -4,7 +4,9 @@ import Synchronization
 public struct PendingRequest: Sendable {
     public var bucket: RequestedBucket
     /// The key's bytes, for its rule's earlier versions and for display. The bucket is already known.
-    public var key: [UInt8]
+    package var keyBytes: KeyBytes
+    /// The same as an array, which may have to be allocated.
+    public var key: [UInt8] { keyBytes.array }
     /// The number of tokens; 0 for a read-only request.
     public var cost: Int64
     public var purpose: Purpose
@@ -27,7 +29,7 @@ public struct PendingRequest: Sendable {
         number: UInt64
     ) {
         self.bucket = bucket
-        self.key = key
+        keyBytes = KeyBytes(key)
         self.cost = cost
         self.purpose = purpose
         self.maximumWait = maximumWait

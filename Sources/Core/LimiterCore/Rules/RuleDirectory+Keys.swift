@@ -23,4 +23,8 @@ extension RuleDirectory {
         let (_, id) = KeyedHash.bucket(prefix, key: key, identity: (0, 0)) { _ in 0 }
         return KeyIdentity(id: id, rule: bucket.ruleHash, version: bucket.ruleVersion)
     }
+
+    package func identity(of request: borrowing PendingRequest) -> KeyIdentity {
+        request.keyBytes.withBytes { identity(of: request.bucket, key: $0.bytes) }
+    }
 }

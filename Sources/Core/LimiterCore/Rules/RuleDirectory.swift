@@ -278,9 +278,9 @@ public final class RuleDirectory: Sendable {
 
     /// The bucket of the same key under the version of its rule that is in force. Nil if it has that version already,
     /// or if the rule is gone.
-    package func successor(of bucket: borrowing RequestedBucket, key: [UInt8]) -> RequestedBucket? {
+    package func successor(of bucket: borrowing RequestedBucket, key: @autoclosure () -> [UInt8]) -> RequestedBucket? {
         guard let index = place(of: bucket), compiled[index].version != bucket.ruleVersion else { return nil }
-        return self.bucket(like: copy bucket, ofRule: index, key: key).with(bucket.priority)
+        return self.bucket(like: copy bucket, ofRule: index, key: key()).with(bucket.priority)
     }
 
     /// The terms of a rule's keys that have no override.
