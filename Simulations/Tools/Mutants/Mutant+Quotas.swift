@@ -93,7 +93,7 @@ extension Mutant {
             "quotas.plain-block-ignored",
             "A node does not look for a block if the rule has only a rate.",
             .expression(
-                "mayBeBlocked(request.bucket, key: request.key)", becomes: "false",
+                "mayBeBlocked(request.bucket, key: request.keyBytes)", becomes: "false",
                 in: "Sources/Cluster/NodeRuntime/NodeRuntime.swift")),
         Mutant(
             "quotas.plan-resets",

@@ -20,7 +20,7 @@ extension Holder {
         // The bracket is ahead of the axis, and the owner must not count on a settlement that never comes.
         let isLong = allowance.isLong(at: axis - HeldSpan.longLife / 8) && (canReportSpent || role.isClient)
         guard let bucket = keys.bucket(id), isLong || reportsSpending(of: bucket) else { return nil }
-        return Loans.Loan(bucket: bucket, key: keys[id]!.key, due: due)
+        return Loans.Loan(bucket: bucket, key: keys[id]!.key.array, due: due)
     }
 
     /// Settles what was spent of a bucket's allowances since the last call. With `returnsRest`, it also returns the

@@ -46,6 +46,6 @@ extension Holder {
         for i in conversations.indices
         where !conversations[i].queue.isEmpty && conversations[i].queued.mayContain(request.bucket.id) { return false }
         return expectedSpending(of: request.bucket.id, request.bucket.terms, now: now) == nil
-            && predecessors(of: request.bucket, key: request.key, now: now).isEmpty
+            && predecessors(of: request.bucket, key: request.keyBytes, now: now).isEmpty
     }
 }

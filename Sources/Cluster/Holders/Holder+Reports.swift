@@ -101,19 +101,18 @@ extension Holder {
         if place >= 0, items[place].id == bucket.id { return place }
         var item = ReportItem(range: bucket.range, id: bucket.id, terms: bucket.terms)
         // For a client's bucket, the node looks them up.
-        item.predecessors = role.isClient ? [] : predecessors(of: bucket, key: request.key, now: now)
-        item.name = name(bucket, key: request.key)
-        item.key = identity(of: request)
+        item.predecessors = role.isClient ? [] : predecessors(of: bucket, key: request.keyBytes, now: now)
+        item.name = name(bucket, key: request.keyBytes)
+        item.key = identity(of: bucket, key: request.keyBytes)
         items.append(item)
         return items.count - 1
     }
 
     /// The buckets that the key had under earlier versions of its rule, and that may not have refilled yet.
-    func predecessors(of bucket: RequestedBucket, key: @autoclosure () -> [UInt8], now: ClockTime) -> [RuleDirectory
-        .Predecessor]
-    {
+    func predecessors(of bucket: RequestedBucket, key: KeyBytes, now: ClockTime) -> [RuleDirectory.Predecessor] {
+        guard directory?.remembersVersions == true else { return [] }
         let axis = bracket(of: bucket.range).map { AxisTime(ns: $0.base + drift.longest(now.ns)) }
-        return directory?.predecessors(of: bucket, key: key(), axis: axis ?? .never) ?? []
+        return directory?.predecessors(of: bucket, key: key.array, axis: axis ?? .never) ?? []
     }
 
     /// Adds the usage that waits for this owner, as much as fits.
@@ -186,10 +185,10 @@ extension Holder {
         return min(maximumCount, queue.count)
     }
 
-    private func name(_ bucket: RequestedBucket, key: @autoclosure () -> [UInt8]) -> ItemName? {
+    private func name(_ bucket: RequestedBucket, key: KeyBytes) -> ItemName? {
         guard role.isClient else { return nil }
         let rule = bucket.ruleIndex < 0 ? nil : directory?.ruleName(ofAnyVersion: bucket)
-        return ItemName(rule: rule.map { Array($0.utf8) } ?? [], version: bucket.ruleVersion, key: key())
+        return ItemName(rule: rule.map { Array($0.utf8) } ?? [], version: bucket.ruleVersion, key: key.array)
     }
 }
 

@@ -47,7 +47,7 @@ extension Holder {
 
     /// Puts a request into the queue for its owner.
     mutating func route(_ waiting: Waiting, now: ClockTime) {
-        if namesKeys, let bucket = directory?.successor(of: waiting.request.bucket, key: waiting.request.key) {
+        if namesKeys, let bucket = directory?.successor(of: waiting.request.bucket, key: waiting.request.keyBytes) {
             var waiting = waiting
             waiting.request.move(to: bucket)
             guard waiting.request.time != nil else {

@@ -199,13 +199,8 @@ public struct Holder: ~Copyable {
     }
 
     /// The identity of a bucket's key; nil if owners do not use it yet.
-    package func identity(of bucket: borrowing RequestedBucket, key: [UInt8]) -> KeyIdentity? {
-        guard namesKeys, let directory else { return nil }
-        return directory.identity(of: bucket, key: key.span.bytes)
-    }
-
-    package func identity(of request: borrowing PendingRequest) -> KeyIdentity? {
-        namesKeys ? directory?.identity(of: request) : nil
+    package func identity(of bucket: borrowing RequestedBucket, key: borrowing KeyBytes) -> KeyIdentity? {
+        namesKeys ? directory?.identity(of: bucket, key: key) : nil
     }
 
     /// The number of requests that wait for an owner or for their account.
@@ -238,7 +233,7 @@ public struct Holder: ~Copyable {
         found.sort { ($1.traffic.perSecond, $0.bucket.id) < ($0.traffic.perSecond, $1.bucket.id) }
         return found.prefix(count).map {
             (
-                $0.bucket, $0.key, $0.traffic.tokens(of: $0.bucket, now: now), $0.traffic.admittedPerSecond,
+                $0.bucket, $0.key.array, $0.traffic.tokens(of: $0.bucket, now: now), $0.traffic.admittedPerSecond,
                 $0.traffic.refusedPerSecond
             )
         }
@@ -251,6 +246,6 @@ public struct Holder: ~Copyable {
 
     /// Calls `body` for each key that it remembers, with the tokens that the last verdict implies.
     package func forEachKey(now: ClockTime, _ body: (RequestedBucket, _ key: [UInt8], _ tokens: Int64) -> Void) {
-        keys.forEachEntry { body($0.bucket, $0.key, $0.traffic.tokens(of: $0.bucket, now: now)) }
+        keys.forEachEntry { body($0.bucket, $0.key.array, $0.traffic.tokens(of: $0.bucket, now: now)) }
     }
 }

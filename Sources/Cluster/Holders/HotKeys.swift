@@ -9,13 +9,11 @@ import LimiterCore
 struct HotKeys {
     struct Entry {
         // Placing a new key reads only 56 bytes from the last word of the key on, so keep these three together.
-        var keyBytes: KeyBytes
+        var key: KeyBytes
         var demand: Demand
         var traffic: KeyTraffic
         var bucket: RequestedBucket
         var shortfall = Shortfall()
-
-        var key: [UInt8] { keyBytes.array }
 
         mutating func refresh(now: ClockTime) {
             demand.refresh(now: now)
@@ -121,7 +119,7 @@ struct HotKeys {
         guard let cell = room(for: bucket.id, now: now) else { return }
         (ids[cell], ranges[cell]) = (bucket.id, bucket.range)
         entries[cell] = Entry(
-            keyBytes: key, demand: Demand(asked: asked, now: now), traffic: KeyTraffic(now: now),
+            key: key, demand: Demand(asked: asked, now: now), traffic: KeyTraffic(now: now),
             bucket: bucket.with(.normal))
     }
 
@@ -140,7 +138,8 @@ struct HotKeys {
     /// The buckets of a key under the limits that callers have brought.
     func bucketsOfCallers(_ key: [UInt8], in range: RangeID) -> [BucketID] {
         ranges.indices.compactMap { cell in
-            ranges[cell] == range && entries[cell]?.bucket.ruleHash == 0 && entries[cell]!.key == key ? ids[cell] : nil
+            guard ranges[cell] == range, entries[cell]?.bucket.ruleHash == 0 else { return nil }
+            return entries[cell]!.key.withBytes { $0.elementsEqual(key) } ? ids[cell] : nil
         }
     }
 

@@ -58,7 +58,7 @@ extension NodeRuntime {
     var accountBudget: Int { state.maximumKeys / 2 }
 
     /// Whether a key of a rule without accounts must ask its account all the same.
-    func mayBeBlocked(_ bucket: RequestedBucket, key: [UInt8]) -> Bool {
+    func mayBeBlocked(_ bucket: RequestedBucket, key: KeyBytes) -> Bool {
         guard state.accounts.hasBlocks, bucket.ruleHash != 0, let id = holder.identity(of: bucket, key: key)?.id else {
             return false
         }
@@ -73,7 +73,7 @@ extension NodeRuntime {
                 guard let name = item.name,
                     let bucket = directory.bucket(rule: name.rule.span.bytes, key: name.key.span.bytes)
                 else { return nil }
-                return !bucket.isAccount && mayBeBlocked(bucket, key: name.key) ? item.id : nil
+                return !bucket.isAccount && mayBeBlocked(bucket, key: KeyBytes(name.key)) ? item.id : nil
             })
     }
 

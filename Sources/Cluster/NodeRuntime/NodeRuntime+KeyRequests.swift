@@ -124,7 +124,7 @@ extension NodeRuntime {
         keyRequests.open[number]!.isCommitted = true
         (bucket.listsLimits, bucket.isShadow) = (true, false)
         var look = PendingRequest(bucket: bucket, key: key, cost: 0, number: number)
-        look.mayBeBlocked = mayBeBlocked(bucket, key: key)
+        look.mayBeBlocked = mayBeBlocked(bucket, key: look.keyBytes)
         holder.submit(look, sink: Holder.operatorSink, now: now)
     }
 

@@ -235,7 +235,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         holder.expectDecisions(requests.count)
         for i in requests.indices {
             let (id, range) = (requests[i].bucket.id, requests[i].bucket.range)
-            ownKeys.append(owner.isServing(range) ? holder.identity(of: requests[i]) : nil)
+            ownKeys.append(
+                owner.isServing(range) ? holder.identity(of: requests[i].bucket, key: requests[i].keyBytes) : nil)
             holder.prefetch(id)
             owner.prefetch(ownKeys[i]?.id ?? id, in: range, state: state)
         }
@@ -243,7 +244,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     }
 
     private mutating func submit(_ request: PendingRequest, key: KeyIdentity?, sink: Int, now: ClockTime) {
-        if state.accounts.hasBlocks, mayBeBlocked(request.bucket, key: request.key) {
+        if state.accounts.hasBlocks, mayBeBlocked(request.bucket, key: request.keyBytes) {
             var request = request
             request.mayBeBlocked = true
             return holder.submit(request, sink: sink, now: now)

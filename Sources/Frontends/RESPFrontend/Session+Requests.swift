@@ -158,12 +158,12 @@ extension Session {
         var awaited: AwaitedDecision = undecided.add(question, to: bucket, key: key, cost: cost, form: form)
         awaited.version = output.version
         let place = replies.append(.waiting(awaited))
-        var request: PendingRequest = question.request(
-            for: cost, from: bucket, key: [], maximumWait: bucket.maximumWait,
-            number: UInt64(number) << 32 | UInt64(place))
         // The runtime keeps the key of an account as an array.
-        request.keyBytes = bucket.isAccount ? KeyBytes(Array(key)) : KeyBytes(copying: key)
-        requests.append(request)
+        let key: KeyBytes = bucket.isAccount ? KeyBytes(Array(key)) : KeyBytes(copying: key)
+        requests.append(
+            question.request(
+                for: cost, from: bucket, key: key, maximumWait: bucket.maximumWait,
+                number: UInt64(number) << 32 | UInt64(place)))
     }
 
     mutating func count(_ decision: Decision) {

@@ -52,7 +52,7 @@ package final class PlainHandler: PendingRequestHandler {
     package func keysMatchBuckets(in directory: RuleDirectory, adHocLimit: Limit? = nil) -> Bool {
         submitted.allSatisfy { request in
             guard request.bucket.ruleIndex < 0 else {
-                return directory.current(request.bucket, key: request.key) != nil
+                return directory.current(request.bucket, key: request.keyBytes) != nil
             }
             let key = request.key
             return adHocLimit.map { directory.bucket(limit: $0, key: key.span.bytes).id } == request.bucket.id

@@ -105,7 +105,7 @@ extension NodeRuntime {
 
     /// How far a bucket's `tat` is ahead of the axis, in nanoseconds; nil if this node does not own or know the bucket.
     package func inspect(_ bucket: RequestedBucket, key: [UInt8], now: ClockTime) -> Int64? {
-        owner.inspect(bucket, key: holder.identity(of: bucket, key: key), state: state, at: now).map {
+        owner.inspect(bucket, key: holder.identity(of: bucket, key: KeyBytes(key)), state: state, at: now).map {
             $0.tat - $0.axis
         }
     }

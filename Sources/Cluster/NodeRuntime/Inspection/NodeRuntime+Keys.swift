@@ -144,7 +144,8 @@ extension NodeRuntime {
     /// last heard, or nothing.
     private func standing(of bucket: RequestedBucket, key: [UInt8], now: ClockTime) -> (tokens: Int64?, holders: Int) {
         let terms = bucket.terms
-        if let known = owner.inspect(bucket, key: holder.identity(of: bucket, key: key), state: state, at: now) {
+        let identity: KeyIdentity? = holder.identity(of: bucket, key: KeyBytes(key))
+        if let known = owner.inspect(bucket, key: identity, state: state, at: now) {
             return (terms.tokens(in: terms.tolerance - max(0, known.tat - known.axis)), known.holders)
         }
         let scaled = holder.drift.longest(now.ns)

@@ -4,9 +4,12 @@ import Synchronization
 public struct PendingRequest: Sendable {
     public var bucket: RequestedBucket
     /// The key's bytes, for its rule's earlier versions and for display. The bucket is already known.
-    package var keyBytes: KeyBytes
+    package private(set) var keyBytes: KeyBytes
     /// The same as an array, which may have to be allocated.
-    public var key: [UInt8] { keyBytes.array }
+    public var key: [UInt8] {
+        get { keyBytes.array }
+        set { keyBytes = KeyBytes(newValue) }
+    }
     /// The number of tokens; 0 for a read-only request.
     public var cost: Int64
     public var purpose: Purpose
@@ -28,8 +31,13 @@ public struct PendingRequest: Sendable {
         bucket: RequestedBucket, key: [UInt8], cost: Int64, purpose: Purpose = .take, maximumWait: Int64 = 0,
         number: UInt64
     ) {
+        self.init(
+            bucket: bucket, key: KeyBytes(key), cost: cost, purpose: purpose, maximumWait: maximumWait, number: number)
+    }
+
+    init(bucket: RequestedBucket, key: KeyBytes, cost: Int64, purpose: Purpose, maximumWait: Int64, number: UInt64) {
         self.bucket = bucket
-        keyBytes = KeyBytes(key)
+        keyBytes = key
         self.cost = cost
         self.purpose = purpose
         self.maximumWait = maximumWait

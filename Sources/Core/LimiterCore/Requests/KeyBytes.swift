@@ -26,7 +26,7 @@ package struct KeyBytes: Sendable {
     /// This may allocate.
     package var array: [UInt8] { stored ?? withBytes { Array($0) } }
 
-    func withBytes<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
+    package func withBytes<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
         if let stored { return stored.withUnsafeBytes(body) }
         return withUnsafeBytes(of: words) { body(UnsafeRawBufferPointer(rebasing: $0.prefix(Int($0[$0.count - 1])))) }
     }

@@ -27,12 +27,20 @@ public enum Question: Equatable, Sendable {
     public func request(
         for cost: Int64, from bucket: RequestedBucket, key: [UInt8], maximumWait: Int64, number: UInt64
     ) -> PendingRequest {
+        request(for: cost, from: bucket, key: KeyBytes(key), maximumWait: maximumWait, number: number)
+    }
+
+    package func request(
+        for cost: Int64, from bucket: RequestedBucket, key: KeyBytes, maximumWait: Int64, number: UInt64
+    ) -> PendingRequest {
         if self == .giveBack {
             return PendingRequest(
-                bucket: bucket, key: key, cost: Int64(clamping: cost.magnitude), purpose: .giveBack, number: number)
+                bucket: bucket, key: key, cost: Int64(clamping: cost.magnitude), purpose: .giveBack, maximumWait: 0,
+                number: number)
         }
         return PendingRequest(
-            bucket: bucket, key: key, cost: self == .take ? cost : 0, maximumWait: maximumWait, number: number)
+            bucket: bucket, key: key, cost: self == .take ? cost : 0, purpose: .take, maximumWait: maximumWait,
+            number: number)
     }
 
     /// What the owner's decision means for the caller.

@@ -24,7 +24,7 @@ extension RuleDirectory {
         return KeyIdentity(id: id, rule: bucket.ruleHash, version: bucket.ruleVersion)
     }
 
-    package func identity(of request: borrowing PendingRequest) -> KeyIdentity {
-        request.keyBytes.withBytes { identity(of: request.bucket, key: $0.bytes) }
+    package func identity(of bucket: RequestedBucket, key: KeyBytes) -> KeyIdentity {
+        key.withBytes { identity(of: bucket, key: $0.bytes) }
     }
 }

@@ -20,13 +20,11 @@ extension RuleDirectory {
     ///
     /// The bucket may itself be of an earlier version, or its rule may have moved: rules may change while a request
     /// waits.
-    public func predecessors(
-        of bucket: RequestedBucket, key: @autoclosure () -> [UInt8], axis: AxisTime = .never
-    ) -> [Predecessor] {
+    public func predecessors(of bucket: RequestedBucket, key: [UInt8], axis: AxisTime = .never) -> [Predecessor] {
         guard remembersVersions, let ruleIndex = place(of: bucket) else { return [] }
         let versions = [rules[ruleIndex].current] + rules[ruleIndex].previous
         guard let at = versions.firstIndex(where: { $0.version == bucket.ruleVersion }) else { return [] }
-        return versions[(at + 1)...].filter { $0.refilled > axis }.map { predecessor($0, key(), ruleIndex: ruleIndex) }
+        return versions[(at + 1)...].filter { $0.refilled > axis }.map { predecessor($0, key, ruleIndex: ruleIndex) }
     }
 
     private func predecessor(_ earlier: VersionedRule.Earlier, _ key: [UInt8], ruleIndex: Int) -> Predecessor {

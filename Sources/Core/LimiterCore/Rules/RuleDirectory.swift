@@ -33,7 +33,7 @@ public final class RuleDirectory: Sendable {
     /// Nil in embedded clients, which find rules only by their names.
     public let ruleIndex: (any RuleIndex)?
     /// Whether any bucket may have predecessors.
-    let remembersVersions: Bool
+    package let remembersVersions: Bool
     let compiled: [Compiled]
     /// The quotas and plans of each rule.
     package let policies: [AccountPolicy]
@@ -270,17 +270,17 @@ public final class RuleDirectory: Sendable {
 
     /// The same bucket with its rule's settings in this directory, since some of them change without a new version.
     /// Nil if the directory does not have that version.
-    package func current(_ bucket: RequestedBucket, key: [UInt8]) -> RequestedBucket? {
+    package func current(_ bucket: RequestedBucket, key: KeyBytes) -> RequestedBucket? {
         guard let index = index(of: bucket) else { return nil }
-        let current = self.bucket(like: bucket, ofRule: index, key: key)
+        let current = self.bucket(like: bucket, ofRule: index, key: key.array)
         return current.id == bucket.id ? current : nil
     }
 
     /// The bucket of the same key under the version of its rule that is in force. Nil if it has that version already,
     /// or if the rule is gone.
-    package func successor(of bucket: borrowing RequestedBucket, key: @autoclosure () -> [UInt8]) -> RequestedBucket? {
+    package func successor(of bucket: borrowing RequestedBucket, key: borrowing KeyBytes) -> RequestedBucket? {
         guard let index = place(of: bucket), compiled[index].version != bucket.ruleVersion else { return nil }
-        return self.bucket(like: copy bucket, ofRule: index, key: key()).with(bucket.priority)
+        return self.bucket(like: copy bucket, ofRule: index, key: key.array).with(bucket.priority)
     }
 
     /// The terms of a rule's keys that have no override.
