@@ -34,9 +34,32 @@ extension SystemTests {
                 #expect(Int(counted) == refusals.count)
                 #expect((0.88...1).contains(try node.metric("millrace_key_budget_used_ratio")))
                 #expect(try node.metric("millrace_owner_forgotten_total") == 0)
+                try expectShortage(of: "the callers' own limit of 1 per 1d", in: cluster)
                 try expectReasonForOwnLimits(at: node)
                 try expectReasonForRule(at: node)
             }
+        }
+
+        @Test("A flood of keys under a quota shows in the cluster's health, with its rule")
+        func floodOfQuota() throws {
+            try ClusterHarness.run(nodes: 1, prepare: { $0.extraArguments = ["--key-memory", "8m"] }) { cluster in
+                let node = cluster.nodes[0]
+                try cluster.apply(#"{"rules":[{"name":"trial","quota":{"tokens":5,"per":"30d"}}]}"#)
+                try #require(try eventually(within: 20) { try node.metric("millrace_account_budget") == 8_192 })
+                let keys = numberedKeys("made-up", 9_000)
+                let answers = try node.client().decide(all: keys.map { ["MR.ACQUIRE", "trial", $0] })
+                #expect(answers.contains { !$0.isAllowed })
+                try expectShortage(of: "the rule 'trial'", in: cluster)
+                // The budget stays nearly used when the refusals have ended.
+                let warning = "The memory for keys is 89 % used"
+                #expect(try eventually(within: 30) { try node.get("/v1/cluster").body.contains(warning) })
+            }
+        }
+
+        private func expectShortage(of limit: String, in cluster: ClusterHarness) throws {
+            #expect(eventually(within: 10) { cluster.nodes.contains { $0.logText.contains(limit) } })
+            let warning = "New keys are being refused"
+            #expect(try eventually(within: 10) { try cluster.nodes[0].get("/v1/cluster").body.contains(warning) })
         }
 
         /// The same numbers are the same limit in all front ends.

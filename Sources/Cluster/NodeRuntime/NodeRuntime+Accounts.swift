@@ -31,6 +31,9 @@ public struct AccountFigures: Equatable, Sendable {
     public var refusedKeys: UInt64
     /// How far the cluster's clock is ahead of this node's wall clock at least, in nanoseconds.
     public var clockAhead: Int64
+
+    /// The used part of the budget; 1 is all of it.
+    public var budgetUsed: Double { Double(counters + blocks + plans) / Double(max(1, budget)) }
 }
 
 extension NodeRuntime {

@@ -2,9 +2,9 @@
 public struct NodeSummary: Equatable, Sendable {
     /// The node's requests under all rules in force.
     public var traffic = TrafficTotals()
-    /// The used part of the budget for keys in the fullest of the node's ranges; 1 is all of it.
+    /// The used part of the budget in the fullest of the node's ranges, or of that for accounts; 1 is all of it.
     public var keyBudgetUsed: Double = 0
-    /// Whether it has recently refused a new key because that budget was used up.
+    /// Whether it has recently refused a new key because a budget was used up.
     public var refusesNewKeys = false
     /// Whether its vote counts, as far as it knows.
     public var votes = true

@@ -54,6 +54,8 @@ package struct AccountBatcher: Sendable {
     private var anchor: (clock: ClusterClock, appliedAt: ClockTime, delay: Int64)?
     /// Requests for new keys that were refused for lack of memory.
     package private(set) var refusedKeys: UInt64 = 0
+    /// The limit of the last of them.
+    package var limitWithoutRoom: BudgetedLimit?
 
     /// The maximum number of operations that wait for a batch. Beyond that, requests are answered `overloaded`.
     package static var maximumQueued: Int { 65_536 }
@@ -223,6 +225,7 @@ package struct AccountBatcher: Sendable {
     private mutating func counted(_ outcome: AccountOutcome, of operation: AccountOperation) -> AccountOutcome {
         if case .answer(let answer) = outcome, answer.refusal == .noRoom, case .request(let request) = operation {
             refusedKeys += UInt64(request.count)
+            limitWithoutRoom = BudgetedLimit(request.limits)
         }
         return outcome
     }

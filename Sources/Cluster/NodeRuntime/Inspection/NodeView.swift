@@ -1,3 +1,4 @@
+import Accounts
 public import ClusterState
 public import Descriptors
 public import Holders
@@ -68,6 +69,12 @@ extension NodeRuntime {
             newestStamp: RangeID.all.map { state.stamp(of: $0) }.max() ?? AxisTime(ns: 0),
             ownerCounters: owner.counters,
             holderCounters: holder.counters, lenderCounters: lender.counters)
+    }
+
+    /// A limit for which this node has refused a new key since the last call.
+    package mutating func takeLimitWithoutRoom() -> BudgetedLimit? {
+        let (ofBucket, ofAccount) = (owner.limitWithoutRoom.take(), accountBatcher.limitWithoutRoom.take())
+        return ofBucket ?? ofAccount
     }
 
     /// The random number of this node's disk.

@@ -44,6 +44,7 @@ extension Owner {
             give(Verdict(looking: group, at: tenures[range].axis(at: now), tat: tat), to: waiter.conversation)
         case .noRoom?:
             count { $0.refusedKeys += UInt64(group.count) }
+            limitWithoutRoom = BudgetedLimit(key: waiter.bucket.key, terms: waiter.bucket.terms)
             give(
                 Verdict(noRoomFor: group, room: waiter.bucket.terms.room(for: group.priority)), to: waiter.conversation)
         case .otherRate?: enqueue(waiter, in: range, now: now)

@@ -50,6 +50,8 @@ public struct Owner: ~Copyable {
     package var returnedTo: [BucketID] = []
     /// The keys that were reset, noted together with ``admissions``.
     package var resets: [BucketID] = []
+    /// The last limit that had no room for a new key.
+    package var limitWithoutRoom: BudgetedLimit?
     public private(set) var counters = Counters()
     private let inPlace = InPlace()
 

@@ -111,7 +111,7 @@ final class NodeDriver: @unchecked Sendable {
         electorsAtStart = runtime.electors
         watchdog = DiskWatchdog(maximumTime: NodeDriver.maximumWriteTime)
         ticker = Ticker(tick: runtime.configuration.timing.tick)
-        observer = NodeObserver(node: runtime.configuration.node)
+        observer = NodeObserver(node: runtime.configuration.node, logger: logger)
         recorder = NodeRecorder(node: runtime.configuration.node, path: path)
         self.runtime = runtime
         waker.work = { [weak self] in self?.readInbox() }

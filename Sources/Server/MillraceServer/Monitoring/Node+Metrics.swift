@@ -85,9 +85,7 @@ extension MetricsText {
         gauge("millrace_account_blocks", "Blocks of keys.", accounts.blocks)
         gauge("millrace_account_plans", "Stored plans.", accounts.plans)
         gauge("millrace_account_budget", "The maximum number of counters, blocks and plans together.", accounts.budget)
-        gauge(
-            "millrace_account_budget_used_ratio", "How much of that budget is used.",
-            Double(accounts.counters + accounts.blocks + accounts.plans) / Double(max(1, accounts.budget)))
+        gauge("millrace_account_budget_used_ratio", "How much of that budget is used.", accounts.budgetUsed)
         counter(
             "millrace_account_no_room_total", "Requests refused because their key was new and that budget had no room.",
             accounts.refusedKeys)

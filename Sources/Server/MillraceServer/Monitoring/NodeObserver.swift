@@ -2,6 +2,7 @@ import Basics
 import ClusterState
 import Holders
 import LimiterCore
+import Logging
 import NodeRuntime
 import Observations
 import Owners
@@ -13,13 +14,13 @@ import WriteAheadLog
 /// What a node counts and remembers for those who watch it. It is used only on the driver's loop.
 struct NodeObserver {
     private let node: NodeID
+    private let logger: Logger
     private var watch: Watch
     private var meter = TrafficMeter()
     /// The meter's last result, and when it was read.
     private var measured: (rules: [RuleTraffic], delays: DurationHistogram) = ([], DurationHistogram())
     private var measuredAt: ClockTime?
-    /// How many new keys this node has refused, and when that number last grew.
-    private var refusedKeys: (count: UInt64, at: ClockTime?) = (0, nil)
+    private var shortage: KeyShortage = KeyShortage()
     private(set) var history = ClusterHistory()
     private var timeline: [TimelineEntry] = []
     private var isDiskSlow = false
@@ -28,11 +29,10 @@ struct NodeObserver {
 
     /// A sync that takes longer is an event, in nanoseconds.
     private static let slowSync: UInt64 = 500_000_000
-    /// How long a node still reports that it refuses new keys, in nanoseconds. Otherwise the warning would flicker.
-    private static let refusalMemory: Int64 = 10_000_000_000
 
-    init(node: NodeID) {
+    init(node: NodeID, logger: Logger) {
         self.node = node
+        self.logger = logger
         watch = Watch(node: node)
     }
 
@@ -112,7 +112,10 @@ struct NodeObserver {
         _ runtime: inout NodeRuntime<DecisionPath>, log: WriteAheadLog, transport: PeerTransport, now: ClockTime
     ) {
         checkDisk(log, transport)
-        if measuredAt.map({ now - $0 >= Watch.period }) ?? true { measure(runtime, transport: transport, now: now) }
+        if measuredAt.map({ now - $0 >= Watch.period }) ?? true {
+            checkRoom(&runtime, now: now)
+            measure(runtime, transport: transport, now: now)
+        }
         let work = watch.tick(now: now)
         if let question = work.question {
             transport.sendToAll(question.bytes)
@@ -135,12 +138,11 @@ struct NodeObserver {
                 inPlace: runtime.store.decisionsByRule, asked: runtime.decisionsByRule, delays: delays.summary),
             now: now)
         let view: NodeView = runtime.view
-        if view.ownerCounters.refusedKeys > refusedKeys.count { refusedKeys = (view.ownerCounters.refusedKeys, now) }
         var summary = NodeSummary(problem: runtime.notReadyReason(now: now))
         let trials: Set<String> = Set(view.rules.lazy.filter { $0.rule.tries != nil }.map(\.rule.name))
         summary.traffic = TrafficTotals(measured.rules, trials: trials)
-        summary.keyBudgetUsed = view.keyBudgetUsed
-        summary.refusesNewKeys = refusedKeys.at.map { now - $0 < NodeObserver.refusalMemory } ?? false
+        summary.keyBudgetUsed = max(view.keyBudgetUsed, runtime.accountFigures.budgetUsed)
+        summary.refusesNewKeys = shortage.lasts(at: now)
         summary.votes = view.raft.isVoter
         history.hear(summary, from: node, now: now)
         history.sample(now: now)
@@ -169,6 +171,16 @@ struct NodeObserver {
         }
         observation.timeline = timeline
         return observation
+    }
+
+    /// Names the limit whose new keys this node refuses. Metrics cannot, since callers may bring any number of limits.
+    private mutating func checkRoom(_ runtime: inout NodeRuntime<DecisionPath>, now: ClockTime) {
+        guard let limit = runtime.takeLimitWithoutRoom(), let notice = shortage.refused(at: now) else { return }
+        let name: String = limit.name(in: runtime.directory)
+        logger.warning(
+            "a limit has used up its part of the memory for keys, and refuses new ones: look for a flood, or raise --key-memory",
+            metadata: ["limit": "\(name)"])
+        if notice == .begins { note(.rules, "\(name) has no room for new keys") }
     }
 
     /// The log knows only its last sync, so this must run at every tick.

@@ -1,0 +1,19 @@
+/// A limit as the budget for keys counts it: a rule, or one set of numbers that callers bring.
+package enum BudgetedLimit: Equatable, Sendable {
+    /// The rule with this ``RequestedBucket/ruleHash``.
+    case rule(UInt64)
+    case rate(BucketTerms)
+    case window(CallerWindow)
+
+    package init(_ limits: AccountLimits) {
+        switch limits {
+        case .rule(let hash, _): self = .rule(hash)
+        case .window(let window): self = .window(window)
+        }
+    }
+
+    /// The limit of a token bucket.
+    package init(key: KeyIdentity?, terms: BucketTerms) {
+        if let key, key.rule != 0 { self = .rule(key.rule) } else { self = .rate(terms) }
+    }
+}
