@@ -18,12 +18,28 @@ extension SystemTests {
             #expect(bench.wait(upTo: 30) == .exited(128 + signal))
             #expect(files() == [])
             #expect(!Binary.text(of: texts.file("errors")).lowercased().contains("error"))
-            let hasEnded = try eventually(within: 10) {
-                try !FileManager.default.contentsOfDirectory(atPath: "/proc").contains {
-                    Binary.text(of: "/proc/\($0)/cmdline").contains(temporary.path)
-                }
+            #expect(try eventually(within: 10) { try processes(with: "", in: temporary).isEmpty })
+        }
+
+        @Test func aServerThatDiesEndsItsRun() throws {
+            let (temporary, texts) = (try TemporaryFolder(), try TemporaryFolder())
+            let options = "--rows hot --driven one --depths 1 --seconds 60 --warm-up 0 --rounds 1"
+            let bench = try ChildProcess(
+                Binary.path(), ["bench", "increx", "--baseline", Binary.path()] + options.components(separatedBy: " "),
+                environment: ["TMPDIR": temporary.path], output: texts.file("output"), errors: texts.file("errors"))
+            // The keys of the second run. The first one only finds the rate.
+            try #require(try eventually(within: 120) { try !processes(with: "2:__rand", in: temporary).isEmpty })
+            for node in try processes(with: "serve", in: temporary) { kill(node, SIGKILL) }
+            #expect(bench.wait(upTo: 30) != nil)
+            #expect(Binary.text(of: texts.file("output")).contains("failed: a server has ended during the run"))
+        }
+
+        /// The processes that have this temporary folder, and `text` in their arguments.
+        private func processes(with text: String, in temporary: TemporaryFolder) throws -> [pid_t] {
+            try FileManager.default.contentsOfDirectory(atPath: "/proc").compactMap { pid_t($0) }.filter {
+                Binary.text(of: "/proc/\($0)/environ").contains(temporary.path)
+                    && (text.isEmpty || Binary.text(of: "/proc/\($0)/cmdline").contains(text))
             }
-            #expect(hasEnded)
         }
 
         @Test(arguments: [

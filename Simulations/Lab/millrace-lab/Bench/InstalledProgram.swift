@@ -1,4 +1,5 @@
 import Foundation
+import MillraceServer
 
 /// A third-party program that a measurement uses as its load or its reference.
 struct InstalledProgram {
@@ -15,19 +16,31 @@ struct InstalledProgram {
     init(at url: URL) { self.url = url }
 
     /// Runs it to completion and returns its output.
-    func output(_ arguments: [String]) throws -> String { try start(arguments)() }
+    func output(_ arguments: [String], against servers: [Process] = []) throws -> String {
+        try start(arguments, against: servers)()
+    }
 
-    /// Starts it. The result waits until it has ended, and returns its output.
-    func start(_ arguments: [String]) throws -> () -> String {
+    /// Starts it. The result waits until it has ended, and returns its output. It throws if one of the `servers` has
+    /// ended, since `redis-benchmark` would wait for that one for ever.
+    func start(_ arguments: [String], against servers: [Process]) throws -> () throws -> String {
         let (process, pipe) = (Process(), Pipe())
         process.executableURL = url
         process.arguments = arguments
         process.standardOutput = pipe
         process.standardError = pipe
         try Leftovers.start(process)
+        let watch: any DispatchSourceTimer = DispatchSource.makeTimerSource()
+        watch.schedule(deadline: .now(), repeating: .milliseconds(200))
+        watch.setEventHandler { if !servers.allSatisfy(\.isRunning) { process.kill() } }
+        watch.activate()
         return {
-            defer { process.waitUntilExit() }
-            return String(decoding: pipe.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
+            let output: Data = pipe.fileHandleForReading.readDataToEndOfFile()
+            watch.cancel()
+            process.waitUntilExit()
+            if let ended = servers.first(where: { !$0.isRunning }) {
+                throw StartFailure(.failed, "a server has ended during the run, with code \(ended.terminationStatus)")
+            }
+            return String(decoding: output, as: UTF8.self)
         }
     }
 }

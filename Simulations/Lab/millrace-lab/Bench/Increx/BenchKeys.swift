@@ -80,7 +80,8 @@ extension Bench.Keys {
                 // Among so many numbers, hardly any is drawn twice.
                 let load: [String] = ["-p", "\(port)", "--csv", "-c", "48", "-P", "16", "-r", "2000000000"]
                 let words: [String] = [command[0], "\(rates.count):__rand_int__"] + command.dropFirst()
-                rates.append(try Contender.figures(benchmark.output(load + ["-n", "\(count)"] + words)).perSecond)
+                let output: String = try benchmark.output(load + ["-n", "\(count)"] + words, against: servers)
+                rates.append(try Contender.figures(output).perSecond)
                 keys += count
             }
             // A snapshot may be under way. Its memory counts as the peak.

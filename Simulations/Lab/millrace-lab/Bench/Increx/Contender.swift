@@ -42,8 +42,10 @@ struct Contender {
             + [command[0], "\(runs):__rand_int__"] + command.dropFirst()
         do {
             let before: Double = try processorTime()
-            let loads: [() -> String] = try ports.map { try benchmark.start(["-p", "\($0)"] + arguments) }
-            let figures: [(perSecond: Double, p99: Double)] = try loads.map { $0() }.map(Contender.figures)
+            let loads: [() throws -> String] = try ports.map {
+                try benchmark.start(["-p", "\($0)"] + arguments, against: servers)
+            }
+            let figures: [(perSecond: Double, p99: Double)] = try loads.map { try $0() }.map(Contender.figures)
             let used: Double = try processorTime() - before
             // All have sent the same number of requests, so the slowest says how long the run took.
             rate = figures.map(\.perSecond).min()! * Double(ports.count)
