@@ -102,16 +102,19 @@ package class Invariant {
                 SlotCount(), Debts(rho: rho), CrashPause(), CarriedTokens(rho: rho), QuotaWindows(rho: rho, lag: lag),
                 KeyChanges(),
             ]
-        return clocks + independentOfClocks()
+        return clocks + whileClocksAdvance() + independentOfClocks()
     }
+
+    /// The invariants that hold unless a clock runs backwards. Then an axis passes the same time twice, and its owner
+    /// has forgotten what it handed out the first time.
+    static func whileClocksAdvance() -> [Invariant] { [LendingDisjointness(), ReturnedTokens()] }
 
     /// The invariants that hold however wrong the clocks are.
     static func independentOfClocks() -> [Invariant] {
         [
-            LendingDisjointness(), ReturnedTokens(), Answers(), ElectionSafety(), StateMachineSafety(),
-            DurableCommit(), MemberChanges(), Reads(), ReplicaAgreement(), Acknowledged(), Monotonicity(),
-            QueueLimits(),
-            Accounting(), LogRecovery(), QuotaCounts(), LoggedBounds(),
+            Answers(), ElectionSafety(), StateMachineSafety(), DurableCommit(), MemberChanges(), Reads(),
+            ReplicaAgreement(), Acknowledged(), Monotonicity(), QueueLimits(), Accounting(), LogRecovery(),
+            QuotaCounts(), LoggedBounds(),
         ]
     }
 }

@@ -38,7 +38,8 @@ package struct Run: Sendable {
                 lag: schedule.longestDelay)
         } else {
             // A clock that jumps unnoticed breaks every promise that depends on clocks. Raft does not.
-            cluster.invariants = Invariant.independentOfClocks()
+            let goesBack: Bool = schedule.faults.contains { $0.kind == .step && $0.amount < 0 }
+            cluster.invariants = (goesBack ? [] : Invariant.whileClocksAdvance()) + Invariant.independentOfClocks()
         }
         for i in cluster.nodes.indices { for invariant in cluster.invariants { invariant.started(i, cluster) } }
         cluster.form()
