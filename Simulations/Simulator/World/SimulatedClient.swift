@@ -205,15 +205,9 @@ extension SimulatedCluster {
 
     /// Sends a node's messages to its clients.
     func carryOutForClients(of node: Int, _ there: SimulatedNode.Process) {
-        for admission in there.outputs.clientAdmissions where !quotaCallers.buckets.contains(admission.id) {
-            trace.fold(UInt64(bitPattern: admission.time))
-            guard let book = books.openPlace(ofDecided: admission.id) else { continue }
-            let number = books.nextAdmission()
-            books.ledgers[book].spentByOwner(admission.time, at: time, number: number)
-            if trace.keeps { decisionTimes.decided(admission.id, span: admission.time, resetAfter: nil, at: time) }
-            let bucket = RequestedBucket(id: admission.id, range: RangeID(0), terms: admission.terms).with(
-                admission.priority)
-            for invariant in ofAdmissions { invariant.holderAdmitted(bucket, admission.time, by: node, self) }
+        for admission in there.outputs.clientAdmissions {
+            let bucket: RequestedBucket = RequestedBucket(id: admission.id, range: RangeID(0), terms: admission.terms)
+            book(admission.time, of: bucket.with(admission.priority), spentAt: node)
         }
         guard !clients.isEmpty else { return }
         var messages = there.outputs.clientMessages
@@ -251,7 +245,7 @@ extension SimulatedCluster {
 
     func finishClient(_ i: Int, _ process: SimulatedClient.Process) {
         let now = clients[i].clock.reading(at: time)
-        let outputs = process.runtime.finish(now: now)
+        let outputs = bookSpending(of: process.store, at: nodes.count + i) { process.runtime.finish(now: now) }
         if let directory = outputs.directory { process.directory = directory }
         for decided in outputs.decided { answerClient(i, process, decided) }
         for (number, answer) in outputs.keyAnswers { self.answer(change: number, answer) }

@@ -36,6 +36,26 @@ extension SimulatedCluster {
         }
     }
 
+    /// Lets a runtime finish its events, and books the waiting requests that it has admitted from allowances.
+    func bookSpending<Result>(of store: TableStore, at place: Int, _ finish: () -> Result) -> Result {
+        store.notesSpending = true
+        let result: Result = finish()
+        store.notesSpending = false
+        for (bucket, cost) in store.spending.takeAll() { book(bucket.time(of: cost)!, of: bucket, spentAt: place) }
+        return result
+    }
+
+    /// Books tokens that a holder has spent for a caller who hears of it as of an owner's decision.
+    func book(_ span: Int64, of bucket: RequestedBucket, spentAt place: Int) {
+        guard !quotaCallers.buckets.contains(bucket.id) else { return }
+        trace.fold(UInt64(bitPattern: span))
+        guard let book = books.openPlace(ofDecided: bucket.id) else { return }
+        let number: Int = books.nextAdmission()
+        books.ledgers[book].spentByOwner(span, at: time, number: number)
+        if trace.keeps { decisionTimes.decided(bucket.id, span: span, resetAfter: nil, at: time) }
+        for invariant in ofAdmissions { invariant.holderAdmitted(bucket, span, by: place, self) }
+    }
+
     func isAlive(_ caller: Caller) -> Bool {
         if let node = caller.node { return nodes[node].process === caller.process }
         return clients[caller.client!].process === caller.process

@@ -282,7 +282,7 @@ package final class SimulatedCluster {
         let result = body(&process.runtime, now)
         precondition(!process.isCarryingOut, "an event of node \(i + 1) within another one of its events")
         process.isCarryingOut = true
-        process.runtime.finish(now: now, into: &process.outputs)
+        bookSpending(of: process.store, at: i) { process.runtime.finish(now: now, into: &process.outputs) }
         carryOut(of: i, process)
         process.isCarryingOut = false
         let vitals = process.runtime.vitals

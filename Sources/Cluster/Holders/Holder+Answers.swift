@@ -121,11 +121,12 @@ extension Holder {
                     }
                     if waiting.request.purpose == .reset { forget(reset: waiting.request, store: store, now: now) }
                     var decision = decision(waiting.request, verdict, number: k, now: now)
-                    if verdict.isBlocked, role.isClient {
+                    if verdict.mark == .blocked, role.isClient {
                         // A client is told how long to wait, and not the cluster's time.
                         let rate: LimitStanding = LimitStanding(rate: waiting.request.bucket, decision)
                         decision.account = AccountDetails(limits: [rate], blockedUntil: .max)
                     }
+                    if verdict.mark == .doubtful, role.isClient { doubtUntil[waiting.request.bucket.range.index] = now }
                     if !decision.isAllowed, waiting.sink != Holder.clientSink {
                         keys.update(waiting.request.bucket.id) { $0.shortfall.noteRefusal(now: now) }
                     }

@@ -19,8 +19,11 @@ extension Holder {
                 conversations[i].lastSent = now
                 counters.repeats += 1
                 due.append((conversations[i].tenant.node, report))
-            } else if !conversations[i].queue.isEmpty || !conversations[i].usage.isEmpty
-                || conversations[i].isSettlementDue || isOverdue(i, now: now)
+                continue
+            }
+            if !conversations[i].queue.isEmpty { admitFromAllowances(i, store: store, now: now) }
+            if !conversations[i].queue.isEmpty || !conversations[i].usage.isEmpty || conversations[i].isSettlementDue
+                || isOverdue(i, now: now)
             {
                 let report = makeReport(i, store: store, now: now)
                 conversations[i].outstanding = report

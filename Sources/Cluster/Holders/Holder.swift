@@ -114,6 +114,8 @@ public struct Holder: ~Copyable {
     package internal(set) var ownerlessSince: [ClockTime?]
     /// The newest epoch of each range in this node's own log; a client has none.
     var epochs = [UInt64](repeating: 0, count: RangeID.count)
+    /// For each range, refusals of requests until this time may be the cost of a crash.
+    var doubtUntil: [ClockTime] = Array(repeating: ClockTime(ns: .min), count: RangeID.count)
     var brackets = Array(repeating: Bracket(), count: RangeID.count)
     /// Whether the other side supports settlements, charges and requests that give back.
     public package(set) var canSettle = false

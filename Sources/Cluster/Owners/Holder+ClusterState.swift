@@ -24,7 +24,9 @@ extension Holder {
             }
         }
         guard moved != 0 else { return }
-        for range in RangeMask(moved) { setOwner(state.owner(of: range), epoch: state.epoch(of: range), of: range) }
+        for range in RangeMask(moved) {
+            setOwner(state.owner(of: range), epoch: state.epoch(of: range), of: range, now: now)
+        }
         follow(moved, now: now)
     }
 
@@ -32,7 +34,11 @@ extension Holder {
     public mutating func restored(state: borrowing ReplicatedState, now: ClockTime) {
         setDrift(state.parameters.drift)
         if !state.members.all.isEmpty { setClusterSize(state.members.all.count) }
-        for range in RangeID.all { setOwner(state.owner(of: range), epoch: state.epoch(of: range), of: range) }
+        for range in RangeID.all {
+            setOwner(state.owner(of: range), epoch: state.epoch(of: range), of: range, now: now)
+            // A snapshot does not say when its tenures began.
+            doubtRefusals(in: range, now: now)
+        }
         follow(.max, now: now)
     }
 }

@@ -29,6 +29,24 @@ struct HolderTests {
         #expect(decisions.map(\.dueIn) == [0, 4 * Self.second])
     }
 
+    @Test("Requests that have waited for an answer spend its allowance, and only the rest go to the owner")
+    func waitingRequestsUseANewAllowance() throws {
+        let test = TestHolder()
+        let bucket = test.bucket(try Limit(tokens: 1, per: Self.second, burst: 5))
+        test.submit(bucket)
+        let report = try #require(test.reports().first)
+        for cost: Int64 in [1, 0, 1, 1] { test.submit(bucket, cost: cost) }
+        #expect(test.reports().isEmpty)
+        let axis = AxisTime(ns: 100 * Self.second)
+        let allowance = Allowance(start: axis + Self.second, end: axis + 3 * Self.second)
+        test.answer(
+            report, axis: axis.ns,
+            items: [AnswerItem(range: bucket.range, id: bucket.id, tat: allowance.end, allowance: allowance)])
+        let next = try #require(test.reports().first)
+        #expect(next.items.flatMap(\.waiting).map { [Int64($0.count), $0.time] } == [[1, 0], [1, Self.second]])
+        #expect(test.decided().map(\.outcome) == [.allowed, .allowed])
+    }
+
     /// Found by `simulate run --seed 1225700108 --profile clock`: a node refused a key for six seconds.
     @Test("A bucket's new tat is not compared with the bracket of an earlier epoch")
     func newTatBringsItsBracket() throws {

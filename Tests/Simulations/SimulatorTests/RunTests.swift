@@ -24,7 +24,7 @@ import Testing
             "the simulator or what it runs has changed: record anew")
     }
 
-    static let recorded = "94a61f623e256c73"
+    static let recorded = "a6a1b6ce2863385f"
 
     @Test(.long) func aSavedScheduleIsTheSameRun() throws {
         let schedule = Profile.split.schedule(seed: 21, seconds: 2)

@@ -60,6 +60,7 @@ extension Holder {
             guard rate.outcome == .limited else { return rate }
             var decision: Decision = view.decision(after: step.spent - tokens, tokens: 0, rate: rate, now: now)
             guard request.purpose == .take, rate.retryAfter >= 0, !rate.hasNoRoom, !rate.isIsolated,
+                !doubtsRefusal(in: view.account.range, askedAt: now),
                 let blockFor = directory?.policy(of: view.account)?.blockFor
             else { return decision }
             accounts.lockedOut.append(view.account)

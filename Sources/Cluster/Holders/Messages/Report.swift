@@ -278,14 +278,21 @@ extension Verdict {
     /// Whether it was made by ``init(noRoomFor:room:)``.
     package var hasNoRoom: Bool { outcome == .decided && admitted == 0 && tat == .never && refusalTat != .never }
 
-    /// Whether a node tells its client that the key is blocked.
-    package var isBlocked: Bool { outcome == .decided && epoch == 0 && axis.ns == 1 }
+    /// What a node tells its client beside a decision.
+    package enum Mark: Int64 {
+        /// The key is blocked.
+        case blocked = 1
+        /// A crash may have caused the refusal.
+        case doubtful
+    }
 
-    /// Says so in a verdict whose axis is 0. Only the differences of its times matter, so clients of earlier releases
+    package var mark: Mark? { outcome == .decided && epoch == 0 ? Mark(rawValue: axis.ns) : nil }
+
+    /// Marks a verdict whose axis is 0. Only the differences of its times matter, so clients of earlier releases
     /// notice nothing.
-    package mutating func markBlocked() {
+    package mutating func add(_ mark: Mark) {
         guard outcome == .decided, axis.ns == 0, tat != .never else { return }
-        (axis, tat, refusalTat) = (axis + 1, tat + 1, refusalTat + 1)
+        (axis, tat, refusalTat) = (axis + mark.rawValue, tat + mark.rawValue, refusalTat + mark.rawValue)
     }
 
     /// When a key without room should try again, in nanoseconds.

@@ -78,6 +78,8 @@ extension Lender {
         var local = LocalDecision()
         // Other requests only read the bucket, or affect it as a whole.
         guard group.time > 0, group.purpose == .take else { return local }
+        // A refusal that locks a key out must come from its owner.
+        guard holder.directory?.locksOut(bucket) != true else { return local }
         let cost = bucket.terms.tokens(in: group.time)
         let scaled = holder.drift.longest(now.ns)
         let tag = holder.bracket(of: bucket.range)?.tag

@@ -25,6 +25,11 @@ extension RuleDirectory {
 
     package func policy(of bucket: RequestedBucket) -> AccountPolicy? { place(of: bucket).map { policies[$0] } }
 
+    /// Whether a refusal by this bucket blocks its key. Then tokens that lie unused at a holder must not cause one.
+    package func locksOut(_ bucket: RequestedBucket) -> Bool {
+        bucket.kind == .rateOfPlan && place(of: bucket).flatMap { policies[$0].blockFor } != nil
+    }
+
     /// The account of a bucket's key. If its rule has no accounts, only a block can be in it.
     package func account(of bucket: RequestedBucket, key: [UInt8]) -> RequestedBucket {
         guard !bucket.isAccount else { return bucket }

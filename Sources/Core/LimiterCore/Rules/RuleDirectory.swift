@@ -333,6 +333,7 @@ public final class RuleDirectory: Sendable {
     /// Whether nodes do without allowances for the bucket, so that every node can use all that is left (decision 18).
     /// If a bucket is small and slow, its owner can cheaply admit each request itself.
     package func isNeverLent(_ bucket: RequestedBucket) -> Bool {
+        if locksOut(bucket) { return true }
         let terms = bucket.terms
         guard terms.emissionInterval > RuleDirectory.slowInterval,
             terms.tokens(in: terms.tolerance) <= RuleDirectory.smallBurst
