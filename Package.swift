@@ -198,25 +198,23 @@ let testTargets: [Target] = [
     tests("IntegrationTests"),
 ]
 
+/// The targets of this package that a target depends on directly.
+func names(_ target: Target?) -> [String] {
+    (target?.dependencies ?? []).compactMap { if case .byNameItem(let name, _) = $0 { name } else { nil } }
+}
+
 /// `MILLRACE_ONLY=RaftTests,OwnersTests swift test` builds only these targets and what they depend on. SwiftPM would
 /// otherwise build all tests before it runs one.
 func selected(of all: [Target]) -> [Target] {
-    guard var next = Context.environment["MILLRACE_ONLY"]?.split(separator: ",").map(String.init) else { return all }
-    var wanted: Set<String> = []
-    while let name = next.popLast() {
-        guard let target = all.first(where: { $0.name == name }), wanted.insert(name).inserted else { continue }
-        for case .byNameItem(let name, _) in target.dependencies { next.append(name) }
-        if name == "IntegrationTests" { next += all.filter { $0.type == .executable }.map(\.name) }
-    }
+    guard var wanted = Context.environment["MILLRACE_ONLY"]?.split(separator: ",").map(String.init) else { return all }
+    if wanted.contains("IntegrationTests") { wanted += all.filter { $0.type == .executable }.map(\.name) }
+    wanted += all.filter { wanted.contains($0.name) }.flatMap(names)
     return all.filter { wanted.contains($0.name) }
 }
 
 /// Makes each target depend directly on all targets that it may import. SwiftPM compiles a module again only if a
 /// direct dependency has changed. Otherwise a second build could link two layouts of one type, and corrupt memory.
 func withIndirectDependencies(_ all: [Target]) -> [Target] {
-    func names(_ target: Target?) -> [String] {
-        (target?.dependencies ?? []).compactMap { if case .byNameItem(let name, _) = $0 { name } else { nil } }
-    }
     for target in all {
         var next: [String] = names(target)
         while let name = next.popLast() {
