@@ -56,6 +56,7 @@ extension Session {
     }
 
     /// The limit that a command describes. Adds an error if it is invalid.
+    @inline(__always)
     private mutating func limit(maxBurst: Int64, tokens: Int64, period: Int64) -> Limit? {
         do throws(LimitError) {
             return try limits.limit(maxBurst: maxBurst, tokens: tokens, period: period)
@@ -102,13 +103,18 @@ extension Session {
         refuse(.badArguments, "ERR Couldn't parse as integer: \(Session.text(argument))")
     }
 
+    @inline(__always)
     mutating func isShortEnough(_ key: UnsafeRawBufferPointer, prefixBytes: Int) -> Bool {
         let maximum = Rule.maximumKeyBytes &- prefixBytes
         if key.count <= maximum { return true }
-        refuse(
-            .longKeys,
-            "ERR the key is \(key.count) bytes long, but the maximum is \(maximum); send a hash of it instead")
+        refuse(keyOf: key.count, maximum: maximum)
         return false
+    }
+
+    @inline(never)
+    private mutating func refuse(keyOf count: Int, maximum: Int) {
+        refuse(
+            .longKeys, "ERR the key is \(count) bytes long, but the maximum is \(maximum); send a hash of it instead")
     }
 
     mutating func isNotNegative(_ cost: Int64, called name: String) -> Bool {
@@ -148,6 +154,7 @@ extension Session {
     }
 
     /// Passes a request to the runtime, and keeps a place for its reply.
+    @inline(never)
     mutating func submit(
         _ question: Question, to bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64,
         form: AwaitedDecision.Form

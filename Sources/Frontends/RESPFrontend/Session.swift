@@ -82,6 +82,7 @@ package struct Session: ~Copyable {
     // MARK: Events
 
     /// Whether no more commands may be consumed for now.
+    @inline(__always)
     package var isBlocked: Bool { isOutputFull || deletion != nil || postponed != nil && isPostponedInConflict }
 
     private var isPostponedInConflict: Bool {

@@ -83,6 +83,7 @@ public struct Limit: Hashable, Sendable, BitwiseCopyable {
     public func tokens(in time: Int64) -> Int64 { BucketTerms(self).tokens(in: time) }
 
     /// ``BucketTerms/identity`` without its division, which would slow down every request that brings a limit.
+    @inline(__always)
     package var identity: (UInt64, UInt64) {
         BucketTerms(self).identity(burst: unit == 1 ? burst : burst / unit * unit)
     }

@@ -19,6 +19,10 @@ public struct CommandParser: ~Copyable {
     struct Place: BitwiseCopyable, Sendable {
         @usableFromInline var offset: UInt32
         @usableFromInline var length: UInt32
+
+        init(offset: Int, length: Int) {
+            (self.offset, self.length) = (UInt32(truncatingIfNeeded: offset), UInt32(truncatingIfNeeded: length))
+        }
     }
 
     /// The maximum number of arguments, including the name. No known command needs nearly as many.
@@ -84,9 +88,15 @@ public struct CommandParser: ~Copyable {
         return nextArguments(base, count)
     }
 
+    @inline(__always)
     private mutating func nextArguments(_ base: UnsafePointer<UInt8>, _ count: Int) -> Outcome {
         var at = position
-        while missing > 0 {
+        // A store to `places` might change any property, so the compiler would read them again for each argument.
+        let (places, limits): (UnsafeMutablePointer<Place>, ParserLimits) = (self.places, self.limits)
+        let wanted: Int = argumentCount &+ missing
+        var found: Int = argumentCount
+        defer { argumentCount = found }
+        arguments: while found < wanted {
             guard at < count else { break }
             guard base[at] == UInt8(ascii: "$") else { return .failed(.unexpectedByte(base[at])) }
             switch CommandParser.length(base, at: at &+ 1, count: count) {
@@ -97,34 +107,29 @@ public struct CommandParser: ~Copyable {
                 guard end &+ 2 <= limits.command else {
                     return .failed(tooMany(or: .commandTooLong(maximum: limits.command)))
                 }
-                guard end &+ 2 <= count else {
-                    position = at
-                    return .incomplete
-                }
+                guard end &+ 2 <= count else { break arguments }
                 guard base[end] == UInt8(ascii: "\r"), base[end &+ 1] == UInt8(ascii: "\n") else {
                     return .failed(.bulkNotTerminated)
                 }
-                appendArgument(offset: start, length: length)
-                missing &-= 1
+                places[found] = Place(offset: start, length: length)
+                found &+= 1
                 at = end &+ 2
-            case .incomplete:
-                position = at
-                return .incomplete
+            case .incomplete: break arguments
             case .invalid: return .failed(.invalidBulkLength)
             }
         }
-        position = at
-        guard missing == 0 else { return .incomplete }
-        missing = -1
-        position = 0
+        guard found == wanted else {
+            (position, missing) = (at, wanted &- found)
+            return .incomplete
+        }
+        (position, missing) = (0, -1)
         return .command(length: at)
     }
 
     /// Adds an argument. The caller has checked the limit.
     @inline(__always)
     mutating func appendArgument(offset: Int, length: Int) {
-        places[argumentCount] = Place(
-            offset: UInt32(truncatingIfNeeded: offset), length: UInt32(truncatingIfNeeded: length))
+        places[argumentCount] = Place(offset: offset, length: length)
         argumentCount &+= 1
     }
 
@@ -141,6 +146,14 @@ public struct CommandParser: ~Copyable {
     /// Parses a decimal number that ends with CR LF. A number with more than nine digits exceeds all limits.
     @inline(__always)
     private static func length(_ base: UnsafePointer<UInt8>, at start: Int, count: Int) -> Length {
+        // Nearly all lengths have one digit or two.
+        if start &+ 4 <= count {
+            let word: UInt32 = UInt32(littleEndian: UnsafeRawPointer(base + start).loadUnaligned(as: UInt32.self))
+            let (first, second) = (Int(base[start] &- UInt8(ascii: "0")), Int(base[start &+ 1] &- UInt8(ascii: "0")))
+            let lineEnd: UInt32 = 0x0A0D
+            if first <= 9, word >> 8 & 0xFFFF == lineEnd { return .found(first, end: start &+ 3) }
+            if first <= 9, second <= 9, word >> 16 == lineEnd { return .found(first &* 10 &+ second, end: start &+ 4) }
+        }
         var at = start
         guard at < count else { return .incomplete }
         let isNegative = base[at] == UInt8(ascii: "-")

@@ -1,21 +1,27 @@
 /// Conversion between integers and decimal text.
 public enum Decimal {
     /// Parses digits with an optional sign. Nil for anything else, and for numbers that do not fit.
+    @inline(__always)
     public static func parse(_ bytes: UnsafeRawBufferPointer) -> Int64? {
+        // 18 digits cannot overflow.
+        guard (1...18).contains(bytes.count) else { return parseAny(bytes) }
+        var value: Int64 = 0
+        for at in 0..<bytes.count {
+            let digit: UInt8 = bytes[at] &- UInt8(ascii: "0")
+            guard digit <= 9 else { return parseAny(bytes) }
+            value = value &* 10 &+ Int64(digit)
+        }
+        return value
+    }
+
+    @inline(never)
+    private static func parseAny(_ bytes: UnsafeRawBufferPointer) -> Int64? {
         guard bytes.count > 0 else { return nil }
         let first = bytes[0]
         let isNegative = first == UInt8(ascii: "-")
         var at = isNegative || first == UInt8(ascii: "+") ? 1 : 0
         guard at < bytes.count else { return nil }
-        // 18 digits cannot overflow, so only further ones are checked.
-        let unchecked = min(bytes.count, at + 18)
         var magnitude: UInt64 = 0
-        while at < unchecked {
-            let digit = bytes[at] &- UInt8(ascii: "0")
-            guard digit <= 9 else { return nil }
-            magnitude = magnitude &* 10 &+ UInt64(digit)
-            at &+= 1
-        }
         while at < bytes.count {
             let digit = bytes[at] &- UInt8(ascii: "0")
             let (tenfold, overflow) = magnitude.multipliedReportingOverflow(by: 10)

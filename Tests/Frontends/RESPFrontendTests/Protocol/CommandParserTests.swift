@@ -79,7 +79,8 @@ struct Reading: Equatable {
     @Test(arguments: [
         ("*x\r\n", ProtocolError.invalidArrayLength), ("*\r\n", .invalidArrayLength), ("*1\rx", .invalidArrayLength),
         ("*1000000000\r\n", .invalidArrayLength), ("*1\r\n$-1\r\n", .invalidBulkLength),
-        ("*1\r\n$1x\r\n", .invalidBulkLength),
+        ("*1\r\n$1x\r\n", .invalidBulkLength), ("*1\r\n$:\r\nx", .invalidBulkLength),
+        ("*1\r\n$:1\r\n", .invalidBulkLength), ("*1\r\n$12\rx", .invalidBulkLength),
         ("*1\r\n$99999999999999999999", .invalidBulkLength), ("*1\r\n:1\r\n", .unexpectedByte(0x3a)),
         ("*1\r\n$1\r\nabc", .bulkNotTerminated), ("echo \"a\r\n", .unbalancedQuotes),
         ("echo 'a'b\r\n", .unbalancedQuotes),
