@@ -65,22 +65,6 @@ extension Holder {
         conversations[i].queue.append(waiting)
     }
 
-    /// Admits the next report's requests from this holder's allowances, as far as they go. An allowance may have come
-    /// while a request waited here or for its account, and the owner would count those tokens as used.
-    mutating func admitFromAllowances(_ i: Int, store: some AllowanceStore, now: ClockTime) {
-        let (count, scaled) = (min(conversations[i].queue.count, Report.maximumItems / 2), drift.longest(now.ns))
-        var kept: Int = 0
-        for k in 0..<count {
-            if let decision = conversations[i].queue[k].request.spend(from: store, scaled: scaled, now: now) {
-                decide(conversations[i].queue[k], decision)
-            } else {
-                conversations[i].queue.swapAt(kept, k)
-                kept += 1
-            }
-        }
-        if kept < count { conversations[i].queue.removeSubrange(kept..<count) }
-    }
-
     /// The owner to ask for this request; nil if none is available.
     func owner(for waiting: Waiting) -> Tenant? {
         // A new cluster needs a moment to learn that all its nodes support charges.
@@ -194,21 +178,6 @@ extension Holder.Waiting {
 }
 
 extension PendingRequest {
-    /// Spends its tokens from an allowance; nil if there are too few, or if only the owner can serve it.
-    fileprivate func spend(from store: some AllowanceStore, scaled: Int64, now: ClockTime) -> Decision? {
-        guard purpose == .take, cost > 0, !gathers, closed == 0, let time else { return nil }
-        let (id, cost, room) = (bucket.id, cost, bucket.room)
-        let finding: AllowanceTable.Finding = store.withTable(for: id) { table in
-            let finding: AllowanceTable.Finding = table.decide(
-                id, time: time, tokens: cost, tolerance: room, scaled: scaled)
-            if case .limited = finding { table.forgetRefusal(of: id) }
-            return finding
-        }
-        guard case .allowed(let tat, let axis) = finding else { return nil }
-        store.spent(cost, of: bucket, at: now)
-        return bucket.decision(allowed: true, cost: cost, tat: tat, at: axis)
-    }
-
     /// Makes it a request under a later version of its rule, since owners decide only by the version in force. A span
     /// of that version is of no use to the caller, so it gets none.
     fileprivate mutating func move(to successor: RequestedBucket) {

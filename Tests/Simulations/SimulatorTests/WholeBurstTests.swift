@@ -23,9 +23,12 @@ struct WholeBurstTests {
     }
 
     /// Makes requests one after the other, at these places in turn.
-    private func ask(_ count: Int, of key: QuotaLedger, at places: [Int], in cluster: SimulatedCluster) throws {
+    private func ask(
+        _ count: Int, of key: QuotaLedger, at places: [Int], _ use: SimulatedCluster.Use = .spend,
+        in cluster: SimulatedCluster
+    ) throws {
         for i in 0..<count {
-            let request = try #require(cluster.ask(key, at: places[i % places.count]))
+            let request = try #require(cluster.ask(key, at: places[i % places.count], use))
             for _ in 0..<10_000 where request.decision == nil { cluster.run(for: 100_000) }
         }
     }
@@ -34,12 +37,13 @@ struct WholeBurstTests {
         key.requests.contains { $0.decision?.account?.blockedUntil != nil }
     }
 
-    @Test(arguments: 0...3)
-    func aRateBesideAQuotaGivesItsBurst(place: Int) throws {
+    @Test(arguments: 0...3, [0, 6])
+    func aRateBesideAQuotaGivesItsBurst(place: Int, reservations: Int) throws {
         let cluster = try cluster(seed: 1)
         for _ in 0..<6 {
             let key = cluster.newKey(besideQuota)
-            try ask(10, of: key, at: [place], in: cluster)
+            try ask(10 - reservations, of: key, at: [place], in: cluster)
+            try ask(reservations, of: key, at: [place], .reserve(actual: 1, after: Self.second), in: cluster)
             #expect(key.requests.count(where: \.isAdmitted) == 10)
         }
     }

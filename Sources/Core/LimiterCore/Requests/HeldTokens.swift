@@ -67,14 +67,8 @@ extension AllowanceStore {
         }
         let scaled = drift.longest(now.ns)
         return withTable(for: bucket.id) { table in
-            guard
-                let span = table.take(
-                    bucket.id, from: time, to: time, unit: bucket.terms.emissionInterval, scaled: scaled),
-                let standing = table.standing(bucket.id, scaled: scaled)
-            else { return nil }
-            let tat = AxisTime(ns: max(standing.lastTat.ns, standing.axis.ns) - standing.held)
+            guard let (span, decision) = table.hold(cost, taking: time, of: bucket, scaled: scaled) else { return nil }
             table.decisions.noteAllowed(bucket.ruleIndex, bucket.ruleHash)
-            let decision = bucket.decision(allowed: true, cost: cost, tat: tat, at: standing.axis)
             return (
                 HeldTokens(
                     bucket: bucket, key: key, cost: cost, since: now, span: span, takenAt: now, decision: decision),

@@ -99,6 +99,17 @@ extension AllowanceTable {
         return nil
     }
 
+    /// Takes out the span of a request for `cost` tokens, and admits it; nil if no span has enough left.
+    package mutating func hold(
+        _ cost: Int64, taking time: Int64, of bucket: RequestedBucket, scaled: Int64
+    ) -> (span: HeldSpan, decision: Decision)? {
+        guard let span = take(bucket.id, from: time, to: time, unit: bucket.terms.emissionInterval, scaled: scaled),
+            let standing = standing(bucket.id, scaled: scaled)
+        else { return nil }
+        let tat: AxisTime = AxisTime(ns: max(standing.lastTat.ns, standing.axis.ns) - standing.held)
+        return (span, bucket.decision(allowed: true, cost: cost, tat: tat, at: standing.axis))
+    }
+
     /// Puts back a span that was taken out of this table, or a part of it. Returns false if there was no room, and for
     /// a receipt.
     public mutating func putBack(_ span: HeldSpan, of id: BucketID, scaled: Int64) -> Bool {
