@@ -169,9 +169,11 @@ extension SimulatedCluster {
         connect(i, process)
     }
 
-    /// Lets the node notice that the connection is closed. That matters only for slots.
+    /// Lets the node notice that the connection is closed. That matters only for slots and quotas.
     private func hangUp(_ i: Int, _ process: SimulatedClient.Process) {
-        guard options.slotRule != nil, let connection = process.connection else { return }
+        guard options.slotRule != nil || options.conditions.hasQuotas, let connection = process.connection else {
+            return
+        }
         deliver(to: connection.node, of: process, i) { runtime, _ in runtime.clientDisconnected(connection.id) }
     }
 

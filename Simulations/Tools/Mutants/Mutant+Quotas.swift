@@ -6,6 +6,7 @@ extension Mutant {
     private static let accountSteps = "Sources/Cluster/Holders/Accounts/Holder+AccountSteps.swift"
     private static let accountTable = "Sources/Core/Accounts/AccountTable.swift"
     private static let clusterClock = "Sources/Core/Accounts/ClusterClock.swift"
+    private static let nodeAccounts = "Sources/Cluster/NodeRuntime/NodeRuntime+Accounts.swift"
     private static let ruling = "Sources/Core/Accounts/AccountTable+Ruling.swift"
     private static let wallClocks = "Sources/Core/Accounts/WallClocks.swift"
 
@@ -115,6 +116,11 @@ extension Mutant {
             "quotas.never-returns",
             "A holder keeps the rest of an allowance that has ended.",
             .remove("sendReturned([(allowance.view, allowance.tokens)], now: now)", in: accountLoans)),
+        Mutant(
+            "quotas.unheard-allowance-kept",
+            "A node keeps the allowance of a client that has disconnected.",
+            .remove("submit(.putBack(returned), for: caller, now: now)", in: nodeAccounts),
+            regression: "allowance-for-a-client-that-has-gone.json"),
         Mutant(
             "quotas.lends-by-limit",
             "An allowance is an eighth of what is left, whatever its holder has spent.",

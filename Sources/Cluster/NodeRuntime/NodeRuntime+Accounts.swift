@@ -154,8 +154,21 @@ extension NodeRuntime {
             if case .change(let request, _) = batch.operations[i], case .changed(.done) = outcome {
                 changed(by: request, now: now)
             }
-            if i < callers.count { deliver(outcome, to: callers[i], now: now) }
+            guard i < callers.count else { continue }
+            deliver(outcome, to: callers[i], now: now)
+            if case .request(let request) = batch.operations[i], case .answer(let answer) = outcome, answer.lent > 0 {
+                returnIfUnheard(answer, to: request, of: callers[i], now: now)
+            }
         }
+    }
+
+    /// Puts back an allowance whose client has disconnected, as it does when the log is slow.
+    private mutating func returnIfUnheard(
+        _ answer: AccountAnswer, to request: AccountRequest, of caller: AccountBatcher.Caller, now: ClockTime
+    ) {
+        guard case .client(let id, _) = caller, accountClients[ClientID(id)] == nil else { return }
+        let returned: AccountReturn = AccountReturn(answer.lent, of: request.account, request.limits, countedBy: answer)
+        submit(.putBack(returned), for: caller, now: now)
     }
 
     mutating func deliver(_ outcome: AccountOutcome, to caller: AccountBatcher.Caller, now: ClockTime) {

@@ -36,6 +36,13 @@ public struct AccountReturn: Hashable, Sendable {
     package init(account: BucketID, limits: AccountLimits, tokens: Int64, time: Int64) {
         (self.account, self.limits, self.tokens, self.time) = (account, limits, tokens, time)
     }
+
+    /// Tokens that an answer has counted. `limits` are those of its request, which may have named another plan.
+    package init(_ tokens: Int64, of account: BucketID, _ limits: AccountLimits, countedBy answer: AccountAnswer) {
+        var limits: AccountLimits = limits
+        if case .rule(let rule, _) = limits { limits = .rule(rule, plan: answer.plan) }
+        self.init(account: account, limits: limits, tokens: tokens, time: answer.time)
+    }
 }
 
 /// What the log does to accounts (design, section 10).

@@ -69,11 +69,9 @@ extension Holder {
     /// Sends tokens back to the log.
     mutating func sendReturned(_ returned: [(view: AccountView, tokens: Int64)], now: ClockTime) {
         for (view, tokens) in returned where tokens > 0 && view.hasQuotas {
-            var limits: AccountLimits = view.account.accountLimits
-            if case .rule(let rule, _) = limits { limits = .rule(rule, plan: view.answer.plan) }
             accounts.send(
                 .putBack(
-                    AccountReturn(account: view.account.id, limits: limits, tokens: tokens, time: view.answer.time)),
+                    AccountReturn(tokens, of: view.account.id, view.account.accountLimits, countedBy: view.answer)),
                 OpenAccounts.Asked(concernsLoan: true, since: now))
         }
     }
