@@ -29,9 +29,10 @@ extension SystemTests {
                 environment: ["TMPDIR": temporary.path], output: texts.file("output"), errors: texts.file("errors"))
             // The keys of the second run. The first one only finds the rate.
             try #require(try eventually(within: 120) { try !processes(with: "2:__rand", in: temporary).isEmpty })
-            for node in try processes(with: "serve", in: temporary) { kill(node, SIGKILL) }
+            // These get no load, so only the benchmark itself can notice their end.
+            for node in try processes(with: "--node\u{0}3", in: temporary) { kill(node, SIGKILL) }
             #expect(bench.wait(upTo: 30) != nil)
-            #expect(Binary.text(of: texts.file("output")).contains("failed: a server has ended during the run"))
+            #expect(Binary.text(of: texts.file("output")).ranges(of: "failed: a server has ended").count == 2)
         }
 
         /// The processes that have this temporary folder, and `text` in their arguments.

@@ -1,5 +1,4 @@
 import Foundation
-import MillraceServer
 
 /// A third-party program that a measurement uses as its load or its reference.
 struct InstalledProgram {
@@ -37,9 +36,9 @@ struct InstalledProgram {
             let output: Data = pipe.fileHandleForReading.readDataToEndOfFile()
             watch.cancel()
             process.waitUntilExit()
-            if let ended = servers.first(where: { !$0.isRunning }) {
-                throw StartFailure(.failed, "a server has ended during the run, with code \(ended.terminationStatus)")
-            }
+            // The load may notice the end of a server before this process does.
+            if process.terminationStatus != 0, !servers.isEmpty { usleep(200_000) }
+            for server in servers { try server.checkRunning() }
             return String(decoding: output, as: UTF8.self)
         }
     }

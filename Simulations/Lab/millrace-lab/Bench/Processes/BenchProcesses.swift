@@ -63,6 +63,11 @@ extension Process {
         waitUntilExit()
     }
 
+    /// Throws if this server has ended.
+    func checkRunning() throws {
+        guard isRunning else { throw StartFailure(.failed, "a server has ended with code \(terminationStatus)") }
+    }
+
     /// Its resident memory now, and the most that it has had, in bytes.
     func memory() throws -> (now: Double, peak: Double) {
         let text: String = try String(contentsOfFile: "/proc/\(processIdentifier)/status", encoding: .utf8)
@@ -75,6 +80,7 @@ extension Process {
 
     /// The processor time that it and its finished children have used, in seconds.
     func processorTime() throws -> Double {
+        try checkRunning()
         let text: String = try String(contentsOfFile: "/proc/\(processIdentifier)/stat", encoding: .utf8)
         // The fields after the program's name begin with the third. The 14th to the 17th are the times.
         let fields: [Substring] = text.split(separator: ")").last?.split(separator: " ") ?? []
