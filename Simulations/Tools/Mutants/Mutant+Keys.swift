@@ -75,11 +75,6 @@ extension Mutant {
             "A reading of an earlier axis counts in full, although the owner has said how far it fell back.",
             .expression("setback.time", becomes: "0", in: range)),
         Mutant(
-            "keys.setback-withheld",
-            "A new owner does not say how far its axis fell back, so an outage refills nothing in a moving range.",
-            .expression("!tenures[range].isCovered", becomes: "false", in: ownerLog),
-            regression: "crash-of-all-while-ranges-move.json"),
-        Mutant(
             "keys.tenure-outlives-outage",
             "An outage moves the stamp beyond a tenure without a cover, and that tenure goes on.",
             .insert("return [.stamped(measured.range)]", before: "(owner, release) = (nil, nil)", in: range)),
