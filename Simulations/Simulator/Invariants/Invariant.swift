@@ -105,16 +105,16 @@ package class Invariant {
         return clocks + whileClocksAdvance() + independentOfClocks()
     }
 
-    /// The invariants that hold unless a clock runs backwards. Then an axis passes the same time twice, and its owner
-    /// has forgotten what it handed out the first time.
-    static func whileClocksAdvance() -> [Invariant] { [LendingDisjointness(), ReturnedTokens()] }
+    /// The invariants that hold unless a clock runs backwards. Then an axis passes the same time twice, and both its
+    /// owner and the log have forgotten what was handed out the first time.
+    static func whileClocksAdvance() -> [Invariant] { [LendingDisjointness(), ReturnedTokens(), LoggedBounds()] }
 
     /// The invariants that hold however wrong the clocks are.
     static func independentOfClocks() -> [Invariant] {
         [
             Answers(), ElectionSafety(), StateMachineSafety(), DurableCommit(), MemberChanges(), Reads(),
             ReplicaAgreement(), Acknowledged(), Monotonicity(), QueueLimits(), Accounting(), LogRecovery(),
-            QuotaCounts(), LoggedBounds(),
+            QuotaCounts(),
         ]
     }
 }
