@@ -76,8 +76,9 @@ extension SystemTests {
             #expect(try remaining(hits: 7) == 3)
             try apply(100, per: "month")
             #expect(try remaining(hits: 2) == 91)
-            #expect(try remaining(hits: 7, limit: #","limit":{"requestsPerUnit":10,"unit":"DAY"}"#) == 3)
-            #expect(try remaining(hits: 2, limit: #","limit":{"requestsPerUnit":100,"unit":"MONTH"}"#) == 91)
+            #expect(try remaining(hits: 7, limit: #","limit":{"requestsPerUnit":20,"unit":"DAY"}"#) == 4)
+            #expect(try remaining(hits: 2, limit: #","limit":{"requestsPerUnit":100,"unit":"MONTH"}"#) == 82)
+            #expect(try remaining(hits: 1) == 81)
         }
 
         /// Each change of the rate waits for the log. No request may get an error for that.

@@ -51,7 +51,7 @@ public enum RuleChange: Hashable, Sendable {
         case .put(let rule): rule.tries != nil ? .trials : rule.concurrency != nil ? .slots : .fixedMembers
         case .delete, .rollBack: .fixedMembers
         case .putDomain(let domain, let rules)
-        where domain.counting != .buckets || rules.contains(where: \.hasAccounts): .keys
+        where domain.counting != .separateBuckets || rules.contains(where: \.hasAccounts): .keys
         case .putDomain, .deleteDomain: .members
         }
     }

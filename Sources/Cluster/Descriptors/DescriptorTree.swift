@@ -20,6 +20,8 @@ public struct DescriptorTree: Sendable {
         public var limit: DescriptorLimit
         /// The key of its bucket within the rule, built from the entries' values.
         public var key: BucketKey
+        /// Whether requests with other values have the same key.
+        public var isShared: Bool = false
     }
 
     private struct Step: Hashable {
@@ -62,14 +64,16 @@ public struct DescriptorTree: Sendable {
     public func match(_ entries: [Entry]) -> Match? {
         var place: Int?
         var key = BucketKey()
+        var isShared: Bool = false
         for entry in entries {
             guard let child = child(of: place, for: entry) else { return nil }
             if !keyPatterns.isEmpty, descriptors[child].hasKeyPattern { key.append(entry.key) }
             key.append(descriptors[child].sharesBucket ? descriptors[child].value : entry.value)
+            isShared = isShared || descriptors[child].sharesBucket
             place = child
         }
         guard let place, let limit = descriptors[place].limit else { return nil }
-        return Match(limit: limit, key: key)
+        return Match(limit: limit, key: key, isShared: isShared)
     }
 
     /// The limit for entries that have no order, as in the names of Envoy's quotas; nil if it has none.

@@ -4,8 +4,8 @@ package import Basics
 
 extension ByteWriter {
     package mutating func write(_ domain: Domain) {
-        // Earlier releases know only token buckets. No domain of theirs has an empty name, so that marks the rest.
-        if domain.counting != .buckets || domain.name.isEmpty {
+        // Earlier releases know one way of counting. No domain of theirs has an empty name, so that marks the rest.
+        if domain.counting != .separateBuckets || domain.name.isEmpty {
             write("")
             write((domain.counting ?? .standard).rawValue)
         }
@@ -41,7 +41,7 @@ extension ByteWriter {
 extension ByteReader {
     package mutating func readDomain() throws(DecodingFailure) -> Domain {
         var name: String = try readString(limit: Domain.maximumNameBytes)
-        var counting: Counting = .buckets
+        var counting: Counting = .separateBuckets
         if name.isEmpty {
             guard let known = Counting(rawValue: try read()) else {
                 throw DecodingFailure("an unknown way of counting")

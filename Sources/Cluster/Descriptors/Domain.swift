@@ -17,7 +17,7 @@ public struct Domain: Hashable, Sendable {
     /// The maximum number of domains of a cluster.
     public static let maximumDomains = 256
 
-    public init(name: String, descriptors: [Descriptor], counting: Counting? = .buckets) {
+    public init(name: String, descriptors: [Descriptor], counting: Counting? = .separateBuckets) {
         self.name = name
         self.counting = counting
         self.descriptors = descriptors

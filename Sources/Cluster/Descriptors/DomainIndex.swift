@@ -9,6 +9,8 @@ public final class DomainIndex: RuleIndex {
     }
 
     public func takesTokensBack(ruleNamed name: String) -> Bool { name.hasPrefix(Domain.ruleNamePrefix) }
+
+    public func takesLimitsOfCallers(ruleNamed name: String) -> Bool { name.hasPrefix(Domain.ruleNamePrefix) }
 }
 
 extension RuleDirectory {

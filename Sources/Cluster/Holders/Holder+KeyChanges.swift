@@ -8,13 +8,20 @@ extension Holder {
     package mutating func forget(after request: KeyRequest, store: some AllowanceStore, now: ClockTime) {
         guard let directory, let place = directory.rules.place(ofRule: request.rule) else { return }
         let name: [UInt8] = Array(request.rule.utf8)
+        let mayBeReplaced: Bool = directory.ruleIndex?.takesLimitsOfCallers(ruleNamed: request.rule) == true
         for item in request.items where item.action != .show {
             if hasAccountLoans, let account = directory.bucket(rule: name.span.bytes, key: item.key.span.bytes) {
                 forgetLoan(of: account.id, store: store, now: now)
             }
-            // Behind an account, nobody reaches the allowances of a blocked key's rate.
             let isBlock: Bool = if case .block(.some) = item.action { true } else { false }
-            guard item.action == .reset || isBlock && !directory.rules[place].rule.hasAccounts else { continue }
+            guard item.action == .reset || isBlock else { continue }
+            if mayBeReplaced, let ruled = directory.bucket(rule: name.span.bytes, key: item.key.span.bytes) {
+                for id in keys.bucketsOfCallers(item.key, ofRule: ruled.ruleHash, in: ruled.range) {
+                    forget(id, isReset: !isBlock, store: store, now: now)
+                }
+            }
+            // Behind an account, nobody reaches the allowances of a blocked key's rate.
+            if isBlock, directory.rules[place].rule.hasAccounts { continue }
             for rate in directory.rates(ofRule: place, key: item.key) {
                 forget(rate.id, isReset: !isBlock, store: store, now: now)
             }
@@ -25,7 +32,7 @@ extension Holder {
     mutating func forget(reset request: PendingRequest, store: some AllowanceStore, now: ClockTime) {
         // The log tells all nodes of the reset of a rule's key.
         guard request.bucket.ruleHash == 0 else { return }
-        for id in keys.bucketsOfCallers(request.key, in: request.bucket.range) {
+        for id in keys.bucketsOfCallers(request.key, ofRule: 0, in: request.bucket.range) {
             forget(id, isReset: true, store: store, now: now)
         }
     }

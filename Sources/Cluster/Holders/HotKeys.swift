@@ -135,10 +135,11 @@ struct HotKeys {
         return self[id]
     }
 
-    /// The buckets of a key under the limits that callers have brought.
-    func bucketsOfCallers(_ key: [UInt8], in range: RangeID) -> [BucketID] {
+    /// The buckets of a key under the limits that callers have brought. `rule` is 0 if the key belongs to no rule.
+    func bucketsOfCallers(_ key: [UInt8], ofRule rule: UInt64, in range: RangeID) -> [BucketID] {
         ranges.indices.compactMap { cell in
-            guard ranges[cell] == range, entries[cell]?.bucket.ruleHash == 0 else { return nil }
+            guard ranges[cell] == range, let bucket = entries[cell]?.bucket, bucket.isOfCaller, bucket.ruleHash == rule
+            else { return nil }
             return entries[cell]!.key.withBytes { $0.elementsEqual(key) } ? ids[cell] : nil
         }
     }

@@ -70,9 +70,14 @@ public struct Recorder: Sendable {
         numbers[request.bucket.id] = (number, sample)
         var terms = request.bucket.terms
         (terms.criticalReserve, terms.isExact) = (0, false)
+        // No change of the rule would affect such a request, so a replay must take its limit for a caller's.
+        let (shownRule, name): (String, [UInt8]) =
+            request.bucket.replacesRule
+            ? (RuleDirectory.adHocName, Array(((rule + "/").utf8 + request.key).prefix(Rule.maximumKeyBytes)))
+            : (rule, request.key)
         keys.append(
             RecordedBatch.Key(
-                rule: rule, name: request.key, sample: sample, terms: terms,
+                rule: shownRule, name: name, sample: sample, terms: terms,
                 left: Recorder.timeLeft(before: request)))
         return number
     }

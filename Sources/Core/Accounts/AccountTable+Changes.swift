@@ -76,7 +76,12 @@ extension AccountTable {
 
     private mutating func reset(_ account: BucketID, by limits: AccountLimits) {
         store(nil as Block?, as: account)
-        for terms in allCounters(of: account, by: limits) {
+        let own: [CounterTerms] = allCounters(of: account, by: limits)
+        for end in CallerWindow.endsInRules {
+            let id: BucketID = CounterTerms(end.period!, quota: nil, of: account, limit: LimitNumber(limits)).id
+            if counters[id] != nil, !own.contains(where: { $0.id == id }) { store(nil as Counter?, as: id) }
+        }
+        for terms in own {
             guard let known = counter(terms.id, at: clock) else { continue }
             var counter: Counter = terms.current(known, at: clock.time).counter
             (counter.used, counter.granted, counter.start) = (0, 0, clock.time)

@@ -43,6 +43,9 @@ extension AccountTable {
         var (terms, blockFor): ([CounterTerms], Int64?) = ([], nil)
         switch request.limits {
         case .window(let window): terms = [CounterTerms(window, of: request.account)]
+        case .windowInRule:
+            terms = allCounters(of: request.account, by: request.limits)
+            answer.blockedUntil = blockedUntil(request.account, at: clock) ?? 0
         case .rule(let rule, let plan):
             guard let policy = policies[rule] else { return Ruling(answer: AccountAnswer(.noRule)) }
             let (tier, isStored) = tier(of: request.account, in: policy, requested: plan)

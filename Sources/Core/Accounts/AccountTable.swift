@@ -114,6 +114,7 @@ package struct AccountTable: ~Copyable {
     func allCounters(of account: BucketID, by limits: AccountLimits) -> [CounterTerms] {
         switch limits {
         case .window(let window): [CounterTerms(window, of: account)]
+        case .windowInRule(let rule, let window): [CounterTerms(window, of: account, rule: rule, policies[rule])]
         case .rule(let rule, let plan):
             policies[rule].map { policy in
                 let tier: AccountPolicy.Tier = policy.tiers[policy.index(of: plan) ?? 0]

@@ -35,9 +35,11 @@ struct LimitNumber: Hashable, Sendable, BitwiseCopyable {
 extension LimitNumber {
     init(_ limits: AccountLimits) {
         switch limits {
-        case .rule(let rule, _): self.init(rawValue: UInt32(truncatingIfNeeded: rule) | 1 << 31)
+        case .rule(let rule, _), .windowInRule(let rule, _):
+            self.init(rawValue: UInt32(truncatingIfNeeded: rule) | 1 << 31)
         case .window(let window):
-            let numbers: UInt64 = UInt64(window.tokens) &* 0x9e37_79b9_7f4a_7c15 &+ UInt64(window.period?.length ?? 0)
+            let length: Int64 = window.end.period?.length ?? 0
+            let numbers: UInt64 = UInt64(window.tokens) &* 0x9e37_79b9_7f4a_7c15 &+ UInt64(length)
             self.init(rawValue: UInt32((numbers &* 0xd6e8_feb8_6659_fd93) >> 52))
         }
     }

@@ -7,7 +7,7 @@ struct CounterTerms {
     let period: Period?
     private var fixedEnd: Int64 = 0
     /// Nil if the key's plan has no such quota, so that its usage is only counted.
-    let tokens: Int64?
+    private(set) var tokens: Int64?
     var options: CallerWindow.Options = []
     let limit: LimitNumber
 
@@ -22,9 +22,18 @@ struct CounterTerms {
 
     /// The counter of a caller's window.
     init(_ window: CallerWindow, of account: BucketID) {
-        (id, period, tokens, options) = (account, window.period, window.tokens, window.options)
+        (id, period, tokens, options) = (account, window.end.period, window.tokens, window.options)
         limit = LimitNumber(.window(window))
         if case .at(let time) = window.end { fixedEnd = time }
+    }
+
+    /// The counter of a rule's period, under a caller's window. It keeps the rule's time zone and start day.
+    init(_ window: CallerWindow, of account: BucketID, rule: UInt64, _ policy: AccountPolicy?) {
+        let asked: Period = window.end.period!
+        self.init(
+            policy?.periods.first { $0.counter == asked.counter } ?? asked, quota: nil, of: account,
+            limit: LimitNumber(.windowInRule(rule, window)))
+        (tokens, options) = (window.tokens, window.options)
     }
 
     /// Whether its windows are there without a request.
@@ -65,10 +74,10 @@ struct CounterTerms {
     }
 }
 
-extension CallerWindow {
-    /// Nil if it ends at a fixed time.
+extension CallerWindow.End {
+    /// Nil for a fixed time.
     var period: Period? {
-        switch end {
+        switch self {
         case .after(let length): .duration(length)
         case .aligned(let length): .aligned(length)
         case .calendar(let unit): .calendar(unit)

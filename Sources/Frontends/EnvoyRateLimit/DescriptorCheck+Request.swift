@@ -27,8 +27,7 @@ extension DescriptorCheck {
         }
         var matches: [DescriptorTree.Match?] = request.descriptors.map { descriptor in
             // A limit that the request brings replaces those of the domain.
-            if descriptor.hasLimit { return nil }
-            return tree.match(descriptor.entries.map { DescriptorTree.Entry(key: $0.key, value: $0.value) })
+            descriptor.hasLimit ? nil : tree.match(descriptor)
         }
         if matches.count > 1 { DescriptorTree.removeReplaced(&matches) }
         var checks: [DescriptorCheck] = []
@@ -38,7 +37,7 @@ extension DescriptorCheck {
             let hits = descriptor.isNegativeHits ? -count : count
             var check: DescriptorCheck = DescriptorCheck(target: .free, hits: hits)
             if descriptor.hasLimit {
-                check = try own(descriptor, domain: request.domain, counting: tree.counting, hits: hits, in: directory)
+                check = try own(descriptor, domain: request.domain, tree: tree, hits: hits, in: directory)
             } else if let match {
                 check = domain(match, hits: hits, in: directory)
             }
@@ -78,35 +77,65 @@ extension DescriptorCheck {
 
     /// The check against a limit that the request brings.
     private static func own(
-        _ descriptor: RateLimitDescriptor, domain: String, counting: Counting, hits: Int64, in directory: RuleDirectory
+        _ descriptor: RateLimitDescriptor, domain: String, tree: DescriptorTree, hits: Int64,
+        in directory: RuleDirectory
     ) throws(CallFailure) -> Self {
         guard let unit = TimeUnit(rawValue: UInt8(clamping: descriptor.limit.unit.rawValue)), unit != .week else {
             throw CallFailure(.invalidArgument, "a limit in the request has no known unit")
         }
         let limit = CurrentLimit(requests: descriptor.limit.requestsPerUnit, unit: unit)
         guard limit.requests > 0 else { return DescriptorCheck(target: .banned, hits: hits, limit: limit) }
-        var key = BucketKey()
-        key.append(domain)
-        for entry in descriptor.entries {
-            key.append(entry.key)
-            key.append(entry.value)
-        }
-        let end: CallerWindow.End? = counting.end(ofWindow: unit)
-        // A key has one window, so each unit needs a key of its own.
-        if end != nil { key.append(unit.name) }
-        let (bytes, tokens) = (directory.shortened(key.bytes), Int64(limit.requests))
+        let end: CallerWindow.End? = tree.counting.end(ofWindow: unit)
+        let ruled: (bucket: RequestedBucket, key: [UInt8])? = keyOfRule(for: descriptor, tree: tree, in: directory)
+        // A key of no rule has one window, so each unit needs a key of its own.
+        let key: [UInt8] = ruled?.key ?? directory.shortened(descriptor.key(in: domain, unit: end == nil ? nil : unit))
+        let tokens: Int64 = Int64(limit.requests)
         let bucket: RequestedBucket
         do {
             if let end {
                 let window: CallerWindow = try CallerWindow(tokens: tokens, end: end, options: .countsRefused)
-                bucket = directory.bucket(window: window, key: bytes.span.bytes)
+                bucket =
+                    ruled.map { directory.bucket(window: window, replacing: $0.bucket, key: key.span.bytes) }
+                    ?? directory.bucket(window: window, key: key.span.bytes)
             } else {
                 let rate: Limit = try Limit(tokens: tokens, per: unit.nanoseconds, burst: tokens)
-                bucket = directory.bucket(limit: rate, key: bytes.span.bytes)
+                bucket =
+                    ruled.map { directory.bucket(limit: rate, replacing: $0.bucket, key: key.span.bytes) }
+                    ?? directory.bucket(limit: rate, key: key.span.bytes)
             }
         } catch {
             throw CallFailure(.invalidArgument, "a limit in the request: \(error)")
         }
-        return DescriptorCheck(target: .bucket(bucket, key: bytes), hits: hits, limit: limit, countsRefused: end != nil)
+        return DescriptorCheck(target: .bucket(bucket, key: key), hits: hits, limit: limit, countsRefused: end != nil)
+    }
+
+    /// Where a descriptor would count without its own limit; nil if the file has no count for just these entries.
+    private static func keyOfRule(
+        for descriptor: RateLimitDescriptor, tree: DescriptorTree, in directory: RuleDirectory
+    ) -> (bucket: RequestedBucket, key: [UInt8])? {
+        guard tree.counting != .separateBuckets, let match = tree.match(descriptor), !match.isShared,
+            case .bucket(let bucket, let key) = domain(match, hits: 0, in: directory).target
+        else { return nil }
+        return (bucket, key)
+    }
+}
+
+extension DescriptorTree {
+    fileprivate func match(_ descriptor: RateLimitDescriptor) -> Match? {
+        match(descriptor.entries.map { Entry(key: $0.key, value: $0.value) })
+    }
+}
+
+extension RateLimitDescriptor {
+    /// Its key if it belongs to no rule.
+    fileprivate func key(in domain: String, unit: TimeUnit?) -> [UInt8] {
+        var key: BucketKey = BucketKey()
+        key.append(domain)
+        for entry in entries {
+            key.append(entry.key)
+            key.append(entry.value)
+        }
+        if let unit { key.append(unit.name) }
+        return key.bytes
     }
 }

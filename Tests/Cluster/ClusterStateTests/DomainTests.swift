@@ -81,7 +81,7 @@ struct DomainTests {
     @Test("Earlier releases know only domains in token buckets", arguments: Counting.allCases)
     func formats(counting: Counting) {
         let change: RuleChange = .putDomain(Domain(name: "web", descriptors: [], counting: counting), rules: [])
-        #expect(change.firstFormat == (counting == .buckets ? .members : .keys))
+        #expect(change.firstFormat == (counting == .separateBuckets ? .members : .keys))
     }
 
     @Test("There are at most so many domains")

@@ -30,7 +30,7 @@ import Testing
         var writer: ByteWriter = ByteWriter()
         writer.write("web")
         writer.write(UInt32(0))
-        #expect(bytes(Domain(name: "web", descriptors: [], counting: .buckets)) == writer.bytes)
+        #expect(bytes(Domain(name: "web", descriptors: [], counting: .separateBuckets)) == writer.bytes)
     }
 
     /// Otherwise a search in the tree might never end.

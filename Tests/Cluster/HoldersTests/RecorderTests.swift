@@ -52,6 +52,20 @@ import Testing
         #expect(second.requests.map(\.key) == [1, 0] && second.total == 4)
     }
 
+    @Test("A limit that replaces its rule's is recorded as a caller's", arguments: [1, Rule.maximumKeyBytes])
+    func replacedRule(length: Int) throws {
+        let allowed = Decision(outcome: .allowed, limit: 3)
+        var request = try request(String(repeating: "a", count: length), allowed)
+        let (limit, key) = (try Limit(tokens: 3, per: 1_000_000_000, burst: 3), request.key)
+        let bucket = directory.bucket(limit: limit, replacing: request.bucket, key: key.span.bytes)
+        request = WatchedRequest(bucket, key: key, cost: 1, purpose: .take, decision: allowed, arrived: request.arrived)
+        var recorder = recorder()
+        recorder.note(request, by: directory)
+        let recorded = try RecordedBatch(decoding: recorder.takeBatch(now: ClockTime(ns: 1)).bytes).keys
+        #expect(recorded.map(\.rule) == [RuleDirectory.adHocName] && recorded.map(\.terms) == [BucketTerms(limit)])
+        #expect(recorded[0].name.starts(with: "api/a".utf8))
+    }
+
     @Test("Requests beyond the limit are counted, and there is room again after the next batch")
     func maximumRequests() throws {
         let allowed = Decision(outcome: .allowed, limit: 10)

@@ -101,7 +101,10 @@ import Testing
         ("descriptors: []", "f:1:1: the file: field 'domain': expected the domain's name"),
         ("domain: ''", "f:1:9: the file: field 'domain': expected the domain's name"),
         ("domain: d\ndescriptors:\n  - value: v", "f:3:5: domain 'd': a descriptor has no 'key'"),
-        ("domain: d\ncounting: window", "found 'window'; expected buckets, windows, calendar_months: did you mean"),
+        (
+            "domain: d\ncounting: window",
+            "found 'window'; expected buckets, windows, calendar_months, separate_buckets: did you mean"
+        ),
         ("domain: d\nfoo: 1", "f:2:1: the file: unknown field 'foo'"),
         ("domain: d\ndescriptors: [{key: a, ratelimit: {}}]", "unknown field 'ratelimit': did you mean 'rate_limit'?"),
         ("domain: d\ndescriptors: [a]", "domain 'd': found 'a'; expected a mapping"),

@@ -33,14 +33,16 @@ struct PlainWindows {
     private static func terms(
         of bucket: RequestedBucket, in directory: RuleDirectory?
     ) -> (tokens: Int64, period: Period, options: CallerWindow.Options) {
-        guard case .window(let window) = bucket.accountLimits else {
+        switch bucket.accountLimits {
+        case .rule:
             guard let quota = directory?.rule(of: bucket)?.quotas.first else { preconditionFailure("no known quota") }
             return (quota.tokens, quota.period, quota.countsRefused ? .countsRefused : [])
-        }
-        switch window.end {
-        case .after(let length): return (window.tokens, .duration(length), window.options)
-        case .aligned(let length), .at(let length): return (window.tokens, .aligned(length), window.options)
-        case .calendar(let unit): return (window.tokens, .calendar(unit), window.options)
+        case .window(let window), .windowInRule(_, let window):
+            switch window.end {
+            case .after(let length): return (window.tokens, .duration(length), window.options)
+            case .aligned(let length), .at(let length): return (window.tokens, .aligned(length), window.options)
+            case .calendar(let unit): return (window.tokens, .calendar(unit), window.options)
+            }
         }
     }
 }

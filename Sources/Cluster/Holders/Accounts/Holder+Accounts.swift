@@ -131,12 +131,12 @@ extension Holder {
         }
         accounts.waitingCount -= waiting.count
         let policy: AccountPolicy? = directory.policy(of: account)
-        if let cause = answer.refusal.failure ?? (policy == nil && account.ruleHash != 0 ? .starting : nil) {
+        if let cause = answer.refusal.failure ?? (policy == nil && !account.isOfCaller ? .starting : nil) {
             for request in waiting { fail(request, cause, now: now) }
             return
         }
         let view: AccountView = AccountView(
-            of: account, rate: directory.rate(of: account, key: key, plan: answer.plan),
+            of: account, rate: directory.rate(of: bucket, key: key, plan: answer.plan),
             plan: policy.flatMap { policy in policy.index(of: answer.plan).flatMap { policy.tiers[$0].name } },
             answer: answer, heardAt: now)
         decide(asked, by: view, now: now)
@@ -199,6 +199,6 @@ extension PendingRequest {
     /// Whether the log can decide both as one group.
     fileprivate func isLike(_ other: PendingRequest) -> Bool {
         purpose == other.purpose && cost == other.cost && isDemand == other.isDemand
-            && bucket.hasSameAccountLimits(as: other.bucket)
+            && bucket.id == other.bucket.id && bucket.hasSameAccountLimits(as: other.bucket)
     }
 }

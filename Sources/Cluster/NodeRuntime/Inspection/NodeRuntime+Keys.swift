@@ -13,13 +13,13 @@ extension NodeRuntime {
     /// nil.
     public mutating func hotKeys(_ count: Int, rule: String?, now: ClockTime) -> [HotKey] {
         guard let directory else { return [] }
-        var index: Int?
+        var hash: UInt64?
         if let rule {
             guard let at = directory.rules.place(ofRule: rule) else { return [] }
-            index = at
+            hash = directory.ruleHashes[at]
         }
         var keys = hotKeys(count, now: now) { bucket in
-            index.map { directory.place(of: bucket) == $0 } ?? !directory.isTried(bucket)
+            hash.map { bucket.ruleHash == $0 } ?? !directory.isTried(bucket)
         }
         slotDecisions.keys.refresh(now: now)
         for (pool, entry) in slotDecisions.keys.entries.sorted(by: { $0.key < $1.key }) {

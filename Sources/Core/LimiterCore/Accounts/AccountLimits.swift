@@ -3,6 +3,8 @@ package enum AccountLimits: Hashable, Sendable, BitwiseCopyable {
     /// Those of the rule with this ``RequestedBucket/ruleHash``. A plan that is stored for the key wins over `plan`.
     case rule(UInt64, plan: PlanID)
     case window(CallerWindow)
+    /// A caller's window in place of the limits of this rule. It counts where a quota of the same period does.
+    case windowInRule(UInt64, CallerWindow)
 }
 
 extension RequestedBucket {
@@ -44,7 +46,8 @@ extension RequestedBucket {
         case .windowOfCalendar: end = .calendar(CalendarUnit(rawValue: UInt8(accountValue))!)
         case .windowAt: end = .at(accountValue)
         }
-        return .window(CallerWindow(checked: wholeBurst, end: end, options: windowOptions))
+        let window: CallerWindow = CallerWindow(checked: wholeBurst, end: end, options: windowOptions)
+        return replacesRule ? .windowInRule(ruleHash, window) : .window(window)
     }
 
     /// Whether both are the same account under the same limits.

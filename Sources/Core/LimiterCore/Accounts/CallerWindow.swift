@@ -33,6 +33,11 @@ public struct CallerWindow: Hashable, Sendable, BitwiseCopyable {
         public static let isBounded: Options = Options(rawValue: 32)
     }
 
+    /// The windows that can replace a rule's limits: those of Envoy's units. A reset of a key has to find them all.
+    package static let endsInRules: [End] =
+        ([1, 60, 3_600, 86_400, 30 * 86_400, 365 * 86_400] as [Int64]).map { .aligned($0 * 1_000_000_000) }
+        + [.calendar(.month)]
+
     public let tokens: Int64
     public let end: End
     public let options: Options

@@ -20,8 +20,10 @@ public struct RequestedBucket: Sendable {
     var windowOptions: CallerWindow.Options = []
     /// The rule's index in its ``RuleDirectory``; -1 if the caller supplied the limit.
     public var ruleIndex: Int32 = -1
-    /// The keyed hash of the rule's name, which finds the rule when its place has changed; 0 if the caller supplied the
-    /// limit.
+    /// Whether the caller supplied the limit for a key of a rule, in place of the rule's own.
+    package internal(set) var replacesRule: Bool = false
+    /// The keyed hash of the rule's name, which finds the rule when its place has changed; 0 if the key belongs to no
+    /// rule.
     package internal(set) var ruleHash: UInt64 = 0
     /// The rule's version. Rules that were applied together have the same one.
     public var ruleVersion: UInt64 = 0
@@ -40,6 +42,9 @@ public struct RequestedBucket: Sendable {
     public init(id: BucketID, range: RangeID, limit: Limit) {
         self.init(id: id, range: range, terms: BucketTerms(limit), burst: limit.burst)
     }
+
+    /// Whether the caller supplied the limit.
+    package var isOfCaller: Bool { ruleHash == 0 || replacesRule }
 
     /// The same bucket for a request of this priority.
     @inline(__always)

@@ -7,7 +7,7 @@ package enum BudgetedLimit: Equatable, Sendable {
 
     package init(_ limits: AccountLimits) {
         switch limits {
-        case .rule(let hash, _): self = .rule(hash)
+        case .rule(let hash, _), .windowInRule(let hash, _): self = .rule(hash)
         case .window(let window): self = .window(window)
         }
     }

@@ -14,15 +14,6 @@ extension RuleDirectory {
     /// The rule of a bucket, in its version in force; nil if the caller supplied the limit, or if the rule is gone.
     public func rule(of bucket: RequestedBucket) -> Rule? { place(of: bucket).map { rules[$0].rule } }
 
-    /// The account of `key` under a window that the caller supplies. Any cost may be asked of it.
-    public func bucket(window: CallerWindow, key: RawSpan) -> RequestedBucket {
-        let (range, id) = KeyedHash.bucket(adHocPrefix, key: key, identity: (0, 0)) { _ in 0 }
-        var bucket: RequestedBucket = RequestedBucket(
-            account: id, range: range, limit: window.tokens, maximumCost: Quota.maximumTokens)
-        bucket.become(window)
-        return bucket
-    }
-
     package func policy(of bucket: RequestedBucket) -> AccountPolicy? { place(of: bucket).map { policies[$0] } }
 
     /// Whether a refusal by this bucket blocks its key. Then tokens that lie unused at a holder must not cause one.
@@ -40,10 +31,15 @@ extension RuleDirectory {
         return account
     }
 
-    /// The token bucket of an account's key under a plan; nil if there is no rate, or no such rule. Requests are
-    /// shadowed and watched at the account, so not here.
-    package func rate(of account: RequestedBucket, key: [UInt8], plan: PlanID) -> RequestedBucket? {
-        guard let index = place(of: account) else { return nil }
+    /// The token bucket that a request must pass behind its account, under a plan; nil if there is no rate, or no such
+    /// rule. Requests are shadowed and watched at the account, so not here.
+    package func rate(of asked: RequestedBucket, key: [UInt8], plan: PlanID) -> RequestedBucket? {
+        if asked.replacesRule, !asked.isAccount {
+            var rate: RequestedBucket = asked
+            rate.isWatched = false
+            return rate
+        }
+        guard let index = place(of: asked) else { return nil }
         let tier: Int = policies[index].index(of: plan) ?? 0
         let location: Location = locate(rateOfRule: index, tier: tier, key: key)
         let isOverridden: Bool = location.template != template(ofRule: index, tier: tier)
@@ -123,5 +119,6 @@ extension RequestedBucket {
     fileprivate mutating func takeSettings(of other: RequestedBucket) {
         (maximumWait, onIsolation, isShadow) = (other.maximumWait, other.onIsolation, other.isShadow)
         (ruleIndex, ruleHash, ruleVersion) = (other.ruleIndex, other.ruleHash, other.ruleVersion)
+        replacesRule = other.replacesRule
     }
 }

@@ -18,13 +18,18 @@ public struct KeyIdentity: Hashable, Sendable, BitwiseCopyable {
 extension RuleDirectory {
     /// The identity of a bucket's key, even if its rule has changed or is gone.
     public func identity(of bucket: borrowing RequestedBucket, key: RawSpan) -> KeyIdentity {
-        let prefix = bucket.ruleHash == 0 ? adHocPrefix : hash.prefix(ofRule: bucket.ruleHash)
         // No bucket has these two words: versions and emission intervals count from 1.
-        let (_, id) = KeyedHash.bucket(prefix, key: key, identity: (0, 0)) { _ in 0 }
-        return KeyIdentity(id: id, rule: bucket.ruleHash, version: bucket.ruleVersion)
+        let (_, id) = KeyedHash.bucket(prefix(of: bucket), key: key, identity: (0, 0)) { _ in 0 }
+        return KeyIdentity(id: id, rule: bucket.replacesRule ? 0 : bucket.ruleHash, version: bucket.ruleVersion)
     }
 
     package func identity(of bucket: RequestedBucket, key: KeyBytes) -> KeyIdentity {
         key.withBytes { identity(of: bucket, key: $0.bytes) }
+    }
+
+    /// The hash's state before the bucket's key.
+    @inline(__always)
+    func prefix(of bucket: borrowing RequestedBucket) -> SipState {
+        bucket.ruleHash == 0 ? adHocPrefix : hash.prefix(ofRule: bucket.ruleHash)
     }
 }

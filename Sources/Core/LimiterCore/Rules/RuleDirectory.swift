@@ -299,17 +299,9 @@ public final class RuleDirectory: Sendable {
         return bucket
     }
 
-    /// The bucket of `key` under a limit that the caller supplies, which is part of the bucket's identity.
-    public func bucket(limit: Limit, key: RawSpan) -> RequestedBucket {
-        let (range, id) = KeyedHash.bucket(adHocPrefix, key: key, identity: limit.identity) { _ in limit.tolerance }
-        var bucket = RequestedBucket(id: id, range: range, limit: limit)
-        bucket.isWatched = isRecorded
-        return bucket
-    }
-
     /// A number for a key of the bucket's rule, which is the same for all versions of the rule and in all processes.
     public func sample(of bucket: RequestedBucket, key: [UInt8]) -> UInt32 {
-        var state = index(of: bucket).map { compiled[$0].prefix } ?? adHocPrefix
+        var state = prefix(of: bucket)
         state.absorb(key.span.bytes)
         return UInt32(truncatingIfNeeded: state.finish64())
     }
@@ -317,7 +309,7 @@ public final class RuleDirectory: Sendable {
     /// The name of a bucket's rule; nil if this directory does not have that version of it.
     public func ruleName(of bucket: RequestedBucket) -> String? {
         if bucket.ruleIndex < 0, bucket.ruleHash == 0 { return RuleDirectory.adHocName }
-        return index(of: bucket).map { rules[$0].rule.name }
+        return (bucket.replacesRule ? places[bucket.ruleHash] : index(of: bucket)).map { rules[$0].rule.name }
     }
 
     /// Whether the bucket's rule counts requests, but never refuses any.
@@ -331,7 +323,8 @@ public final class RuleDirectory: Sendable {
     }
 
     /// Whether nodes do without allowances for the bucket, so that every node can use all that is left (decision 18).
-    /// If a bucket is small and slow, its owner can cheaply admit each request itself.
+    /// That is so if its refusals lock keys out, or if it is small and slow and may get tokens back. Its owner can then
+    /// cheaply admit each request itself.
     package func isNeverLent(_ bucket: RequestedBucket) -> Bool {
         if locksOut(bucket) { return true }
         let terms = bucket.terms

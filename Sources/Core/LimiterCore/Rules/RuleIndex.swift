@@ -5,4 +5,10 @@
 public protocol RuleIndex: AnyObject, Sendable {
     /// Whether callers can give tokens back to this rule without a reservation.
     func takesTokensBack(ruleNamed name: String) -> Bool
+    /// Whether a request can bring a limit that replaces this rule's.
+    func takesLimitsOfCallers(ruleNamed name: String) -> Bool
+}
+
+extension RuleIndex {
+    public func takesLimitsOfCallers(ruleNamed name: String) -> Bool { false }
 }

@@ -18,7 +18,7 @@ public struct DomainOutline: Equatable, Sendable, Decodable {
     private var counting: String?
 
     /// The name of its way of counting.
-    public var countingName: String { counting ?? Counting.buckets.name }
+    public var countingName: String { counting ?? Counting.separateBuckets.name }
 
     public init(_ domain: Domain) {
         self.domain = domain.name
