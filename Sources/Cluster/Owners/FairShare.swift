@@ -14,7 +14,9 @@ struct FairShare {
         /// The virtual time of one of the larger recent requests: a smaller allowance would be of no use.
         var request: Int64 = 0
         /// Whether the holder has got less than it wanted.
-        var isUnsatisfied: Bool
+        var isUnsatisfied: Bool = false
+        /// Whether any of its requests were refused.
+        var isRefused: Bool
 
         var isShared: Bool { place > 0 }
     }
@@ -24,6 +26,9 @@ struct FairShare {
         var request: Int64 = 0
         /// When a holder last wanted an allowance, or had refused requests.
         var wantedAt: ClockTime
+        /// A part is closed only until then, shortly after the last refusal. Otherwise that part would refuse a key
+        /// that is within its limit.
+        var closesUntil: ClockTime = ClockTime(ns: .min)
     }
 
     /// How long a bucket stays contended after ``Bucket/wantedAt``, in nanoseconds.
@@ -41,7 +46,7 @@ struct FairShare {
 
     /// Returns what a holder may have of the bucket with this identity.
     mutating func begin(_ item: ReportItem, of id: BucketID, for holder: UInt64, now: ClockTime) -> Turn {
-        var turn = Turn(holder: holder, isUnsatisfied: item.refused > 0)
+        var turn = Turn(holder: holder, isRefused: item.refused > 0)
         let wants = item.want > 0 || item.refused > 0
         guard wants || isContended(id, now: now) else { return turn }
         turn.place = place(of: id, now: now)
@@ -50,20 +55,29 @@ struct FairShare {
         turn.request = item.waiting.typicalRequest(after: buckets[index].request)
         buckets[index].request = turn.request
         if wants { buckets[index].wantedAt = now }
-        if item.refused > 0 { table.charge(turn.place, holder: holder, isRefused: true, at: now) }
+        if item.refused > 0 { charge(id, to: holder, granted: 0, isRefused: true, now: now) }
+        if now >= buckets[index].closesUntil { turn.share.closed = 0 }
         return turn
     }
 
     /// Records the virtual time that the holder was granted in its turn.
     mutating func end(_ turn: Turn, granted: Int64, of terms: BucketTerms, now: ClockTime) {
         guard turn.isShared else { return }
+        if turn.isRefused { noteRefusal(at: turn.place, now: now) }
         table.note(
-            turn.place, holder: turn.holder, granted: granted, isUnsatisfied: turn.isUnsatisfied, of: terms, at: now)
+            turn.place, holder: turn.holder, granted: granted, isUnsatisfied: turn.isUnsatisfied || turn.isRefused,
+            of: terms, at: now)
     }
 
     /// Records a decision that came after the holder's turn.
     mutating func charge(_ id: BucketID, to holder: UInt64, granted: Int64, isRefused: Bool, now: ClockTime) {
-        table.charge(places[id] ?? 0, holder: holder, granted: granted, isRefused: isRefused, at: now)
+        guard let place = places[id] else { return }
+        if isRefused { noteRefusal(at: place, now: now) }
+        table.charge(place, holder: holder, granted: granted, isRefused: isRefused, at: now)
+    }
+
+    private mutating func noteRefusal(at place: Int32, now: ClockTime) {
+        buckets[Int(place) - 1].closesUntil = now + ContentionTable.presenceLasts
     }
 
     /// The number of holders that have reported on a contended bucket lately.

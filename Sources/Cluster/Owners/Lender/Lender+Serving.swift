@@ -25,6 +25,7 @@ extension Lender {
             }
             let key = item.name?.key ?? []
             if local.refused > 0 {
+                turn.isRefused = true
                 let (over, isShadow) = (UInt64(local.refused), holder.directory?.isShadow(bucket) ?? false)
                 let counted = isShadow ? RuleDecisions(shadowed: over) : RuleDecisions(limited: over)
                 store.withTable(for: bucket.id) { $0.decisions.add(counted, for: bucket) }

@@ -81,7 +81,7 @@ extension Owner {
         let before = tenures[range].shownTat(of: bucket, axis: axis)
         for group in item.waiting {
             let isAnyRefused = decide(waiter(group), in: range, &bucket, closed: closed, state: state, now: now)
-            turn.isUnsatisfied = turn.isUnsatisfied || isAnyRefused
+            turn.isRefused = turn.isRefused || isAnyRefused
         }
         var allowance: Allowance?
         if item.want > 0, bucket.record.lendingPause > 0 {

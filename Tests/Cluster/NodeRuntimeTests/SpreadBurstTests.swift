@@ -1,0 +1,18 @@
+import LimiterCore
+import Simulator
+import Testing
+
+/// A burst that comes to all nodes in turn.
+struct SpreadBurstTests {
+    /// Each node wants an allowance and gets too little. That is no reason to close the last token.
+    @Test(arguments: [0, 2] as [Int64]) func allOfItPasses(millisecondsBetween: Int64) throws {
+        let cluster = cluster(seed: 1, [try rule("r", 60, per: 60 * second)])
+        for key in ["a", "b", "c", "d"] {
+            let admitted = (0..<61).map { i in
+                cluster.run(for: millisecondsBetween * millisecond)
+                return cluster.decide(i % 3, rule: "r", key: key)?.isAllowed
+            }
+            #expect(admitted.firstIndex(of: false) == 60)
+        }
+    }
+}
