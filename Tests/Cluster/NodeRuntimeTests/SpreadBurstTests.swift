@@ -7,7 +7,8 @@ struct SpreadBurstTests {
     /// Each node wants an allowance and gets too little. That is no reason to close the last token.
     @Test(arguments: [0, 2] as [Int64]) func allOfItPasses(millisecondsBetween: Int64) throws {
         let cluster = cluster(seed: 1, [try rule("r", 60, per: 60 * second)])
-        for key in ["a", "b", "c", "d"] {
+        cluster.run(for: 7 * second)
+        for key in (0..<6).map({ "k\($0)" }) {
             let admitted = (0..<61).map { i in
                 cluster.run(for: millisecondsBetween * millisecond)
                 return cluster.decide(i % 3, rule: "r", key: key)?.isAllowed
