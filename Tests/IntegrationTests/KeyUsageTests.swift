@@ -44,6 +44,7 @@ extension SystemTests {
             // Twenty tokens are used, which is above the smaller burst.
             #expect(try !clients[0].decide(small.command("plan")).isAllowed)
             #expect(try clients[1].remaining("plan", under: large) == 80)
+            #expect(try clients[2].decide(large.command("plan", cost: -15)).remaining == 95)
         }
 
         private func expectUsageOverGubernator(_ cluster: ClusterHarness) throws {

@@ -43,6 +43,7 @@ final class Audit {
     }
 
     private static let changingKey = "\(Probes.prefix)changing"
+    private static let unequalKey = "\(Probes.prefix)unequal"
 
     /// Runs the cluster through the audit, and returns the violations.
     func run() -> [Invariant.Violation] {
@@ -54,8 +55,14 @@ final class Audit {
         let (quiet, busy) = (Probes.keys("once") + Probes.keys("rested"), Probes.keys("busy"))
         probes.use(Probes.keys("once"), times: 1, during: Audit.second)
         probes.use(Probes.keys("rested"), times: cluster.draws.within(10...150, .probes), during: Audit.second)
+        probes.useWithUnequalLimits(Audit.unequalKey, during: Audit.second)
+        let snapshots = cluster.marks[.snapshotAdopted]
         cluster.run(for: 4 * Audit.second)
-        let rested = judge(quiet, "without a fault", since: calm) { Audit.expiring($1) }
+        // An owner that has fallen behind and gets a snapshot loses its notes.
+        let noted = cluster.marks[.snapshotAdopted] > snapshots ? Double(Audit.second / 2) : 0
+        let rested = judge(quiet, "without a fault", since: calm) { Audit.expiring($1) + noted }
+        judgeUsage(of: Audit.unequalKey, under: Probes.unequalLimits[0]) { _, granted, undecided in granted + undecided
+        }
         cluster.run(until: calm + 5 * Audit.second)
         let began = cluster.time
         probes.use(busy, times: cluster.draws.within(10...150, .probes), during: 3 * Audit.second / 2)
@@ -75,7 +82,8 @@ final class Audit {
                 isClean ? 0 : ledger.offered.count { (struck - Audit.second / 5...struck).contains($0.time) }
             return cost + traffic + Double(inFlight) / ledger.terms.worth(of: 1) + Audit.expiring(ledger)
         }
-        judgeChangingKey()
+        // Faults may cost it as much again, since it is busy.
+        judgeUsage(of: Audit.changingKey, under: Probes.callersLimits[0]) { asked, _, _ in 2 * asked }
         cluster.marks.reach(.audited)
         return violations
     }
@@ -169,20 +177,21 @@ final class Audit {
         return losses
     }
 
-    /// Whatever limits the callers of a key have brought, it has used what they were granted. Faults may cost it as
-    /// much again, since it is busy.
-    private func judgeChangingKey() {
-        let limit = Probes.callersLimits[0]
-        guard let look = look(at: 1, { cluster.known($1, limit: limit, key: Audit.changingKey) })[0] else {
-            return violated("nobody answers a look at \(Audit.changingKey)")
+    /// Whatever limits the callers of a key have brought, it has used what they were granted, and no more than `most`.
+    private func judgeUsage(
+        of key: String, under limit: Limit, most: (_ asked: Int64, _ granted: Int64, _ undecided: Int64) -> Int64
+    ) {
+        guard let look = look(at: 1, { cluster.known($1, limit: limit, key: key) })[0] else {
+            return violated("nobody answers a look at \(key)")
         }
         let ledger = cluster.books.ledgers[look.ledger]
         let ledgers = cluster.books.places(ofRecord: ledger.record!).map { cluster.books.ledgers[$0] }
         let granted = ledgers.reduce(0) { $0 + $1.grants.reduce(0) { $0 + $1.cost } }
         let asked = ledgers.reduce(0) { $0 + $1.offered.reduce(0) { $0 + $1.cost } }
         let used = ledger.terms.worth(of: look.lead).rounded()
-        guard used < Double(granted) || used > 2 * Double(asked) else { return }
-        violated("\(Audit.changingKey) has used \(used) tokens, after \(granted) of \(asked) were granted")
+        let undecided = Int64(ledgers.reduce(0) { $0 + $1.undecided })
+        guard used < Double(granted) || used > Double(most(asked, granted, undecided)) else { return }
+        violated("\(key) has used \(used) tokens, after \(granted) of \(asked) were granted")
     }
 
     // MARK: - Looks

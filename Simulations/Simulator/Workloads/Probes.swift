@@ -22,6 +22,9 @@ struct Probes {
     /// The limits that callers bring for one key. No token comes back during a run, and none has slack.
     static let callersLimits: [Limit] = [daily(1, burst: 1_000), daily(4, burst: 3_000), daily(9, burst: 2_000)]
 
+    /// Limits whose callers take turns on a busy key. The first lends, and what it has used is far above the second.
+    static let unequalLimits: [Limit] = [daily(100, burst: 3_000), daily(3, burst: 3)]
+
     private static func daily(_ tokens: Int64, burst: Int64) -> Limit {
         guard let limit = try? Limit(tokens: tokens, per: day, burst: burst) else { preconditionFailure("not a limit") }
         return limit
@@ -63,12 +66,26 @@ struct Probes {
         for _ in 0..<count {
             let node = Int(within(0...Int64(cluster.nodes.count - 1)))
             let limit = Probes.callersLimits[Int(within(0...Int64(Probes.callersLimits.count - 1)))]
-            cluster.after(within(0...duration)) { cluster in
-                guard let known = cluster.known(node, limit: limit, key: key) else { return }
-                // When a rate is in force again, so is its virtual time.
-                cluster.books.tokensComeBack(to: known.bucket.id)
-                cluster.request(node, known, cost: 1)
-            }
+            ask(for: key, under: limit, at: node, after: within(0...duration))
+        }
+    }
+
+    /// Keeps a key busy at one node for `duration` nanoseconds. A few of its requests bring the smaller of
+    /// ``unequalLimits``, while the node has an allowance of the other.
+    func useWithUnequalLimits(_ key: String, during duration: Int64) {
+        let node = Int(within(0...Int64(cluster.nodes.count - 1)))
+        for i in 0..<100 {
+            let limit = Probes.unequalLimits[i == 60 || i == 90 ? 1 : 0]
+            ask(for: key, under: limit, at: node, after: duration / 100 * Int64(i))
+        }
+    }
+
+    private func ask(for key: String, under limit: Limit, at node: Int, after delay: Int64) {
+        cluster.after(delay) { cluster in
+            guard let known = cluster.known(node, limit: limit, key: key) else { return }
+            // When a rate is in force again, so is its virtual time.
+            cluster.books.tokensComeBack(to: known.bucket.id)
+            cluster.request(node, known, cost: 1)
         }
     }
 }

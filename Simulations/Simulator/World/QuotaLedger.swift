@@ -19,8 +19,7 @@ final class QuotaLedger {
         var incarnation: UInt64?
         /// What a reservation has given back.
         var returned: Int64 = 0
-        /// How many connections its client had made, and how many it has made since. It asks again over each.
-        var connections: Int64 = 0
+        /// How many connections its client has made while it waited. It asks again over each.
         var repeats: Int64 = 0
 
         init(cost: Int64, plan: String?, caller: Int, asked: Int64) {
@@ -31,7 +30,7 @@ final class QuotaLedger {
         /// Whether its caller does not know if it was counted.
         var isInFlight: Bool { decision.map { $0.outcome == .unavailable } ?? true }
         /// The tokens that may have been counted for it without its caller's knowing.
-        var tokensInFlight: Int64 { cost * (decision == nil ? 2 : repeats + (isInFlight ? 1 : 0)) }
+        var tokensInFlight: Int64 { cost * max(decision == nil ? 2 : 0, repeats + (isInFlight ? 1 : 0)) }
         /// The quotas of its decision.
         var standings: [LimitStanding] { decision?.account?.limits.filter { $0.kind == .quota } ?? [] }
     }

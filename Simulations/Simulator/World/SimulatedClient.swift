@@ -55,8 +55,6 @@ package final class SimulatedClient {
     /// The end of the current pause. Until then, the process gets no events, but its clock keeps running.
     package fileprivate(set) var pausedUntil: Int64 = 0
     fileprivate var starts: UInt64 = 0
-    /// How many connections its processes have made.
-    fileprivate(set) var connections: Int64 = 0
     package fileprivate(set) var messagesSent = 0
     package fileprivate(set) var decidedLocally = 0
     package fileprivate(set) var forwarded = 0
@@ -148,7 +146,7 @@ extension SimulatedCluster {
                 guard let there = cluster.nodes[node].process else { return cluster.connect(i, process) }
                 let id = ClientID(cluster.nextConnection)
                 cluster.nextConnection += 1
-                cluster.clients[i].connections += 1
+                cluster.noteRepeatedQuotaRequests(ofClient: i)
                 process.connection = SimulatedClient.Connection(
                     id: id, node: node, incarnation: there.incarnation, lastArrivalUp: cluster.time,
                     lastArrivalDown: cluster.time)

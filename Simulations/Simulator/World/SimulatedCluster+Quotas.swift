@@ -11,7 +11,7 @@ extension SimulatedCluster {
         var ledgers: [QuotaLedger] = []
         /// The token buckets of these keys. Resets and plans move their virtual time, so only the ledgers judge them.
         var buckets: Set<BucketID> = []
-        fileprivate var requests: [UInt64: (caller: Caller, heard: (Holder.Decided) -> Void)] = [:]
+        fileprivate var requests: [UInt64: Waiting] = [:]
         fileprivate var changes: [UInt64: (caller: Caller, change: QuotaLedger.Change)] = [:]
         fileprivate var lastNumber: UInt64 = SimulatedCluster.quotaNumbers.lowerBound
 
@@ -20,6 +20,8 @@ extension SimulatedCluster {
             return lastNumber
         }
     }
+
+    fileprivate typealias Waiting = (caller: Caller, request: QuotaLedger.Request, heard: (Holder.Decided) -> Void)
 
     fileprivate static let quotaNumbers: Range<UInt64> = 1 << 61..<1 << 62
 
@@ -51,7 +53,6 @@ extension SimulatedCluster {
         if ledger.requests.isEmpty { setAside(bucketsOf: bucket, key: key, in: caller.directory) }
         let request = QuotaLedger.Request(cost: cost, plan: plan, caller: place, asked: time)
         request.incarnation = caller.node.map { nodes[$0].process!.incarnation }
-        request.connections = connections(at: place)
         ledger.requests.append(request)
         if case .reserve(let actual, let wait) = use {
             let permit = Gathering.Permit(bucket: bucket, key: key, cost: cost).forReservation
@@ -63,15 +64,20 @@ extension SimulatedCluster {
             hear(decision, about: request, of: ledger)
         } else {
             let question = Question(of: cost, from: bucket)
-            submit(question.request(for: cost, from: bucket, key: key, maximumWait: 0, number: 0), by: caller) {
+            submit(
+                question.request(for: cost, from: bucket, key: key, maximumWait: 0, number: 0), for: request, by: caller
+            ) {
                 [unowned self] in hear(question.answer($0.decision), about: request, of: ledger)
             }
         }
         return request
     }
 
-    private func connections(at place: Int) -> Int64 {
-        place < nodes.count ? 0 : clients[place - nodes.count].connections
+    /// Counts a client's new connection for the requests that it waits for.
+    func noteRepeatedQuotaRequests(ofClient i: Int) {
+        for waiting in quotaCallers.requests.values where waiting.caller.client == i && isAlive(waiting.caller) {
+            waiting.request.repeats += 1
+        }
     }
 
     private func setAside(bucketsOf bucket: RequestedBucket, key: [UInt8], in directory: RuleDirectory) {
@@ -103,17 +109,20 @@ extension SimulatedCluster {
         }
         let gathering = Gathering([permit], from: caller.store, drift: parameters.drift, now: clock(of: caller))
         guard !gathering.isComplete else { return keep(gathering) }
-        submit(gathering.request(for: 0, number: 0), by: caller) { decided in
+        submit(gathering.request(for: 0, number: 0), for: request, by: caller) { decided in
             var answered = gathering
             answered.answer(0, decided.decision, decided.span)
             keep(answered)
         }
     }
 
-    private func submit(_ request: PendingRequest, by caller: Caller, heard: @escaping (Holder.Decided) -> Void) {
+    private func submit(
+        _ request: PendingRequest, for asked: QuotaLedger.Request, by caller: Caller,
+        heard: @escaping (Holder.Decided) -> Void
+    ) {
         var request = request
         request.number = quotaCallers.number()
-        quotaCallers.requests[request.number] = (caller, heard)
+        quotaCallers.requests[request.number] = (caller, asked, heard)
         submit([request], by: caller)
     }
 
@@ -132,7 +141,6 @@ extension SimulatedCluster {
         (request.decision, request.heard) = (decision, time)
         // Wall clocks may have jumped back while the request waited.
         request.wall = (earliestWall - (time - request.asked), latestWall)
-        request.repeats = connections(at: request.caller) - request.connections
         trace.fold(UInt64(decision.outcome.rawValue))
         guard trace.keeps else { return }
         let windows = request.standings.map { "\($0.used)/\($0.limit) until \($0.endsAt ?? 0)" }

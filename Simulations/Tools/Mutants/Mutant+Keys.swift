@@ -1,6 +1,7 @@
 extension Mutant {
     private static let activity = "Sources/Cluster/Owners/Tenure/Tenure+Activity.swift"
     private static let bounds = "Sources/Cluster/Owners/Tenure/Tenure+Bounds.swift"
+    private static let earlierLoans = "Sources/Cluster/Owners/Tenure/Tenure+EarlierLoans.swift"
     private static let granting = "Sources/Cluster/Owners/Tenure/Tenure+Granting.swift"
     private static let notes = "Sources/Cluster/Owners/Tenure/Tenure+Notes.swift"
     private static let outages = "Sources/Cluster/NodeRuntime/Outages/NodeRuntime+Outages.swift"
@@ -56,7 +57,23 @@ extension Mutant {
         Mutant(
             "keys.conversion-refills",
             "A key is full when it gets another rate.",
-            .insert("return axis", before: "let (old, used) =", in: rates)),
+            .insert("return axis", before: "let (old, all) =", in: rates)),
+        Mutant(
+            "keys.conversion-forgives-loans",
+            "A key gets a smaller burst, and its allowances no longer count although they can still be spent.",
+            .insert(
+                "if lentTime(of: bucket.id, axis: axis) > 0 { bucket.tat = bucket.tat - longAllowances.time(of: bucket.id) }",
+                before: "let old = bucket.record", in: rates)),
+        Mutant(
+            "keys.earlier-loans-stay",
+            "What is left of an allowance does not come back after the key's rate has changed.",
+            .expression("unspent - longAllowances.time(of: id)", becomes: "0 * unspent", in: earlierLoans)),
+        Mutant(
+            "keys.spent-loans-return",
+            "What was spent of an allowance comes back too, after the key's rate has changed.",
+            .expression(
+                "unspent - longAllowances.time(of: id)", becomes: "lent - longAllowances.time(of: id)", in: earlierLoans
+            )),
         Mutant(
             "keys.conversion-forgets-slack",
             "A key that is opened with other terms does not pass the slack of earlier tenures.",

@@ -93,6 +93,33 @@ struct KeyUsageTests {
         #expect(cluster.remaining("k") == 100)
     }
 
+    @Test(arguments: [1, 3]) func aBusyKeyWithTwoLimitsInTurnGetsTheLargerOne(nodes: Int) throws {
+        let cluster = cluster(seed: 10, [])
+        let limits = [try limit(100, per: day, burst: 100), try limit(1_100, per: day, burst: 1_100)]
+        var admitted = 0
+        for i in 0..<4_000 {
+            // In runs, so that the larger limit gets allowances.
+            let limit = limits[i % 50 == 49 ? 0 : 1]
+            if cluster.decide(i % nodes, limit, key: "k")?.isAllowed == true { admitted += 1 }
+            if i == 2_500 { cluster.run(for: 3 * second) }
+        }
+        #expect(admitted == 1_100)
+    }
+
+    @Test(arguments: [100, 4_000] as [Int64]) func whatWasOnlyLentComesBackAtTheNewRate(tokens: Int64) throws {
+        let cluster = cluster(seed: 11, [try rule("r", 3_000, per: day)])
+        for i in 0..<900 { #expect(cluster.decide(i % 3, rule: "r", key: "k")?.isAllowed == true) }
+        #expect(try #require(cluster.remaining("k")) < 2_100)
+        cluster.change(0, [.put(try rule("r", tokens, per: day))])
+        cluster.run(for: second / 10)
+        cluster.change(0, [.put(try rule("r", 5_000, per: day))])
+        cluster.run(for: 3 * second)
+        #expect(cluster.remaining("k") == 4_100)
+        cluster.crash(cluster.owner(rule: "r", key: "k"), parts: 3)
+        cluster.run(for: 2 * second)
+        #expect(cluster.remaining("k") == 4_100)
+    }
+
     @Test func aNodeThatLagsDoesNotBringTheOldRateBack() throws {
         let cluster = cluster(seed: 7, [try rule("r", 1_000, per: second)])
         let lagging = (cluster.leader! + 1) % 3

@@ -15,7 +15,7 @@ struct KeyRecordOwnerTests {
         var state = ReplicatedState()
         var owner = Owner(tenant: Tenant(node: NodeID(1), incarnation: 7))
         var now = ClockTime(ns: 0)
-        let bucket: RequestedBucket
+        var bucket: RequestedBucket
         let key: KeyIdentity
         private var number: UInt64 = 0
         private(set) var admitted: Int64 = 0
@@ -243,6 +243,21 @@ struct KeyRecordOwnerTests {
         #expect(bench.used == 300)
         bench.spend(1)
         #expect(bench.covered == 301)
+    }
+
+    @Test func otherNumbersDoNotHideTheUsageFromBeforeAnUpgrade() throws {
+        let bench = try Bench(.misses)
+        bench.spend(300)
+        bench.commit([.upgrade(to: .keys)])
+        bench.commit(bench.proposals(after: 10))
+        bench.assign()
+        let usual = bench.bucket
+        let other = try Limit(tokens: 1, per: 50 * Self.second, burst: 5_000)
+        bench.bucket = RequestedBucket(id: BucketID(high: 5, low: usual.id.low), range: usual.range, limit: other)
+        bench.spend(1)
+        bench.bucket = usual
+        bench.spend(1)
+        #expect(bench.admitted == 302 && bench.used == 301)
     }
 
     @Test func aLegacyTenureThatCrashedMayHaveUsedATenthOfTheBurst() throws {

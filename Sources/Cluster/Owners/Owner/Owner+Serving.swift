@@ -43,7 +43,7 @@ extension Owner {
             {
                 item.settlement = nil
             }
-            // What a holder settles under another version of the rule still counts, if the rate is the same.
+            // What a holder settles under another version of the rule still counts.
             if !isCurrent(NamedBucket(item), in: item.range, state: state) {
                 for group in item.waiting { give(Verdict(.notOwner, for: group), to: report.conversation) }
                 guard item.settlement != nil else { continue }
@@ -65,6 +65,8 @@ extension Owner {
         func waiter(_ group: WaitingGroup) -> Tenure.Waiter {
             Tenure.Waiter(conversation: conversation, bucket: named, group: group, since: now)
         }
+        let settled: [SettledSpan] =
+            item.settlement.map { tenures[range].takeBackEarlier($0.spans, of: named, axis: axis) } ?? []
         let isChange = item.waiting.contains { $0.time > 0 || $0.purpose == .reset }
         let intent: Tenure.Intent = isChange ? .change : item.want > 0 ? .borrow : .look
         let opening = open(named, in: range, to: intent, state: state, axis: axis)
@@ -72,7 +74,7 @@ extension Owner {
             for group in item.waiting { turnAway(waiter(group), opening, in: range, now: now) }
             return nil
         }
-        for span in item.settlement?.spans ?? [] { tenures[range].takeBack(span, to: &bucket, axis: axis) }
+        for span in settled { tenures[range].takeBack(span, to: &bucket, axis: axis) }
         if isTracing, item.settlement?.spans.contains(where: { $0.used < $0.end - $0.start }) == true {
             returnedTo.append(item.id)
         }

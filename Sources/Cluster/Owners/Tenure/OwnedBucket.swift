@@ -25,7 +25,8 @@ struct BucketRecord: BitwiseCopyable, Sendable {
     var lendingPause: UInt8 = 0
     /// Whether it has lent to a holder that settles what it spends.
     var hearsOfSpending = false
-    /// Whether the last seconds of the ``tat`` may be tokens that nobody has used: allowances, or the cost of a crash.
+    /// Whether the last seconds of the ``tat`` may be tokens that nobody has used: allowances that expire, or the
+    /// cost of a crash.
     var isEstimate = false
 }
 

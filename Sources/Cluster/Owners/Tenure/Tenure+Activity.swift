@@ -54,6 +54,7 @@ extension Tenure {
     mutating func unwatch(_ id: BucketID) {
         if let at = activities.find(id) { activities.remove(at: at) }
         longAllowances.forget(id)
+        endEarlierLoans(of: id)
     }
 
     /// Counts what a bucket has handed out since its `tat` was `before`, and watches it if its bound must fall later.
@@ -75,7 +76,9 @@ extension Tenure {
         activities.forEach { id, activity in if !awaited.contains(id) { watched.append((id, activity)) } }
         for (id, activity) in watched {
             let spending = activity.spending(at: axis)
-            let isOver = spending == 0 && !awaitsReturns(of: id, activity, at: axis)
+            let isSettled: Bool = !awaitsReturns(of: id, activity, at: axis)
+            if isSettled { endEarlierLoans(of: id) }
+            let isOver = spending == 0 && isSettled
             if let at = buckets.find(id) {
                 var record = buckets[at]
                 if !isLegacy, record.isCoveredTooFar(spending: spending, axis: axis) {

@@ -88,6 +88,7 @@ extension Tenure {
         _ want: Int64, of bucket: inout OwnedBucket, in turn: FairShare.Turn, log: borrowing RangeState,
         axis: AxisTime
     ) -> Lending {
+        guard earlierLoans.isEmpty || earlierLoans[bucket.id] == nil else { return .tooLittle }
         let terms = bucket.terms
         let start = max(bucket.tat, axis)
         let left = allowedEnd(of: terms, for: .normal, maximumWait: 0, closed: turn.share.closed, axis: axis) - start
@@ -110,7 +111,9 @@ extension Tenure {
             longAllowances.add(allowance, of: bucket.id, at: axis)
             bucket.record.mayFall = true
         }
-        (bucket.tat, bucket.record.isEstimate) = (allowance.end, true)
+        // The part of an allowance that the axis passes never comes back.
+        if start - axis < Tenure.uncertainty { bucket.record.isEstimate = true }
+        bucket.tat = allowance.end
         wasUsed = true
         return .allowance(allowance)
     }

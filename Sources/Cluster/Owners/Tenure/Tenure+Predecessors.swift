@@ -21,4 +21,13 @@ extension Tenure {
         }
         if isFinal { bucket.record.carriedOver = end }
     }
+
+    /// Moves a bucket beyond the legacy record of its own limit. Its record may have begun with other numbers, which
+    /// could not find that one. While a lowering is on its way, the legacy bound may be one that a reset has ended.
+    func passLegacyBound(of named: NamedBucket, _ bucket: inout OwnedBucket, log: borrowing RangeState) {
+        guard !isLegacy, bucket.record.loweredAt <= log.appliedBounds, let bound = log.bounds[named.id]?.time,
+            bucket.tat < bound
+        else { return }
+        (bucket.tat, bucket.record.isEstimate) = (bound + parameters.margin, true)
+    }
 }

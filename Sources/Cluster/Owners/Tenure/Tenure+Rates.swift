@@ -1,34 +1,40 @@
 import ClusterState
+import Holders
 import LimiterCore
 
 // Usage belongs to the key. When its rate changes, the same tokens are written down in the new rate's virtual time
 // (design, section 7).
 
 extension Tenure {
-    /// How much of an estimated `tat` may be tokens that nobody has used, apart from long allowances.
-    private static let uncertainty: Int64 = 6_000_000_000
+    /// How much of an estimated `tat` may be tokens that nobody has used.
+    static let uncertainty: Int64 = 6_000_000_000
 
-    /// The `tat` that a bucket's usage has at the rate of `tag`, to which the bucket's terms belong.
+    /// The `tat` that a bucket's usage has at the rate of `tag`, to which the bucket's terms belong. It leaves out the
+    /// last `time` nanoseconds of the usage.
     ///
-    /// A second of a fast rate may be years of a slow one. So what may never have been used can empty the bucket, but
-    /// cannot take it into debt.
-    func convertedTat(of bucket: OwnedBucket, to tag: LimitTag, axis: AxisTime) -> AxisTime {
-        let (old, used) = (tags[bucket.record.tag], max(0, shownTat(of: bucket, axis: axis) - axis))
-        let lent = longAllowances.time(of: bucket.id)
-        let certain = bucket.record.isEstimate ? max(0, used - Tenure.uncertainty) - lent : used
+    /// A second of a fast rate may be years of a slow one. So what may never have been used, and cannot come back, can
+    /// empty the bucket, but cannot take it into debt.
+    func convertedTat(of bucket: OwnedBucket, to tag: LimitTag, without time: Int64 = 0, axis: AxisTime) -> AxisTime {
+        let (old, all) = (tags[bucket.record.tag], max(0, shownTat(of: bucket, axis: axis) - axis))
+        let used: Int64 = all - time
+        let certain: Int64 = bucket.record.isEstimate ? min(used, all - Tenure.uncertainty) : used
         return axis + max(old.convert(certain, to: tag), min(old.convert(used, to: tag), bucket.terms.tolerance))
     }
 
     /// Puts another rate in force. The log's bound is in the old rate's virtual time, so it is replaced.
     mutating func convert(_ bucket: inout OwnedBucket, to tag: LimitTag, log: borrowing RangeState, axis: AxisTime) {
         let old = bucket.record
-        var new = BucketRecord(tat: convertedTat(of: bucket, to: tag, axis: axis), loweredAt: old.loweredAt)
+        let lent: AxisSpan = AxisSpan(
+            start: convertedTat(of: bucket, to: tag, without: lentTime(of: bucket.id, axis: axis), axis: axis),
+            end: convertedTat(of: bucket, to: tag, axis: axis))
+        var new = BucketRecord(tat: lent.end, loweredAt: old.loweredAt)
         (new.carriedOver, new.mayFall) = (old.carriedOver, true)
+        if !old.isEstimate { (new.spentStart, new.spentEnd) = (axis, lent.start) }
+        awaitLoans(of: bucket.id, lentAt: tags[old.tag], in: lent, axis: axis)
         new.tag = tags.add(tag)
         tags.remove(old.tag)
         bucket.record = new
         returned.forget(bucket.id)
-        unwatch(bucket.id)
         let hasBound = max(old.proposed, bucket.bound) > axis - parameters.margin
         // The next bound is not its first one.
         if hasBound { bucket.record.proposed = max(old.proposed, axis) }

@@ -50,6 +50,7 @@ extension Tenure {
             convert(&bucket, to: tag, log: log, axis: axis)
         }
         passSlack(of: &bucket, log: log)
+        if log.bounds.tags.hasUntagged { passLegacyBound(of: named, &bucket, log: log) }
         if !named.predecessors.isEmpty { carryOver(from: named.predecessors, to: &bucket, log: log, axis: axis) }
         return .open(bucket)
     }

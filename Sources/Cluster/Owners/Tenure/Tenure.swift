@@ -63,6 +63,8 @@ struct Tenure: ~Copyable {
     var activities = KeyedTable<Activity>(capacity: .max)
     /// The long allowances of the keys in ``activities``.
     var longAllowances: LentSpans = LentSpans(capacity: 4 * Tenure.maximumActivities)
+    /// The keys among those whose rate has changed since they lent.
+    var earlierLoans: [BucketID: EarlierLoans] = [:]
     /// When ``activities`` are reviewed next.
     var nextReview = AxisTime.never
     /// When the leader last asked for the range.
