@@ -55,7 +55,9 @@ package final class PlainHandler: PendingRequestHandler {
                 return directory.current(request.bucket, key: request.keyBytes) != nil
             }
             let key = request.key
-            return adHocLimit.map { directory.bucket(limit: $0, key: key.span.bytes).id } == request.bucket.id
+            // For a key of no rule, this is the bucket that any caller gets.
+            return adHocLimit.map { directory.bucket(limit: $0, replacing: request.bucket, key: key.span.bytes).id }
+                == request.bucket.id
         }
     }
 
