@@ -248,8 +248,13 @@ public final class MillraceClient: Service {
         _ rule: String, key: String, plan: String?, cost: Int64, priority: Priority
     ) async throws -> (permit: Gathering.Permit, drift: DriftBound) {
         if lookup.directory == nil { try await waitUntilReady() }
+        let generation: Int = lookup.generation
         guard let (found, drift) = lookup.bucket(rule: rule, key: key, plan: plan) else {
             try validate(rule, key: key, plan: plan)
+            // The rule has arrived between the two.
+            if lookup.generation != generation {
+                return try await permit(rule, key: key, plan: plan, cost: cost, priority: priority)
+            }
             throw MillraceClientError.stopped
         }
         let bucket = found.with(priority.core)

@@ -36,14 +36,13 @@ final class RuleLookup: Sendable {
     var directory: RuleDirectory? { owner.withLock { $0 } }
 
     func set(_ directory: RuleDirectory) {
-        let old = owner.withLock { owned in
-            defer { owned = directory }
-            return owned
+        // Within the lock, so that whoever has seen the new rules also finds them in the cells.
+        owner.withLock { owned in
+            for i in 0..<Self.cellCount { cells[i].directory.withLock { $0 = .passUnretained(directory) } }
+            count.add(1, ordering: .acquiringAndReleasing)
+            // No cell points at the old one any more.
+            owned = directory
         }
-        for i in 0..<Self.cellCount { cells[i].directory.withLock { $0 = .passUnretained(directory) } }
-        count.add(1, ordering: .acquiringAndReleasing)
-        // No cell points at the old one any more.
-        withExtendedLifetime(old) {}
     }
 
     /// The bucket of a key under a rule; nil if there is no such rule, or no rules yet.
