@@ -65,6 +65,9 @@ extension Owner {
         func waiter(_ group: WaitingGroup) -> Tenure.Waiter {
             Tenure.Waiter(conversation: conversation, bucket: named, group: group, since: now)
         }
+        if isTracing, item.settlement?.spans.contains(where: { $0.used < $0.end - $0.start }) == true {
+            returnedTo.append(item.id)
+        }
         let settled: [SettledSpan] =
             item.settlement.map { tenures[range].takeBackEarlier($0.spans, of: named, axis: axis) } ?? []
         let isChange = item.waiting.contains { $0.time > 0 || $0.purpose == .reset }
@@ -75,9 +78,6 @@ extension Owner {
             return nil
         }
         for span in settled { tenures[range].takeBack(span, to: &bucket, axis: axis) }
-        if isTracing, item.settlement?.spans.contains(where: { $0.used < $0.end - $0.start }) == true {
-            returnedTo.append(item.id)
-        }
         var turn = tenures[range].shares.begin(item, of: bucket.id, for: conversation, now: now)
         let closed = turn.share.closed
         let before = tenures[range].shownTat(of: bucket, axis: axis)
