@@ -22,8 +22,8 @@ struct Probes {
     /// The limits that callers bring for one key. No token comes back during a run, and none has slack.
     static let callersLimits: [Limit] = [daily(1, burst: 1_000), daily(4, burst: 3_000), daily(9, burst: 2_000)]
 
-    /// Limits whose callers take turns on a busy key. The first lends, and what it has used is far above the second.
-    static let unequalLimits: [Limit] = [daily(100, burst: 3_000), daily(3, burst: 3)]
+    /// Limits whose callers take turns on a busy key. The first lends, and what it has used is far above the others.
+    static let unequalLimits: [Limit] = [daily(100, burst: 3_000), daily(3, burst: 3), daily(2, burst: 2)]
 
     private static func daily(_ tokens: Int64, burst: Int64) -> Limit {
         guard let limit = try? Limit(tokens: tokens, per: day, burst: burst) else { preconditionFailure("not a limit") }
@@ -70,12 +70,12 @@ struct Probes {
         }
     }
 
-    /// Keeps a key busy at one node for `duration` nanoseconds. A few of its requests bring the smaller of
-    /// ``unequalLimits``, while the node has an allowance of the other.
+    /// Keeps a key busy at one node for `duration` nanoseconds. Two of its requests bring the smaller ones of
+    /// ``unequalLimits``. The node spends its allowance after the first of them, and returns it after the second.
     func useWithUnequalLimits(_ key: String, during duration: Int64) {
         let node = Int(within(0...Int64(cluster.nodes.count - 1)))
         for i in 0..<100 {
-            let limit = Probes.unequalLimits[i == 60 || i == 90 ? 1 : 0]
+            let limit = Probes.unequalLimits[i == 60 ? 1 : i == 99 ? 2 : 0]
             ask(for: key, under: limit, at: node, after: duration / 100 * Int64(i))
         }
     }
