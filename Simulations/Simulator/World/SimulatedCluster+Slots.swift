@@ -58,8 +58,10 @@ extension SimulatedCluster {
         slotCallers.limitsSetBy = index
         let changes = nodes[i].process!.runtime.ruleChanges.filter { $0.name == rule.name && $0.version > known }
         for change in changes.sorted(by: { $0.version < $1.version }) {
-            // While there is no such rule, callers keep the slots that they have.
-            guard let slots = change.after?.concurrency?.slots else { continue }
+            // While there is no such rule, callers can renew all slots, also those that a lower number had left them.
+            guard let slots = change.after?.concurrency?.slots ?? slotCallers.limits.map(\.slots).max() else {
+                continue
+            }
             if slots != slotCallers.limits.last?.slots { slotCallers.limits.append((time, slots)) }
         }
     }
