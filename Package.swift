@@ -135,7 +135,7 @@ let simulations: [Target] = [
     library("Simulations/Studies/RingElection"),
     library("Simulations/Studies/Elections", "RingElection", "Simulator", "StudyTools"),
     library("Simulations/Studies/Strategies", "Simulator", "StudyTools"),
-    library("Simulations/Tools/Mutants"),
+    library("Simulations/Tools/Mutants", exclude: ["README.md"]),
     library("Simulations/Tools/RunReports", "Simulator"),
     library("Simulations/Tools/TrafficReplay", "RuleFiles", "RunReports", "TerminalOutput"),
     library("Simulations/Tools/WorkloadFiles", "RuleFiles"),

@@ -19,53 +19,7 @@ package struct ElectionPages {
 
     /// Keyed by the names in the document's markers.
     package var excerpts: [(name: String, markdown: String)] {
-        [
-            ("ring-messages", ringMessages), ("same-network", sameNetwork),
-            ("loss-without-leader", lossPivot("never")), ("loss-two-leaders", lossPivot("two at once")),
-            ("faults-without-leader", faultPivot("none at the end")), ("faults-two-leaders", faultPivot("two at once")),
-            ("faults-one-term", faultPivot("two in one term")), ("faults-double-time", doubleTime),
-            ("nomination", nomination),
-        ]
-    }
-
-    private var ringMessages: String {
-        var text =
-            "| n | LCR best | LCR random (calculated) | LCR worst | Hirschberg-Sinclair random (bound) | as told, own is smaller | "
-            + "as told, greater passes | as told, to the letter |\n"
-        text += "| --: | --: | --: | --: | --: | --: | --: | --: |\n"
-        for n in rings.values(of: "n") {
-            func find(_ algorithm: Algorithm, _ order: Order) -> [String] {
-                rings.rows(where: ["algorithm": algorithm.rawValue, "ring": order.rawValue, "n": n]).first!
-            }
-            func messages(_ row: [String]) -> String { grouped(rings.number(row, "messages")!, digits: 1) }
-            let (random, phases) = (find(.lcr, .random), find(.hirschbergSinclair, .random))
-            let letter = find(.toldToTheLetter, .random)
-            let cells = [
-                messages(find(.lcr, .ascending)),
-                "\(messages(random)) (\(grouped(rings.number(random, "calculated")!, digits: 1)))",
-                messages(find(.lcr, .descending)),
-                "\(messages(phases)) (\(grouped(rings.number(phases, "calculated")!)))",
-                messages(find(.toldOwnIsSmaller, .random)), messages(find(.toldGreaterPasses, .random)),
-                rings.number(letter, "elected") == 0 ? "\(messages(letter)), no leader" : messages(letter),
-            ]
-            text += "| \(n) | " + cells.joined(separator: " | ") + " |\n"
-        }
-        return text
-    }
-
-    private var sameNetwork: String {
-        groups.pivot(
-            "algorithm", by: "n", values: groups.values(of: "n"), heading: { "n = \($0)" },
-            cell: {
-                "\(grouped(groups.number($0, "messages")!, digits: 1)) in \(grouped(groups.number($0, "ms")!, digits: 1)) ms"
-            })
-    }
-
-    private func lossPivot(_ column: String) -> String {
-        let (low, high) = ElectionPages.ends(of: column)
-        return losses.pivot(
-            "algorithm", by: "loss %", values: losses.values(of: "loss %"), heading: { "\($0) % lost" },
-            cell: { losses.percent($0, column, low, high) })
+        [("faults-without-leader", faultPivot("none at the end"))]
     }
 
     private func faultPivot(_ column: String) -> String {
@@ -75,44 +29,13 @@ package struct ElectionPages {
             cell: { faults.percent($0, column, low, high) })
     }
 
-    /// The mean time with two leaders, over the runs that had two.
-    private var doubleTime: String {
-        faults.pivot(
-            "fault", by: "algorithm", values: faults.values(of: "algorithm"),
-            cell: { row in
-                let time = faults.cell(row, "ms of two")
-                return time.isEmpty ? "" : "\(time) ms"
-            })
-    }
-
     private static func ends(of column: String) -> (low: String, high: String) {
         switch column {
         case "never": ("never low", "never high")
         case "none at the end": ("none low", "none high")
         case "two at once": ("two low", "two high")
-        case "two in one term": ("one term low", "one term high")
         default: preconditionFailure("no interval for \(column)")
         }
-    }
-
-    private var nomination: String {
-        var text = "| situation | delay | n | Raft: ms (p99), second term | ring then Raft: ms (p99), second term |\n"
-        text += "| --- | --- | --: | --: | --: |\n"
-        for situation in nominations.values(of: "situation") {
-            for delay in nominations.values(of: "delay ms") {
-                for n in nominations.values(of: "n") {
-                    let cells = [Algorithm.raft, .nominated].map { method in
-                        let row = nominations.rows(where: [
-                            "method": method.rawValue, "situation": situation, "delay ms": delay, "n": n,
-                        ]).first!
-                        return "\(nominations.cell(row, "ms")) (\(nominations.cell(row, "ms p99"))), "
-                            + "\(fixed(nominations.number(row, "second term")! * 100, 1)) %"
-                    }
-                    text += "| \(situation) | \(delay) ms | \(n) | " + cells.joined(separator: " | ") + " |\n"
-                }
-            }
-        }
-        return text
     }
 
     // MARK: Plots

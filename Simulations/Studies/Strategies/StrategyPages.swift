@@ -9,14 +9,13 @@ package struct StrategyPages {
     private let links: StudyTable
     private let faults: StudyTable
     private let periods: StudyTable
-    private let dozen: StudyTable
 
     /// Nil if one of ``StrategyStudy/names`` is missing.
     package init?(_ tables: [StudyTable]) {
         let found = StrategyStudy.names.compactMap { name in tables.first { $0.name == name } }
         guard found.count == StrategyStudy.names.count else { return nil }
         (growth, spreads, links) = (found[0], found[1], found[2])
-        (faults, periods, dozen) = (found[3], found[4], found[5])
+        (faults, periods) = (found[3], found[4])
     }
 
     private var strategies: [String] { growth.values(of: "strategy") }
@@ -25,13 +24,7 @@ package struct StrategyPages {
 
     /// Keyed by the names in the document's markers.
     package var excerpts: [(name: String, markdown: String)] {
-        [
-            ("one-table", oneTable), ("growth-messages", growthPivot("messages per s")),
-            ("growth-bytes", growthPivot("bytes per s")), ("growth-excess", growthPivot("excess %", digits: 1)),
-            ("load-used", loadUsed), ("links-excess", linksPivot("excess %")), ("links-used", linksPivot("used %")),
-            ("links-latency", linksPivot("ms p99")), ("faults", faultTable), ("periods", periodTable),
-            ("twelve-requests", dozenTable),
-        ]
+        [("one-table", oneTable)]
     }
 
     private func cell(_ table: StudyTable, _ conditions: KeyValuePairs<String, String>, _ column: String) -> Double {
@@ -72,99 +65,6 @@ package struct StrategyPages {
             ]
             text += "| **\(name)** | " + cells.joined(separator: " | ") + " |\n"
         }
-        return text
-    }
-
-    private func growthPivot(_ column: String, digits: Int = 0) -> String {
-        growth.pivot(
-            "strategy", by: "machines", values: growth.values(of: "machines"), heading: { "n = \($0)" },
-            cell: { grouped(growth.number($0, column)!, digits: digits) })
-    }
-
-    private var loadUsed: String {
-        var text = "| strategy |"
-        let demands = spreads.values(of: "demand %")
-        for spread in Spread.allCases { for demand in demands { text += " \(spread.rawValue), \(demand) % asked |" } }
-        text += "\n| --- |" + String(repeating: " --: |", count: Spread.allCases.count * demands.count) + "\n"
-        for name in strategies {
-            text += "| \(name) |"
-            for spread in Spread.allCases {
-                for demand in demands {
-                    let row = spreads.rows(where: [
-                        "strategy": name, "load": spread.rawValue, "demand %": demand,
-                    ]).first!
-                    text += " \(range(spreads, row, "used")) |"
-                }
-            }
-            text += "\n"
-        }
-        return text
-    }
-
-    /// A mean with its interval, in per cent.
-    private func range(_ table: StudyTable, _ row: [String], _ name: String) -> String {
-        func number(_ column: String) -> String { fixed(table.number(row, column)!, 1) }
-        return "\(number("\(name) %")) [\(number("\(name) low")), \(number("\(name) high"))]"
-    }
-
-    private func linksPivot(_ column: String) -> String {
-        var text = "| strategy |"
-        let losses = links.values(of: "loss %")
-        for kind in LinkKind.allCases { for loss in losses { text += " \(kind.rawValue), \(loss) % |" } }
-        text += "\n| --- |" + String(repeating: " --: |", count: LinkKind.allCases.count * losses.count) + "\n"
-        for name in strategies {
-            text += "| \(name) |"
-            for kind in LinkKind.allCases {
-                for loss in losses {
-                    let value = cell(links, ["strategy": name, "links": kind.rawValue, "loss %": loss], column)
-                    text += " \(fixed(value, 1)) |"
-                }
-            }
-            text += "\n"
-        }
-        return text
-    }
-
-    private var faultTable: String {
-        var text = "| fault | strategy | too much, % of a burst | worst | used, % | p99 ms | unanswered |\n"
-        text += "| --- | --- | --: | --: | --: | --: | --: |\n"
-        for fault in faults.values(of: "fault") {
-            for name in strategies {
-                let row = faults.rows(where: ["strategy": name, "fault": fault]).first!
-                text += "| \(fault) | \(name) | \(range(faults, row, "excess")) | "
-                text += "\(fixed(faults.number(row, "worst excess %")!, 1)) | \(range(faults, row, "used")) | "
-                text +=
-                    "\(fixed(faults.number(row, "ms p99")!, 1)) | \(fixed(faults.number(row, "unanswered %")!, 1)) % |\n"
-            }
-        }
-        return text
-    }
-
-    private var periodTable: String {
-        var text = "| period | messages per s | too much, % of a burst | used, % |\n| --: | --: | --: | --: |\n"
-        for row in periods.rows {
-            text += "| \(periods.cell(row, "period ms")) ms | \(grouped(periods.number(row, "messages per s")!)) | "
-            text += "\(range(periods, row, "excess")) | \(range(periods, row, "used")) |\n"
-        }
-        return text
-    }
-
-    private var dozenTable: String {
-        var text = "| strategy |"
-        let landings = dozen.values(of: "requests")
-        let whens = dozen.values(of: "when")
-        for when in whens { for landing in landings { text += " \(landing), \(when) |" } }
-        text += "\n| --- |" + String(repeating: " --: |", count: landings.count * whens.count) + "\n"
-        func line(_ name: String, _ value: (String, String) -> String) {
-            text += "| \(name) |"
-            for when in whens { for landing in landings { text += " \(value(landing, when)) |" } }
-            text += "\n"
-        }
-        func number(_ name: String, _ landing: String, _ when: String, _ column: String) -> String {
-            fixed(cell(dozen, ["strategy": name, "requests": landing, "when": when], column), 1)
-        }
-        line("*one bucket*") { number(strategies[0], $0, $1, "ideal") }
-        for name in strategies { line(name) { number(name, $0, $1, "admitted") } }
         return text
     }
 

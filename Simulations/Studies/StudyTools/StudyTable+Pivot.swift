@@ -30,18 +30,3 @@ extension StudyTable {
         return "\(fixed(value * 100, 1)) % [\(fixed(low * 100, 1)), \(fixed(high * 100, 1))]"
     }
 }
-
-/// A human-readable number, with thousands separators and no unnecessary digits.
-package func grouped(_ value: Double, digits: Int = 0) -> String {
-    let text = fixed(value, value.magnitude >= 1_000 ? 0 : digits)
-    guard value.magnitude >= 10_000, let whole = Int(text) else { return text }
-    var parts: [String] = []
-    var left = whole.magnitude
-    while left >= 1_000 {
-        let part = String(left % 1_000)
-        parts.insert(String(repeating: "0", count: 3 - part.count) + part, at: 0)
-        left /= 1_000
-    }
-    parts.insert(String(left), at: 0)
-    return (whole < 0 ? "-" : "") + parts.joined(separator: " ")
-}

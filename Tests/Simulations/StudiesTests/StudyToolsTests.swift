@@ -26,7 +26,6 @@ import Testing
     @Test func numbersAreWrittenAlikeEverywhere() {
         #expect(fixed(1.005, 1) == "1.0" && fixed(-0.04, 1) == "0.0" && fixed(-1.25, 2) == "-1.25")
         #expect(fixed(12, 0) == "12" && fixed(0.0499, 3) == "0.050")
-        #expect(grouped(1_234_567) == "1 234 567" && grouped(9_999.4, digits: 1) == "9999")
     }
 }
 

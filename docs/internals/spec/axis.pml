@@ -269,3 +269,17 @@ init {
     :: epoch == TENURES && hasBegun -> break
     od
 }
+
+/* Where the guards are in the code:
+ *
+ *   ANCHOR_EPOCH     `Anchors.covered` replaces the anchor of an earlier epoch
+ *   COVER_EPOCH      `RangeState.cover` ignores covers of other epochs
+ *   DRIFT            `Anchors.axis` subtracts the drift
+ *   EARLIER_DRIFT    `Anchors.covered` adds the drift to the time between two stamps
+ *   EARLIER_EPOCH    `Anchors.covered` uses the earlier stamp only if it has the same epoch
+ *   SNAPSHOT_EPOCH   `Anchors.restored` keeps an anchor only if it has the snapshot's epoch
+ *   UNKNOWN_EPOCH    `Anchors.restored` gives a new anchor epoch 0, so that the next cover replaces it
+ *
+ * COVER_EPOCH: a former owner's late cover brings a stamp that is ahead of the new owner's axis. The owner after that
+ * would begin there, and the bucket would refill too early.
+ */

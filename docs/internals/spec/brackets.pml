@@ -151,3 +151,12 @@ active proctype world() {
     :: ticks == END -> break
     od
 }
+
+/* Where the guards are in the code:
+ *
+ *   DRIFT            `DriftBound.longest`
+ *   EPOCH            `Holder.receive` skips allowances of an earlier epoch than the bracket's
+ *   FIRST_SENT       `Holder.receive` begins the bracket when the report was first sent
+ *   NUMBER           `Holder.receive` takes one answer for each number
+ *   SENT             the same, and not when the answer arrives
+ */

@@ -78,3 +78,9 @@ init {
     :: used == 0 -> break
     od
 }
+
+/* Where the guards are in the code:
+ *
+ *   COUNTED          `Tenure.convert` counts long allowances as used, even above the new burst
+ *   DRAINED          `Tenure.takeBackEarlier` frees no more than has not drained
+ */

@@ -121,3 +121,10 @@ init {
     :: epoch == TENURES -> break
     od
 }
+
+/* Where the guards are in the code:
+ *
+ *   COVER_EPOCH      `RangeState.cover` ignores covers of other epochs
+ *   LOWERING         `Tenure.coveredEnd` does not use a bound before its last lowering is applied
+ *   ORDER            `RangeState.cover` takes bounds only if `firstBound` is the number that it has applied
+ */

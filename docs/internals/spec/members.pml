@@ -189,3 +189,10 @@ init {
     :: committed.length == LENGTH -> break
     od
 }
+
+/* Where the guards are in the code:
+ *
+ *   DISK             `Electorate` counts answers of the disks that the log names
+ *   JOINT            `RaftNode.nextMembership` begins with both groups of voters
+ *   STEP_COMMITTED   `RaftNode.advanceChange` waits until the previous step is committed
+ */

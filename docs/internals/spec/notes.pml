@@ -245,3 +245,18 @@ init {
     :: epoch == TENURES && axis == END -> break
     od
 }
+
+/* Where the guards are in the code:
+ *
+ *   APPLIED_BOUND    `Tenure.note` requires that the replica has the last proposed bound
+ *   AS_LOGGED        `Tenure.note` lets the bound alone replace a record only if the `tat` is one margin beyond it
+ *   BEGUN            `Owner.sweep` takes notes only after `beginNotes`; otherwise the key loses tokens
+ *   CLEARED          `BoundTable.beginNotes` drops the notes of earlier tenures
+ *   LOWERING         `Tenure.note` waits until the last lowering is applied
+ *   MARGIN           `Tenure.loggedRecord` adds the margin to a bound without a note
+ *   NOTE_EPOCH       `Tenure.loggedRecord` ignores the notes of other tenures
+ *   RECORD_FIRST     `Tenure.exactState` ignores the note of a key that has a record
+ *   REVIVED_FIRST    `Owner.sweep` clears the notes of revived keys before it takes new ones; otherwise the key loses
+ *                    tokens
+ *   WITHIN_BOUND     `RecordNote.init` refuses a `tat` beyond the bound
+ */

@@ -156,3 +156,14 @@ init {
     :: now == END -> break
     od
 }
+
+/* Where the guards are in the code:
+ *
+ *   BEGUN            `Owner.stamps` names the last epoch that had a cover
+ *   ENDS             `RangeState.measure` ends a tenure without a cover when it moves the stamp
+ *   MAJORITY         `RangeState.measure` moves the stamp as far as a majority has measured
+ *   NEW_ESTIMATES    `RangeState.cover` drops the readings of the last epoch
+ *   OWN_EPOCH        `RangeState.measure` ignores readings from before the setback's epoch
+ *   SAME_BOOT        `SavedAxes.outage` is certain only on the same boot
+ *   SETBACK          `RangeState.measure` subtracts the setback from a reading of an earlier epoch
+ */

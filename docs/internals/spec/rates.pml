@@ -101,3 +101,9 @@ init {
     :: epoch == TENURES -> break
     od
 }
+
+/* Where the guards are in the code:
+ *
+ *   CONVERTED_START  a converted key starts beyond the slack that earlier tenures had at the new rate
+ *   OLD_BOUND        `Tenure.convert` lowers the bound, so that the old one is not used
+ */

@@ -149,3 +149,11 @@ active proctype owner() {
     :: answers == ANSWERS -> break
     od
 }
+
+/* Where the guards are in the code:
+ *
+ *   NUMBER           `Holder.receive` takes one answer for each number
+ *   REPEATED         `Conversations.heard` recognises a repeated report
+ *   SESSION          `Holder.conversation` begins each conversation with a random number
+ *   TICKET           `Holder.takeTicket` ends the ticket with the first verdict
+ */

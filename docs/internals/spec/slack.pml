@@ -164,3 +164,19 @@ init {
     :: now == END -> break
     od
 }
+
+/* Where the guards are in the code:
+ *
+ *   BURST            `Tenure.allowedEnd`
+ *   ENDED_EPOCH      `Owner.restored` compares with `lastEpochs`
+ *   EXPIRY           `Tenure.admit` starts no span before the axis
+ *   FLOOR            `RangeState.assign` raises the floor to the horizon
+ *   GRACE            `Tenure.coveredEnd` gives nothing after the horizon and the grace
+ *   HORIZON          `Tenure.coveredEnd` adds the slack to the horizon at most
+ *   MARGIN           `Tenure.start` adds the margin
+ *   PASSED_BOUND     `RangeState.cover` keeps a bound until the stamp is one margin beyond it
+ *   START_SLACK      `Tenure.start` adds the slack to the floor
+ *
+ * PASSED_BOUND: a zombie with a slow clock may not have reached a bound that the stamp has, and still hands out the
+ * rest. If the log dropped the bound then, the new owner would add no margin to it.
+ */

@@ -167,3 +167,14 @@ active [NODES] proctype process() {
     :: committed == ENTRIES -> break
     od
 }
+
+/* Where the guards are in the code:
+ *
+ *   APPLIED_BOUND    `Tenure.coveredEnd` takes the bound from the node's own replica, and not from a proposal
+ *   BOUNDS_RISE      a late cover lowers no bound: `BoundTable.raise` in legacy tenures, and ORDER of lowering.pml in
+ *                    others
+ *   INCARNATION      `Owner.isOurs` compares the process, and not only the node
+ *   OWN_END          `Owner.applied` ends the tenure at each assignment
+ *   SNAPSHOT_ENDS    `Owner.restored` ends the tenure if the epoch has changed
+ *   TAKEOVER_BOUND   `Tenure.load` begins at the bound
+ */

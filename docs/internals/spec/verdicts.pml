@@ -113,3 +113,9 @@ active proctype holder() {
     :: firstUnseen > VERDICTS -> break
     od
 }
+
+/* Where the guards are in the code:
+ *
+ *   GAP              `Holder.take` acknowledges no verdict after a missing one
+ *   MEMORY           an assumption: see README.md
+ */
