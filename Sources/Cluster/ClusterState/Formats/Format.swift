@@ -26,6 +26,8 @@ public enum Format: UInt8, CaseIterable, Comparable, Sendable {
     /// has a budget for keys, and learns how long an outage lasted. It has the keys' accounts: quotas, plans and
     /// blocks.
     case keys = 11
+    /// Rules can say how a reverse proxy's visitors are counted: `addressFrom`, `ipv6Prefix` and `methods`.
+    case calls = 12
 
     /// The newest format that this program knows.
     public static let newest = Format.allCases.last!
