@@ -21,7 +21,7 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
         var client: @Sendable (Request, Context) -> String? = { _, _ in nil }
         var plan: @Sendable (Request, Context) -> String? = { _, _ in nil }
 
-        /// Counts by whatever `extract` returns. If it returns nil, the request is not limited.
+        /// Counts by whatever `extract` returns. If it returns nil, the request is not limited. An empty key gets 400.
         public init(_ extract: @escaping @Sendable (Request, Context) -> String?) { self.extract = extract }
 
         /// Counts by the value of a header field, such as the user's name that a gateway has checked.
@@ -103,7 +103,8 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
     public func handle(
         _ request: Request, context: Context, next: @concurrent (Request, Context) async throws -> Response
     ) async throws -> Response {
-        guard let key = key.extract(request, context), !key.isEmpty else { return try await next(request, context) }
+        guard let key = key.extract(request, context) else { return try await next(request, context) }
+        guard !key.isEmpty else { throw HTTPError(.badRequest, message: "the key for the limit '\(rule)' is empty") }
         let plan: String? = self.key.plan(request, context).flatMap { $0.isEmpty ? nil : $0 }
         let decision = try await limiter.tryAcquire(
             rule, key: key, plan: plan, cost: cost(request, context), priority: .normal)

@@ -15,6 +15,9 @@ extension Session {
         let key: UnsafeRawBufferPointer = parser.argument(2, in: bytes)
         guard let wishes = wishes(bytes), isShortEnough(key, prefixBytes: 0), isNotNegative(wishes.cost, called: "cost")
         else { return }
+        guard !key.isEmpty else {
+            return refuse(.badArguments, "ERR the key is empty; use 1 to \(Rule.maximumKeyBytes) bytes")
+        }
         guard let directory else { return refuse(.starting, Decision.Cause.starting.errorText) }
         guard var bucket = directory.bucket(rule: name.bytes, key: key.bytes)?.with(wishes.priority ?? .normal) else {
             return refuse(

@@ -200,6 +200,11 @@ struct RateLimitMiddlewareTests {
         #expect(isThrough && answer.headers[.init("RateLimit")!] == nil)
     }
 
+    @Test func anEmptyKeyIsABadRequest() async throws {
+        let error: HTTPError? = await #expect(throws: HTTPError.self) { try await get("") }
+        #expect(error?.status == .badRequest)
+    }
+
     @Test(arguments: [true, false]) func aStreamedResponseKeepsItsSlot(isWritten: Bool) async throws {
         let story = Collector()
         let middleware = RateLimitMiddleware<BasicRequestContext>(
