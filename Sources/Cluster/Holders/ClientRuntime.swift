@@ -32,6 +32,8 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     private var isLeaving = false
     /// The node is about to stop. Only it can take back what it has lent, so the client stays until then at the latest.
     private var goesAt: ClockTime?
+    /// Until when a client that moves to another node waits for this one to take its allowances back.
+    private var returnsUntil: ClockTime?
     private var slots = PendingSlotRequests()
     private var keyRequests = PendingKeyRequests()
 
@@ -73,7 +75,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     public mutating func disconnected() {
         isConnected = false
         node = nil
-        goesAt = nil
+        (goesAt, returnsUntil) = (nil, nil)
     }
 
     /// Takes a message from the node. Throws if no correct node of this cluster could have sent it; then the connection
@@ -162,6 +164,20 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         for request in requests { holder.submit(request, sink: sink, now: now) }
     }
 
+    /// Begins a move to another node. Submit nothing until ``canMove(now:)``: requests without an answer are repeated
+    /// over the next connection, and may count twice.
+    public mutating func prepareMove(now: ClockTime) {
+        holder.stopBorrowing(store: store, now: now)
+        returnsUntil = now + ClientRuntime.returningTime
+        isTickDue = true
+    }
+
+    /// Stays with the node after all.
+    public mutating func cancelMove() {
+        returnsUntil = nil
+        holder.borrows = !isLeaving && goesAt == nil
+    }
+
     /// The clock may have stopped or jumped. This drops all allowances and brackets.
     public mutating func distrustClock() { holder.distrustClock(store: store) }
 
@@ -187,7 +203,9 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             if holder.probesNode, let node { _ = holder.conversation(with: node, now: now) }
             // Usage costs a message, so it is not reported with every tick.
             holder.tick(
-                store: store, collectsUsage: isLeaving || goesAt != nil || ticks % configuration.usageTicks == 0,
+                store: store,
+                collectsUsage: isLeaving || goesAt != nil || returnsUntil != nil
+                    || ticks % configuration.usageTicks == 0,
                 now: now)
         }
         holder.serveAccounts(store: store, now: now)
@@ -231,6 +249,13 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         }
         guard let unansweredSince = holder.unansweredSince else { return false }
         return now - max(reachableSince, unansweredSince) > configuration.silence
+    }
+
+    /// Whether the connection can end without a loss.
+    public func canMove(now: ClockTime) -> Bool {
+        guard node != nil else { return true }
+        return waitingCount == 0 && holder.accounts.unansweredSince == nil && keyRequests.isEmpty
+            && (holder.hasReturnedAll || now >= returnsUntil ?? now)
     }
 
     /// Whether the usage from before ``leave(now:)`` has been acknowledged.

@@ -75,6 +75,30 @@ struct ReconnectingTests {
             }
         }
     }
+
+    @Test func aMoveCountsNoRequestTwice() async throws {
+        let rules: [Rule] = [try rule("slow", 1, per: 3_600 * second, burst: 10), try rule("sold", quota: 10)]
+        try await TestCluster.with(rules) { cluster in
+            try await withPatientClient(of: cluster) { client in
+                let driver: ClientDriver = client.driver
+                for round in 0..<12 {
+                    try await withThrowingTaskGroup(of: Void.self) { group in
+                        for lane in 0..<4 {
+                            group.addTask {
+                                for i in 0..<3 {
+                                    if lane == 0, i == 1 { driver.loop.execute { driver.move() } }
+                                    let (rule, key) = (rules[lane % 2].name, "\(round)-\(lane)-\(i)")
+                                    let left: Int = try await client.tryAcquire(rule, key: key).remaining
+                                    #expect(left == 9, "\(rule)")
+                                }
+                            }
+                        }
+                        try await group.waitForAll()
+                    }
+                }
+            }
+        }
+    }
 }
 
 /// Accepts each client and then closes the connection.

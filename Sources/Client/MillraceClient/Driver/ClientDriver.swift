@@ -48,8 +48,11 @@ final class ClientDriver: @unchecked Sendable {
     private var figuresDue = ClockTime(ns: 0)
     /// The connection to the node that serves this client.
     private var link: NodeLink?
-    /// A connection that is being made. It takes the place of ``link`` when its node welcomes the client.
+    /// A connection that is being made. It takes the place of ``link`` when its node has welcomed the client, and
+    /// the old one has answered.
     private var newLink: NodeLink?
+    /// Meanwhile, new requests stay in the inbox.
+    private var pendingMove: PendingMove?
     private let finder: NodeFinder
     private(set) var plan = DialPlan()
     private var isLookingUp = false
@@ -115,6 +118,7 @@ final class ClientDriver: @unchecked Sendable {
     func leave() -> EventLoopFuture<Void> {
         loop.preconditionInEventLoop()
         let promise = loop.makePromise(of: Void.self)
+        if pendingMove != nil { newLink?.end(why: "the client stops") }
         left = promise
         let now = SystemClock.now()
         emptySlotCache(now: now)
@@ -133,7 +137,7 @@ final class ClientDriver: @unchecked Sendable {
         left = nil
         nextDial?.cancel()
         let links = [link, newLink]
-        (link, newLink) = (nil, nil)
+        (link, newLink, pendingMove) = (nil, nil, nil)
         for link in links { link?.end(why: "the client stops") }
         for promise in awaitingRules { promise.succeed() }
         awaitingRules = []
@@ -168,6 +172,7 @@ final class ClientDriver: @unchecked Sendable {
     }
 
     private func readInbox() {
+        guard pendingMove == nil else { return }
         let taken: Inbox = inbox.withLock { inbox in
             defer { inbox = Inbox() }
             return inbox
@@ -320,6 +325,7 @@ final class ClientDriver: @unchecked Sendable {
             self.left = nil
             left.succeed()
         }
+        if let pendingMove, pendingMove.isOverdue(now: now) || runtime.canMove(now: now) { completeMove() }
     }
 
     /// An older node would close the connection for a message about accounts.
@@ -410,6 +416,16 @@ final class ClientDriver: @unchecked Sendable {
 extension ClientDriver: NodeLink.Delegate {
     func linkIsUp(_ link: NodeLink, _ welcome: ClientWelcome) {
         guard link === newLink else { return }
+        let now: ClockTime = SystemClock.now()
+        pendingMove = PendingMove(welcome, until: now + runtime.configuration.requestTimeout)
+        guard self.link != nil else { return completeMove() }
+        runtime.prepareMove(now: now)
+        finish(now)
+    }
+
+    /// Replaces the old connection, if there is one, with the new one.
+    private func completeMove() {
+        guard let move = pendingMove.take(), let link = newLink else { return }
         sendRecorded(SystemClock.now())
         let old = self.link
         old?.flush()
@@ -422,14 +438,20 @@ extension ClientDriver: NodeLink.Delegate {
         // The new node will say whether a recording is in progress.
         if recorder.isRecording { record(nil) }
         metrics.connected()
-        logger.info("connected", metadata: ["node": "\(welcome.node)", "address": "\(link.address)"])
+        logger.info("connected", metadata: ["node": "\(move.welcome.node)", "address": "\(link.address)"])
         lastHeard = SystemClock.now()
         runtime.connected(entropy: generator.next())
         emptySlotCache(now: lastHeard)
         stay(for: isForced ? Self.secondsAfterForcedMove : Self.secondsWithOneNode)
+        for message in move.messages where link === self.link { self.link(link, received: message) }
+        readInbox()
     }
 
     func link(_ link: NodeLink, received message: ArraySlice<UInt8>) {
+        guard link !== newLink else {
+            pendingMove?.hold(message)
+            return
+        }
         do {
             // The clock is read after the bytes have arrived, as the proof demands.
             lastHeard = SystemClock.now()
@@ -450,6 +472,10 @@ extension ClientDriver: NodeLink.Delegate {
     func linkIsDown(_ link: NodeLink, why: String) {
         if link === newLink {
             newLink = nil
+            if pendingMove.take() != nil {
+                if !isToldToGo { runtime.cancelMove() }
+                readInbox()
+            }
             if let version: UInt16 = link.olderVersion, let target = link.address.socketAddress {
                 return connect(to: link.address, target, version: version)
             }
@@ -457,6 +483,7 @@ extension ClientDriver: NodeLink.Delegate {
             self.link = nil
             logger.info("connection lost", metadata: ["address": "\(link.address)", "why": "\(why)"])
             runtime.disconnected()
+            if pendingMove != nil { return completeMove() }
         } else {
             // It has been replaced.
             return
