@@ -2,13 +2,13 @@ import Foundation
 public import LimiterCore
 import Synchronization
 
-/// Finds time zones in the table that comes with Foundation, so the machine needs none of its own.
+/// Finds time zones in the newer of two tables: the machine's, if it has one, and the one that comes with Foundation.
 extension TimeZoneRules {
     /// The years 2026 to 2099, in seconds since 1970. They are fixed, so that a file gives equal rules on any day.
     static let span: Range<Int64> = 1_767_225_600..<4_102_444_800
 
-    /// The places that were asked for. The table has about 600.
-    private static let places: Mutex<[String: TimeZoneRules]> = Mutex([:])
+    /// The places that were asked for, by the version of their table. A table has about 600.
+    private static let places: Mutex<(version: String?, zones: [String: TimeZoneRules])> = Mutex((nil, [:]))
 
     /// The zone with a name such as `Europe/Berlin`, `UTC` or `UTC+05:30`; nil if there is none.
     ///
@@ -18,9 +18,15 @@ extension TimeZoneRules {
             return nil
         }
         guard name.contains("/") else { return fixed(name) }
-        if let known = places.withLock({ $0[name] }) { return known }
-        guard let zone = TimeZone(identifier: name).flatMap({ TimeZoneRules($0, name: name) }) else { return nil }
-        places.withLock { $0[name] = zone }
+        // A running node must notice an update of the machine's table.
+        let table: ZoneFolder? = ZoneFolder(newerThan: TimeZone.timeZoneDataVersion)
+        if let known = places.withLock({ $0.version == table?.version ? $0.zones[name] : nil }) { return known }
+        guard let zone = table?.zone(name) ?? TimeZone(identifier: name).flatMap({ TimeZoneRules($0, name: name) })
+        else { return nil }
+        places.withLock {
+            if $0.version != table?.version { $0 = (table?.version, [:]) }
+            $0.zones[name] = zone
+        }
         return zone
     }
 
