@@ -3,11 +3,12 @@
 FROM swift:6.3-bookworm AS build
 WORKDIR /src
 COPY . .
-RUN .ci/build && install --strip .build/release/millrace /usr/local/bin/millrace
+RUN .ci/build && install --strip .build/release/millrace /usr/local/bin/millrace && .ci/copyright >/copyright
 
 FROM debian:bookworm-slim
 RUN useradd --system --uid 10001 millrace && install -d -o millrace /data
 COPY --from=build /usr/local/bin/millrace /usr/local/bin/millrace
+COPY --from=build /copyright /usr/share/doc/millrace/copyright
 USER 10001
 VOLUME /data
 ENTRYPOINT ["millrace"]
