@@ -9,6 +9,13 @@ package struct KeyStatus: Codable, Equatable, Sendable {
     @Nullable package var remaining: Int64?
     /// The rate, then the quotas.
     package var limits: [Limit]
+    /// If the key is an address: the key under which a reverse proxy's visitors from there count, if that differs.
+    package var visitorKey: String?
+
+    /// Whether it has no usage, stored plan or block, like a key that was mistyped.
+    package var isBlank: Bool {
+        !planStored && blockedUntil == nil && limits.allSatisfy { $0.used == 0 && ($0.previousUsed ?? 0) == 0 }
+    }
 
     package init(limits: [Limit]) {
         (_plan, _blockedUntil) = (Nullable(wrappedValue: nil), Nullable(wrappedValue: nil))

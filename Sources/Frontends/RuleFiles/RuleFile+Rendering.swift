@@ -32,7 +32,10 @@ extension RuleFile {
         fields.append("\"shadow\":\(rule.shadow)")
         if let tries = rule.tries { fields.append("\"tries\":\(quoted(tries))") }
         // Programs of earlier releases refuse these fields, so they appear only where they are needed.
-        if case .header(let name) = rule.keySource { fields.append("\"key\":{\"header\":\(quoted(name))}") }
+        let key: [String] = keyFields(of: rule).map { "\"\($0.name)\":\($0.value)" }
+        if !key.isEmpty { fields.append("\"key\":{\(key.joined(separator: ","))}") }
+        let methods: [String] = rule.visitors.methods.map(quoted)
+        if !methods.isEmpty { fields.append("\"methods\":[\(methods.joined(separator: ","))]") }
         fields += accountFields(of: rule).map { "\"\($0.name)\":\($0.json)" }
         fields.append("\"reserveForCritical\":\"\(rule.reserveForCritical)%\"")
         let overrides = rule.overrides.map { override in
@@ -46,6 +49,16 @@ extension RuleFile {
         }
         fields.append("\"overrides\":{\(overrides.joined(separator: ","))}")
         return "{" + fields.joined(separator: ",") + "}"
+    }
+
+    /// The fields of `key` that do not have their default.
+    private static func keyFields(of rule: Rule) -> [(name: String, value: String)] {
+        var fields: [(name: String, value: String)] = []
+        if case .header(let name) = rule.keySource { fields.append(("header", quoted(name))) }
+        if let name = rule.visitors.addressField { fields.append(("addressFrom", quoted(name))) }
+        let prefix: Int = rule.visitors.ipv6Prefix
+        if prefix != VisitorOptions.standard.ipv6Prefix { fields.append(("ipv6Prefix", String(prefix))) }
+        return fields
     }
 
     static func json(rate limit: Limit) -> String {
@@ -68,7 +81,10 @@ extension RuleFile {
         } else if rule.shadow {
             text += "    shadow: true\n"
         }
-        if case .header(let name) = rule.keySource { text += "    key: {header: \(quoted(name))}\n" }
+        let key: [String] = keyFields(of: rule).map { "\($0.name): \($0.value)" }
+        if !key.isEmpty { text += "    key: {\(key.joined(separator: ", "))}\n" }
+        let methods: [String] = rule.visitors.methods.map(quoted)
+        if !methods.isEmpty { text += "    methods: [\(methods.joined(separator: ", "))]\n" }
         if rule.reserveForCritical > 0 { text += "    reserveForCritical: \(rule.reserveForCritical)%\n" }
         guard !rule.overrides.isEmpty else { return }
         text += "    overrides:\n"

@@ -49,8 +49,12 @@ struct AddressRangeTests {
             let fixed: Int = random.below(width + 1)
             let wider: AddressRange = try #require(AddressRange("\(text)/\(fixed)".utf8))
             let bit: Int = random.below(width)
-            try #require(wider.contains(address: expected ^ 1 << bit) == (bit < width - fixed), "\(wider), bit \(bit)")
-            try #require(wider.contains(range) && range.contains(wider) == (fixed == width), "\(wider)")
+            func fitsFamily(_ address: UInt128) -> Bool { wider.length >= 96 || address >> 32 != 0xFFFF }
+            let other: UInt128 = expected ^ 1 << bit
+            try #require(
+                wider.contains(address: other) == (bit < width - fixed && fitsFamily(other)), "\(wider), bit \(bit)")
+            try #require(
+                wider.contains(range) == fitsFamily(expected) && range.contains(wider) == (fixed == width), "\(wider)")
         }
         #expect((count / 5...count * 4 / 5).contains(valid), "both kinds of text must occur")
     }

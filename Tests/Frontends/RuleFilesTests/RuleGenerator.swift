@@ -29,7 +29,11 @@ extension SplitMix64 {
             onIsolation: pick(OnIsolation.allCases), exact: bool(), shadow: bool()
         ).reserving(percentForCritical: canBeDivided ? below(100) : 0).overriding(overrides).trying(
             beside: bool() ? "null" + name.prefix(60) : nil
-        ).keyed(by: bool() ? .address : .header(pick(["X-Api-Key", "null", "#", "*"])))
+        ).keyed(
+            by: bool() ? .address : .header(pick(["X-Api-Key", "null", "#", "*"])),
+            visitors: VisitorOptions(
+                addressField: pick([nil, "X-Real-IP", "null"]), ipv6Prefix: pick([64, 1, 128]),
+                methods: pick([[], ["POST"], ["put", "NULL"]])))
     }
 
     mutating func ruleWithAccounts(name: String) -> Rule {

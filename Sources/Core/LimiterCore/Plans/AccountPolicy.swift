@@ -38,6 +38,13 @@ package final class AccountPolicy: Sendable {
         return nil
     }
 
+    /// The plan to request for a proxy's visitor. The visitor may have written its key, so that must not count.
+    package func plan(ofVisitor address: UInt128?) -> PlanID {
+        guard !addresses.isEmpty else { return .none }
+        return address.flatMap { address in addresses.first { $0.range.contains(address: address) }?.plan }
+            ?? .outsideRanges
+    }
+
     /// The plan of a key that is an address in one of the plans' ranges.
     package func plan(ofAddress key: [UInt8]) -> PlanID {
         guard !addresses.isEmpty, let address = AddressRange(key) else { return .none }

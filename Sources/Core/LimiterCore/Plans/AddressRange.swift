@@ -1,7 +1,7 @@
 /// A range of IP addresses, such as `203.0.113.0/24` or `2001:db8::/32`, or a single address.
 public struct AddressRange: Hashable, Sendable, CustomStringConvertible {
     /// An IPv4 address counts as `::ffff:a.b.c.d`.
-    private let base: UInt128
+    package let base: UInt128
     /// How many of the 128 bits are fixed.
     public let length: Int
     /// The text that it was read from.
@@ -24,10 +24,14 @@ public struct AddressRange: Hashable, Sendable, CustomStringConvertible {
     }
 
     /// Whether all of `other` lies in this range.
-    public func contains(_ other: AddressRange) -> Bool { other.length >= length && contains(address: other.base) }
+    public func contains(_ other: AddressRange) -> Bool { other.length >= length && contains(address: other.first) }
 
-    /// Whether an address lies in this range. An IPv4 address counts as `::ffff:a.b.c.d`.
-    public func contains(address: UInt128) -> Bool { (address ^ base).leadingZeroBitCount >= length }
+    /// Whether an address lies in this range. An IPv4 address counts as `::ffff:a.b.c.d`, and lies in no IPv6 range.
+    public func contains(address: UInt128) -> Bool {
+        (address ^ base).leadingZeroBitCount >= length && (length >= 96 || address >> 32 != 0xFFFF)
+    }
+
+    private var first: UInt128 { network.prefix << (128 - length) }
 
     /// The same for all spellings of a range.
     struct Network: Hashable {

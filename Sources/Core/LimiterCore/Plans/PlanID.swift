@@ -7,6 +7,9 @@ public struct PlanID: Hashable, Sendable, BitwiseCopyable {
     /// No plan: the rule's own limits.
     public static let none: PlanID = PlanID(rawValue: 0)
 
+    /// The rule's own limits, even if the key looks like an address in a plan's range. No name has this number.
+    package static let outsideRanges: PlanID = PlanID(rawValue: 1)
+
     package init(rawValue: UInt64) { self.rawValue = rawValue }
 
     /// The plan with this name.

@@ -36,7 +36,9 @@ extension ByteWriter {
         write(rule.maximumWait)
         write(rule.onIsolation.rawValue)
         write(rule.exact)
-        let parts: UInt8 = (rule.keySource == .address ? 0 : 0x80) | (rule.hasAccounts ? 0x40 : 0)
+        let parts: UInt8 =
+            (rule.keySource == .address ? 0 : 0x80) | (rule.hasAccounts ? 0x40 : 0)
+            | (rule.visitors == .standard ? 0 : 0x20)
         write(UInt8(rule.tries != nil ? 2 : rule.shadow ? 1 : 0) | parts)
         // An earlier version refuses a reserve above 99 %, so it does not misread what follows.
         write(UInt8(rule.reserveForCritical) | (rule.concurrency == nil ? 0 : 0x80))
@@ -45,6 +47,13 @@ extension ByteWriter {
         if let tries = rule.tries { write(tries) }
         if case .header(let name) = rule.keySource { write(name) }
         if rule.hasAccounts { write(accountsOf: rule) }
+        if rule.visitors != .standard { write(rule.visitors) }
+    }
+
+    private mutating func write(_ visitors: VisitorOptions) {
+        write(visitors.addressField ?? "")
+        write(UInt8(visitors.ipv6Prefix))
+        write(each: visitors.methods) { $0.write($1) }
     }
 
     /// Writes a rule with its newest earlier versions, as embedded clients get it.
@@ -107,6 +116,20 @@ extension ByteReader {
         }
     }
 
+    private mutating func readVisitorOptions() throws(DecodingFailure) -> VisitorOptions {
+        let (field, prefix) = (try readString(limit: KeySource.maximumHeaderLength), try read(UInt8.self))
+        let methods: [String] = try readEach(limit: VisitorOptions.maximumMethods, bytesEach: 5) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> String in
+            try reader.readString(limit: VisitorOptions.maximumMethodLength)
+        }
+        do {
+            return try VisitorOptions(
+                addressField: field.isEmpty ? nil : field, ipv6Prefix: Int(prefix), methods: methods)
+        } catch {
+            throw DecodingFailure("\(error)")
+        }
+    }
+
     package mutating func readRule() throws(DecodingFailure) -> Rule {
         let name = try readString(limit: Rule.maximumNameLength)
         let limit = try readLimit()
@@ -115,7 +138,7 @@ extension ByteReader {
             throw DecodingFailure("rule '\(name)' has an unknown onIsolation")
         }
         let (exact, flags, reserve) = (try readBool(), try read(UInt8.self), try read(UInt8.self))
-        let kind = flags & 0x3F
+        let kind = flags & 0x1F
         guard kind <= 2 else { throw DecodingFailure("rule '\(name)' is of an unknown kind \(kind)") }
         let overrides = try readOverrides()
         let concurrency = reserve & 0x80 != 0 ? try readConcurrency() : nil
@@ -123,12 +146,13 @@ extension ByteReader {
         let source: KeySource =
             flags & 0x80 != 0 ? .header(try readString(limit: KeySource.maximumHeaderLength)) : .address
         let accounts: AccountParts = flags & 0x40 != 0 ? try readAccountParts() : ([], [], nil, nil)
+        let visitors: VisitorOptions = flags & 0x20 != 0 ? try readVisitorOptions() : .standard
         do {
             return try Rule(
                 name: name, limit: limit, onLimit: wait == 0 ? .reject : .delay(wait), onIsolation: isolation,
                 exact: exact, shadow: kind != 0
             ).reserving(percentForCritical: Int(reserve & 0x7F)).overriding(overrides).limiting(to: concurrency)
-                .trying(beside: tries).keyed(by: source)
+                .trying(beside: tries).keyed(by: source, visitors: visitors)
                 .with(
                     quotas: accounts.quotas, plans: accounts.plans, blockFor: accounts.blockFor,
                     planHeader: accounts.planHeader)

@@ -50,6 +50,8 @@ public struct Rule: Hashable, Sendable {
     public private(set) var tries: String?
     /// Where the key comes from when a reverse proxy asks. All other callers name the key.
     public private(set) var keySource: KeySource = .address
+    /// How the visitors of a reverse proxy are counted.
+    public private(set) var visitors: VisitorOptions = .standard
     /// Limits for individual keys, sorted by key.
     public private(set) var overrides: [Override] = []
     /// Limits for each window. A request passes only if the rate and all quotas have its tokens.
@@ -148,13 +150,13 @@ public struct Rule: Hashable, Sendable {
     }
 
     /// The same rule, with another source for the keys of a reverse proxy's visitors.
-    public func keyed(by source: KeySource) throws(RuleError) -> Rule {
+    public func keyed(by source: KeySource, visitors: VisitorOptions = .standard) throws(RuleError) -> Rule {
         if case .header(let header) = source, !KeySource.isHeaderName(header) {
             throw RuleError(
                 "rule '\(name)': '\(header.prefix(80))' is not the name of a header: write only the name, such as "
                     + "X-Api-Key")
         }
-        return try changed { $0.keySource = source }
+        return try changed { ($0.keySource, $0.visitors) = (source, visitors) }
     }
 
     /// Returns a changed copy. Throws if its parts contradict each other.
@@ -208,7 +210,7 @@ public struct Rule: Hashable, Sendable {
     /// keys.
     var withoutKeySource: Rule {
         var rule = self
-        rule.keySource = .address
+        (rule.keySource, rule.visitors) = (.address, .standard)
         return rule
     }
 

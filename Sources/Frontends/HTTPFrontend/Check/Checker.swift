@@ -7,6 +7,7 @@ import Logging
 import NIOCore
 import NIOHTTP1
 import Synchronization
+import Wire
 
 /// Answers reverse proxies: takes one token for the visitor of a ``CheckRequest``.
 ///
@@ -19,6 +20,8 @@ final class Checker: Sendable {
     private let logger: Logger
     private let hasWarned = Atomic(false)
     private let hasWarnedOfPlan = Atomic(false)
+    private let hasWarnedOfAddress = Atomic(false)
+    private let hasWarnedOfMethod = Atomic(false)
 
     init(acquirer: Acquirer, access: PortAccess, proxies: TrustedProxies, logger: Logger) {
         self.acquirer = acquirer
@@ -29,11 +32,13 @@ final class Checker: Sendable {
 
     /// Answers a request that the event loop has passed on. Throws as ``Acquirer`` does.
     func respond(to request: CheckRequest, _ head: HTTPRequest, client channel: any Channel) async throws -> Response {
-        try await acquirer.finish(step(request, from: channel.remoteAddress), for: head, client: channel)
+        guard let step = try step(request, from: channel.remoteAddress) else { return Response(status: .ok) }
+        return try await acquirer.finish(step, for: head, client: channel)
     }
 
-    /// Finds the visitor's bucket, and decides from the table if possible, without suspension.
-    func step(_ request: CheckRequest, from peer: SocketAddress?) throws(Problem) -> Acquirer.Step {
+    /// Finds the visitor's bucket, and decides from the table if possible, without suspension. Nil if the rule does
+    /// not count the request.
+    func step(_ request: CheckRequest, from peer: SocketAddress?) throws(Problem) -> Acquirer.Step? {
         try authorize(request.fields)
         guard let directory = acquirer.path.directory else { throw Acquirer.problem(.starting) }
         // Visitors see the answer, so it does not suggest other rules, and is no 404, which would mean their page. It
@@ -41,14 +46,19 @@ final class Checker: Sendable {
         var unknown: Problem { .unknownRule(request.rule, near: [], status: .internalServerError) }
         guard Rule.isName(request.rule), let place = directory.rules.place(ofRule: request.rule) else { throw unknown }
         let source = directory.rules[place].rule.keySource
-        let visitor = Visitor(fields: request.fields, peer: peer, proxies: proxies)
-        if visitor.hasUntrustedProxy { warn(about: peer) }
+        let visitor = Visitor(
+            fields: request.fields, peer: peer, proxies: proxies, options: directory.rules[place].rule.visitors)
+        warn(aboutProxy: peer, of: visitor)
+        guard visitor.isCounted else { return nil }
         let key = directory.shortened(visitor.key(from: source))
         guard var bucket = directory.bucket(rule: request.rule.utf8.span.bytes, key: key.span.bytes) else {
             throw unknown
         }
         if visitor.isAmbiguous(for: source), !bucket.isShadow {
             throw Checker.ambiguous("key", field: "by which requests are counted", status: request.refusal)
+        }
+        if bucket.isAccount, let policy = directory.policy(of: bucket) {
+            bucket.plan = policy.plan(ofVisitor: visitor.address?.bits)
         }
         if let field = directory.rules[place].rule.planHeader {
             switch visitor.plan(in: field) {
@@ -104,8 +114,18 @@ final class Checker: Sendable {
             metadata: ["rule": "\(rule)", "plan": "\(Rule.isName(plan) ? plan : "(not a valid name)")"])
     }
 
-    private func warn(about peer: SocketAddress?) {
-        guard !hasWarned.exchange(true, ordering: .relaxed) else { return }
+    private func warn(aboutProxy peer: SocketAddress?, of visitor: Visitor) {
+        if let field = visitor.faultyField, !hasWarnedOfAddress.exchange(true, ordering: .relaxed) {
+            logger.warning(
+                "a proxy sends no valid address in \(field), so its visitors may share one: correct the proxy",
+                metadata: ["address": "\(peer?.ipAddress ?? "")"])
+        }
+        if visitor.lacksMethod, !hasWarnedOfMethod.exchange(true, ordering: .relaxed) {
+            logger.warning(
+                "a proxy does not send \(Visitor.methodField), so all methods count: let it set that field",
+                metadata: ["address": "\(peer?.ipAddress ?? "")"])
+        }
+        guard visitor.hasUntrustedProxy, !hasWarned.exchange(true, ordering: .relaxed) else { return }
         logger.warning(
             """
             ignoring X-Forwarded-For from an untrusted address, so all its visitors share that address: if it is your \

@@ -1,6 +1,7 @@
 public import Basics
 import LimiterCore
 import NIOCore
+import Wire
 
 /// The networks of the reverse proxies whose `X-Forwarded-For` a node believes.
 public struct TrustedProxies: Equatable, Sendable, CustomStringConvertible {

@@ -5,16 +5,56 @@ import Wire
 
 /// Whom a reverse proxy asks about. It finds the visitor's key, and treats all header fields as the visitor's work.
 struct Visitor {
-    let fields: HTTPHeaders
-    /// Where the connection comes from. If that is no trusted proxy, it counts as the visitor.
-    let peer: SocketAddress?
-    let proxies: TrustedProxies
+    private let fields: HTTPHeaders
+    private let options: VisitorOptions
+    /// Whether the connection comes from a trusted proxy. If not, its own address counts as the visitor's.
+    private let isProxied: Bool
+    /// Nil if the system does not tell it, as for a connection that has been reset.
+    private(set) var address: CountedAddress?
+    /// The field in which a trusted proxy should have named an address, and has not.
+    private(set) var faultyField: String?
 
-    static let forwardedField = "X-Forwarded-For"
+    static let forwardedField: String = "X-Forwarded-For"
+    /// The method of the proxy's own request says nothing: most always ask with GET or HEAD.
+    static let methodField: String = "X-Forwarded-Method"
 
     /// Begins the key of a visitor that lacks the rule's header field. No value of that field makes such a key, so
     /// nobody can use up the tokens of another's address.
     private static let addressPrefix = "address:"
+
+    init(fields: HTTPHeaders, peer: SocketAddress?, proxies: TrustedProxies, options: VisitorOptions = .standard) {
+        (self.fields, self.options, isProxied) = (fields, options, peer.map(proxies.contains) ?? false)
+        var named: SocketAddress?
+        if isProxied, let field = options.addressField {
+            named = readAddress(from: field, behind: proxies)
+            if named == nil { faultyField = field }
+        }
+        if isProxied, named == nil { named = readAddress(from: Visitor.forwardedField, behind: proxies) }
+        address = (named ?? peer)?.bits.map(CountedAddress.init)
+    }
+
+    /// Whether the rule counts this request. It does unless a trusted proxy names a method that the rule omits.
+    var isCounted: Bool {
+        options.methods.isEmpty || !isProxied || lacksMethod
+            || fields[Visitor.methodField].contains { options.counts(method: $0.utf8) }
+    }
+
+    /// Whether the rule needs the method, and the request does not name it.
+    var lacksMethod: Bool { !options.methods.isEmpty && !fields.contains(name: Visitor.methodField) }
+
+    /// The addresses that a key names, if any.
+    static func range(in key: [UInt8]) -> AddressRange? {
+        AddressRange(key.dropFirst(key.starts(with: addressPrefix.utf8) ? addressPrefix.utf8.count : 0))
+    }
+
+    /// The key of the visitors from an address that an operator has written; nil if that is no address, or is the key.
+    static func key(meantBy text: [UInt8], in rule: Rule) -> String? {
+        guard let range = range(in: text) else { return nil }
+        let counted: String = CountedAddress(range.base).key(ipv6Prefix: rule.visitors.ipv6Prefix)
+        guard range.length == 128 || AddressRange(counted.utf8)?.contains(range) == true else { return nil }
+        let key: String = (rule.keySource == .address ? "" : addressPrefix) + counted
+        return key.utf8.elementsEqual(text) ? nil : key
+    }
 
     /// The key, of any length.
     func key(from source: KeySource) -> [UInt8] {
@@ -45,38 +85,45 @@ struct Visitor {
         let values: [Substring.UTF8View] = fields[field].flatMap { $0.utf8.split(separator: UInt8(ascii: ",")) }
             .map(\.trimmed).filter { !$0.isEmpty }
         guard let first = values.first else { return .absent }
-        guard values.dropFirst().allSatisfy({ $0.elementsEqual(first) }) else { return .ambiguous }
-        return .named(String(decoding: first.prefix(Rule.maximumNameLength + 1), as: UTF8.self))
+        guard values.dropFirst().allSatisfy({ $0.elementsEqual(first) { $0.lowercased == $1.lowercased } }) else {
+            return .ambiguous
+        }
+        return .named(String(decoding: first.prefix(Rule.maximumNameLength + 1).map(\.lowercased), as: UTF8.self))
     }
 
     /// Whether the sender of the request is a proxy that the node does not trust, or pretends to be one.
     var hasUntrustedProxy: Bool {
-        peer.map { !proxies.contains($0) } == true && fields.contains(name: Visitor.forwardedField)
+        !isProxied
+            && [Visitor.forwardedField, options.addressField].contains { $0.map(fields.contains(name:)) ?? false }
     }
+
+    private var countedAddress: String { address?.key(ipv6Prefix: options.ipv6Prefix) ?? "unknown" }
 
     /// Each proxy appends the address from which it got the request. So the entries are true from the right up to the
     /// first one that is no trusted proxy, and the visitor may have written the rest.
-    private var countedAddress: String {
-        var address = peer
-        var entries = fields[Visitor.forwardedField].flatMap {
+    private mutating func readAddress(from field: String, behind proxies: TrustedProxies) -> SocketAddress? {
+        var address: SocketAddress?
+        var entries = fields[field].flatMap {
             $0.utf8.split(separator: UInt8(ascii: ","), omittingEmptySubsequences: false)
         }
-        while let proxy = address, proxies.contains(proxy), let next = entries.popLast().flatMap(Visitor.address) {
+        while address.map(proxies.contains) ?? true, let entry = entries.popLast() {
+            guard let next = Visitor.address(in: entry) else {
+                faultyField = field
+                break
+            }
             address = next
         }
-        // The system does not tell the address of a connection that has been reset.
-        return address?.countedAddress ?? "unknown"
+        return address
     }
 
-    /// Reads an entry of `X-Forwarded-For`. Some proxies add a port, and brackets or a zone to an IPv6 address.
+    /// Reads one address. Some proxies add a port, with or without brackets, and a zone to an IPv6 address.
     private static func address(in entry: Substring.UTF8View) -> SocketAddress? {
-        var host = entry.trimmed
+        let host = entry.trimmed.prefix { $0 != UInt8(ascii: "%") }
         if host.first == UInt8(ascii: "[") {
-            host = host.dropFirst().prefix { $0 != UInt8(ascii: "]") }
-        } else if host.count(where: { $0 == UInt8(ascii: ":") }) == 1 {
-            host = host.prefix { $0 != UInt8(ascii: ":") }
+            return SocketAddress(literal: host.dropFirst().prefix { $0 != UInt8(ascii: "]") })
         }
-        return SocketAddress(literal: host.prefix { $0 != UInt8(ascii: "%") })
+        return SocketAddress(literal: host)
+            ?? host.lastIndex(of: UInt8(ascii: ":")).flatMap { SocketAddress(literal: host[..<$0]) }
     }
 
     /// One spelling, such as `Bearer abc`, for all values of `Authorization` that HTTP takes for the same.
@@ -92,6 +139,7 @@ struct Visitor {
 }
 
 extension UInt8 {
+    fileprivate var lowercased: UInt8 { (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains(self) ? self | 0x20 : self }
     fileprivate var isBlank: Bool { self == UInt8(ascii: " ") || self == UInt8(ascii: "\t") }
 }
 

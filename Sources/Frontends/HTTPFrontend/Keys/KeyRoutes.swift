@@ -39,7 +39,11 @@ struct KeyRoutes: Sendable {
                 )
             }
         request.items = actions.map { KeyRequest.Item(key: target.key, action: $0) }
-        if let state = try await submit(request, by: caller) { return AdminRoutes.ok(encoding: KeyStatus(state)) }
+        if let state = try await submit(request, by: caller) {
+            var status = KeyStatus(state)
+            status.visitorKey = await visitorKey(meantBy: target.key, inRule: rule)
+            return AdminRoutes.ok(encoding: status)
+        }
         // An error would make the caller repeat a change that is done.
         guard request.isReadOnly else { return AdminRoutes.ok(encoding: ["changed": 1]) }
         throw Problem.unavailable("the state of the key could not be read in time", remedy: "try again")
@@ -79,6 +83,11 @@ struct KeyRoutes: Sendable {
         }
         return AdminRoutes.ok(
             encoding: KeyHistory(changes: changes.prefix(top).map { .init($0) }, stale: isCurrent ? nil : true))
+    }
+
+    private func visitorKey(meantBy key: [UInt8], inRule name: String) async -> String? {
+        guard Visitor.range(in: key) != nil else { return nil }
+        return await control.rules().first { $0.rule.name == name }.flatMap { Visitor.key(meantBy: key, in: $0.rule) }
     }
 
     private func submit(_ request: KeyRequest, by caller: Caller) async throws(Problem) -> KeyState? {

@@ -480,6 +480,25 @@ function followedTokens() {
   return state && !doubtAbout(state) ? {tokens: Math.max(0, state.tokens), limit: state.limit} : undefined;
 }
 
+// Whether a key has no usage, stored plan or block, like one that was mistyped.
+const isBlank = status => Boolean(status) && !status.planStored && !status.blockedUntil
+  && status.limits.every(limit => !limit.used && !limit.previousUsed);
+const isAboutToBeBlocked = status => followedRule()?.blockFor && status?.limits.some(limit => limit.remaining === 0);
+
+function hintAbout(status) {
+  if (status?.visitorKey) return `Behind a reverse proxy, visitors from this address have the key ${status.visitorKey}.`;
+  if (isBlank(status) && !followed.wasUsed) return 'No usage, plan or block is stored for this key. Check its spelling.';
+  return isAboutToBeBlocked(status)
+    ? 'Without tokens, its next request blocks it, even after “Unblock”. Reset its usage, or grant it tokens.' : '';
+}
+
+function showResetQuestion(status) {
+  const usage = status?.limits.map(limit => `${exact(limit.used)} of ${exact(limit.limit)}`).join(' and ');
+  $('reset-check').hidden = !followed.isAskedToReset;
+  put('reset-question', `Reset “${shown(followed.key)}”? ` + (usage ? `It has used ${usage} tokens. ` : '')
+    + 'Its usage and grants cannot be brought back.');
+}
+
 function showKeyStatus() {
   const rule = followedRule(), status = followedStatus(), isChangeable = !whyNoStatus();
   const plans = Object.keys(rule?.plans ?? {});
@@ -499,6 +518,9 @@ function showKeyStatus() {
     set(left, exact(limit.remaining), limit.remaining > 0 ? 'n' : 'n refused');
     set(before, isRate ? '–' : exact(limit.previousUsed));
   });
+  followed.wasUsed ||= Boolean(status) && !isBlank(status);
+  put('followed-hint', hintAbout(status));
+  showResetQuestion(status);
   $('key-actions').hidden = !isChangeable;
   $('unblock').disabled = status?.blockedUntil === null;
   $('plan-form').hidden = plans.length === 0;
@@ -638,6 +660,9 @@ async function loadKeyStatus() {
     statusReason = 'this node does not answer';
   }
   subject.isLoading = false;
+  // The result of the last change no longer holds if a block has begun or ended since.
+  if (subject === followed && changes === subject.changes && status && subject.status
+    && Boolean(status.blockedUntil) !== Boolean(subject.status.blockedUntil)) put('key-result', '');
   // The answer to a change is newer.
   if (changes === subject.changes) Object.assign(subject, {status, statusReason});
   show();
@@ -774,9 +799,22 @@ on('follow-key', 'input', () => {
 });
 on('stop', 'click', () => follow());
 on('key-token-form', 'submit', () => put('key-result', 'Changes use this token now. Try again.', 'note'));
-on('reset', 'click', () => changeKey('POST', '/reset', undefined, 'Its usage is forgotten, and it is not blocked.'));
+function askToReset(isAsked) {
+  followed.isAskedToReset = isAsked;
+  show();
+  $(isAsked ? 'reset-no' : 'reset').focus();
+}
+on('reset', 'click', () => askToReset(true));
+on('reset-no', 'click', () => askToReset(false));
+on('reset-yes', 'click', () => {
+  askToReset(false);
+  changeKey('POST', '/reset', undefined,
+    isBlank(followedStatus()) ? 'It had no usage to forget.' : 'Its usage is forgotten, and it is not blocked.');
+});
 on('block-form', 'submit', () => changeKey('PUT', '', {blockFor: $('block-for').value.trim()}, 'It is blocked.'));
-on('unblock', 'click', () => changeKey('PUT', '', {blockFor: null}, 'It is no longer blocked. Its usage stays.'));
+on('unblock', 'click', () => changeKey('PUT', '', {blockFor: null}, isAboutToBeBlocked(followedStatus())
+  ? 'It is unblocked, but its next request blocks it again. Reset its usage, or grant it tokens.'
+  : 'It is no longer blocked. Its usage stays.'));
 on('plan-form', 'submit', () => {
   const plan = $('plan-name').value || null;
   changeKey('PUT', '', {plan}, plan ? `The plan ${plan} is stored.` : 'It has no stored plan now.');

@@ -75,6 +75,12 @@ extension RuleReader {
                 if number.hasLeadingZero {
                     found += " (no leading zeros)"
                 } else if range.contains(number.value) {
+                    if number.looksGrouped {
+                        warn(
+                            node.position,
+                            "\(path): field '\(name)': \(node.summary) counts as \(number.value): write "
+                                + "\(number.value) or \(number.value)000")
+                    }
                     return number.value
                 }
             } else if !node.isNull {

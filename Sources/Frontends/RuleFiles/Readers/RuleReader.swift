@@ -13,7 +13,7 @@ package struct RuleReader {
 
     static let ruleFields = [
         "name", "rate", "burst", "onLimit", "onIsolation", "exact", "shadow", "reserveForCritical", "overrides",
-        "concurrency", "lease", "weights", "tries", "key", "quota", "plans", "planFrom", "blockFor",
+        "concurrency", "lease", "weights", "tries", "key", "quota", "plans", "planFrom", "blockFor", "methods",
     ]
 
     package init(file: String) { self.file = file }
@@ -98,17 +98,21 @@ package struct RuleReader {
         let concurrency = concurrency(fields, path: path)
         let tries = fields["tries"].map { triedName($0, path: path) }
         let keySource = keySource(fields["key"], path: path)
+        let visitors: VisitorOptions? = visitorOptions(fields, of: node, path: path)
         guard let name, let limit, let onLimit, let onIsolation, let exact, let shadow, let reserve, let overrides,
-            let concurrency, let keySource, let accounts, tries != .some(nil)
+            let concurrency, let keySource, let visitors, let accounts, tries != .some(nil)
         else {
             return nil
+        }
+        if let key = fields["key"], visitors.addressField == nil {
+            warnOfAddresses(in: keySource, plans: accounts.plans, at: key.position, path: path)
         }
         do {
             return try Rule(
                 name: name, limit: limit, onLimit: onLimit, onIsolation: onIsolation, exact: exact, shadow: shadow
             ).reserving(percentForCritical: reserve).overriding(overrides).limiting(to: concurrency).trying(
                 beside: tries ?? nil
-            ).keyed(by: keySource).with(
+            ).keyed(by: keySource, visitors: visitors).with(
                 quotas: accounts.quotas, plans: accounts.plans, blockFor: accounts.blockFor,
                 planHeader: accounts.planHeader)
         } catch {
@@ -148,21 +152,6 @@ package struct RuleReader {
     private mutating func triedName(_ node: Document, path: String) -> String? {
         if let name = text(node), Rule.isName(name) { return name }
         report(node.position, "\(path): field 'tries': found \(node.summary); expected the name of a rule in force")
-        return nil
-    }
-
-    private mutating func keySource(_ node: Document?, path: String) -> KeySource? {
-        guard let node, text(node) != "address" else { return .address }
-        if let name = headerName(in: node) {
-            if ["x-forwarded-for", "forwarded"].contains(name.lowercased()) {
-                warn(
-                    node.position,
-                    "\(path): field 'key': visitors can write \(name) themselves, and so choose their key: "
-                        + "use 'key: address'")
-            }
-            return .header(name)
-        }
-        report(node.position, "\(path): field 'key': found \(node.summary); expected address or {header: X-Api-Key}")
         return nil
     }
 

@@ -4,6 +4,8 @@ struct WholeNumber {
     var value: Int64
     /// Whether it begins with 0. Then YAML 1.1 reads it as octal, like ``value``, and YAML 1.2 does not.
     var hasLeadingZero: Bool = false
+    /// Whether it is written like `10.000`, which means ten thousand in many countries.
+    var looksGrouped: Bool = false
 
     /// Nil if the word is not a number, or has a fraction.
     init?(_ word: String) {
@@ -21,6 +23,7 @@ struct WholeNumber {
         } else {
             guard let number = Double(digits), number == number.rounded() else { return nil }
             value = Int64(exactly: number) ?? .max
+            looksGrouped = digits.hasSuffix(".000")
         }
         if text.hasPrefix("-") { value = -value }
     }

@@ -41,20 +41,35 @@ struct KeyCommand: AsyncParsableCommand {
 
         @OptionGroup var target: Target
 
-        /// Sends a request about the key, and prints `done` and the key's state.
-        func send(_ method: String, _ suffix: String = "", body: String? = nil, done: String? = nil) async throws {
+        /// Sends a request about the key, and prints `done` and the key's state. With `expectsUsage`, it says so if
+        /// the key looks mistyped.
+        func send(
+            _ method: String, _ suffix: String = "", body: String? = nil, done: String? = nil,
+            expectsUsage: Bool = false
+        ) async throws {
             try await withExitCodes {
                 try RulesCommand.checkName(rule)
                 let bytes: [UInt8] = KeyText.key(of: key)
                 let path: String = KeyCommand.path(rule: rule, key: bytes, suffix, plan: requestedPlan)
+                let before: KeyStatus? = expectsUsage && done != nil && !json ? await look() : nil
                 let data: Data = try await HTTPClient(target.http).get(method, path, body: body.map { Data($0.utf8) })
                 if json { return print(String(decoding: data, as: UTF8.self)) }
                 // After a change, the node may not have been able to read the state.
                 let status: KeyStatus? = try? JSONDecoder().decode(KeyStatus.self, from: data)
                 guard status != nil || done != nil else { throw KeyCommand.notANode(target) }
-                let heading: String = KeyStatusText.name(of: key, in: rule) + (done.map { ": " + $0 } ?? "")
-                print(([heading] + (status.map { KeyStatusText.lines($0, now: Date()) } ?? [])).joined(separator: "\n"))
+                let isBlank: Bool = expectsUsage && (done == nil ? status : before)?.isBlank == true
+                let result: String? = isBlank ? KeyStatusText.blank : done
+                say(KeyStatusText.name(of: key, in: rule) + (result.map { ": " + $0 } ?? ""))
+                guard let status else { return }
+                say(KeyStatusText.lines(status, now: Date()).joined(separator: "\n"))
+                KeyStatusText.warnings(status, before: before).forEach(warn)
             }
+        }
+
+        /// Nil after any failure, which must not keep a change from being tried.
+        private func look() async -> KeyStatus? {
+            let path: String = KeyCommand.path(rule: rule, key: KeyText.key(of: key), plan: requestedPlan)
+            return try? JSONDecoder().decode(KeyStatus.self, from: await HTTPClient(target.http).get("GET", path))
         }
     }
 
@@ -64,7 +79,7 @@ struct KeyCommand: AsyncParsableCommand {
 
         @OptionGroup var subject: Subject
 
-        func run() async throws { try await subject.send("GET") }
+        func run() async throws { try await subject.send("GET", expectsUsage: true) }
     }
 
     struct Reset: AsyncParsableCommand {
@@ -73,7 +88,9 @@ struct KeyCommand: AsyncParsableCommand {
 
         @OptionGroup var subject: Subject
 
-        func run() async throws { try await subject.send("POST", "/reset", body: "", done: "reset") }
+        func run() async throws {
+            try await subject.send("POST", "/reset", body: "", done: "reset", expectsUsage: true)
+        }
     }
 
     struct Block: AsyncParsableCommand {
@@ -101,7 +118,9 @@ struct KeyCommand: AsyncParsableCommand {
 
         @OptionGroup var subject: Subject
 
-        func run() async throws { try await subject.send("PUT", body: #"{"blockFor":null}"#, done: "unblocked") }
+        func run() async throws {
+            try await subject.send("PUT", body: #"{"blockFor":null}"#, done: "unblocked", expectsUsage: true)
+        }
     }
 
     struct StorePlan: AsyncParsableCommand {

@@ -6,6 +6,23 @@ import TerminalOutput
 enum KeyStatusText {
     static func name(of key: String, in rule: String) -> String { "'\(key.visible)' in \(rule.visible)" }
 
+    static let blank: String = "no usage, plan or block is stored for this key: check its spelling"
+
+    /// Why a command may not have the effect that its user expects.
+    static func warnings(_ status: KeyStatus, before: KeyStatus?) -> [String] {
+        var warnings: [String] = []
+        if let key = status.visitorKey {
+            warnings.append(
+                "behind a reverse proxy, visitors from this address have the key '\(key.visible)': use that for them")
+        }
+        if before?.blockedUntil != nil, status.blockedUntil == nil, status.remaining == 0 {
+            warnings.append(
+                "the key has no tokens left, so a rule with 'blockFor' blocks it again at its next request: use "
+                    + "'millrace key reset', or 'millrace key grant' for a quota")
+        }
+        return warnings
+    }
+
     static func lines(_ status: KeyStatus, now: Date) -> [String] {
         var rows: [[String]] = [["plan", status.plan.map { $0 + (status.planStored ? ", stored" : "") } ?? "none"]]
         if let until = status.blockedUntil {

@@ -64,18 +64,21 @@ extension RulesCommand {
             if let refusal = Apply.refusal(of: changes, to: current) {
                 throw StartFailure(.failed, "the cluster would refuse this: \(refusal)")
             }
-            guard Command.rules(changes, RequestID(incarnation: 1, number: 1)).firstFormat >= .keys else { return }
-            let old: [Int] = try await nodesOfEarlierReleases()
+            let format: Format = Command.rules(changes, RequestID(incarnation: 1, number: 1)).firstFormat
+            guard format >= .keys else { return }
+            let old: [Int] = try await nodes(without: format)
             guard old.isEmpty else {
                 let numbers: String = old.map(String.init).joined(separator: ", ")
                 throw StartFailure(.failed, "the cluster would refuse this until these nodes are upgraded: \(numbers)")
             }
         }
 
-        private func nodesOfEarlierReleases() async throws -> [Int] {
+        private func nodes(without format: Format) async throws -> [Int] {
             let body: Data = try await HTTPClient(target.http).get("GET", "/v1/cluster")
             let status: ClusterStatus = try JSONDecoder().decode(ClusterStatus.self, from: body)
-            return status.members.filter { ($0.id == status.node ? status.version : $0.version) == "0.1.0" }.map(\.id)
+            let releases: [String?] = (format > .keys ? ["0.1.0", "0.2.0"] : ["0.1.0"]).filter { $0 != Node.version }
+            return status.members.filter { releases.contains($0.id == status.node ? status.version : $0.version) }.map(
+                \.id)
         }
 
         /// Tries the changes on a state of its own, with the code that the nodes run.
