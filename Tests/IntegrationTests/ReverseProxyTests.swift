@@ -7,7 +7,7 @@ extension SystemTests {
     @Suite(.timeLimit(.minutes(5)))
     struct ReverseProxyTests {
         /// Answers with the header fields that it has got.
-        private static let app = """
+        static let app = """
             import sys
             from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -37,7 +37,8 @@ extension SystemTests {
                 cluster in
                 try setKey(#""address""#, in: cluster)
                 let proxies = try ReverseProxy.Kind.allCases.map {
-                    try ReverseProxy($0, nodes: cluster.nodes.map(\.httpPort), token: web.secret, app: port)
+                    try ReverseProxy(
+                        $0, nodes: cluster.nodes.map { ($0.host, $0.httpPort) }, token: web.secret, app: port)
                 }
                 for proxy in proxies {
                     let isUp = eventually(within: 60) { (try? proxy.ask(from: visitor(9, proxy)))?.status == 200 }

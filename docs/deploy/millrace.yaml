@@ -7,5 +7,6 @@ http: 0.0.0.0:8080
 resp: 127.0.0.1:6380
 # From 'millrace token new'. Every caller needs a token.
 tokens: /etc/millrace/tokens
-# Callers talk to the node in the clear. If the network is not yours alone, replace this with 'tls-cert' and 'tls-key'.
+# Callers talk to the node in the clear. If the network is not yours alone, replace this with 'tls-cert' and 'tls-key'
+# (docs/operating/security.md, "Certificates").
 insecure: true

@@ -4,7 +4,7 @@ import TestSupport
 /// A real reverse proxy with the configuration of its guide. Only addresses, the token and timeouts are changed.
 final class ReverseProxy: CustomStringConvertible {
     enum Kind: String, CaseIterable {
-        case nginx, caddy, traefik, envoy
+        case nginx, caddy, debianCaddy, traefik, envoy
         /// Envoy with `failure_mode_allow: true`, where any error would let a visitor pass.
         case lenientEnvoy
     }
@@ -14,21 +14,27 @@ final class ReverseProxy: CustomStringConvertible {
     private let folder: TemporaryFolder
     private let process: ChildProcess
 
-    /// Starts the proxy. It asks three nodes at these HTTP ports, and passes requests on to the port `app`.
-    init(_ kind: Kind, nodes: [Int], token: String, app: Int) throws {
+    /// Starts a proxy that asks three nodes at these addresses, and passes requests on to the port `app`. With
+    /// the file of an `authority`, it follows all recipes of the guide, of which TLS is one.
+    init(_ kind: Kind, nodes: [(host: String, port: Int)], token: String, app: Int, authority: String? = nil) throws {
         let (folder, ports) = (try TemporaryFolder(), try FreePorts.take(2))
         (self.kind, self.folder, port) = (kind, folder, ports[0])
-        let moved = [8000: port, 8090: ports[1], 3000: app, 8081: nodes[0], 8082: nodes[1], 8083: nodes[2]]
-        let blocks = try ReverseProxy.blocks(of: kind).map { block in
+        let moved = [
+            8000: port, 8090: ports[1], 3000: app, 8081: nodes[0].port, 8082: nodes[1].port, 8083: nodes[2].port,
+        ]
+        let guide: [String] = try ReverseProxy.blocks(of: kind)
+        let blocks = (authority == nil ? guide : ReverseProxy.followRecipes(guide, of: kind)).map { block in
             block.replacing(#/(listen |address: :)8000/#) { $0.1.replacing(" :", with: " ") + "127.0.0.1:8000" }
                 .replacing("0.0.0.0", with: "127.0.0.1")
+                .replacing(#/127\.0\.0\.1((?::|, port_value: )808([123]))/#) { nodes[Int($0.2)! - 1].host + $0.1 }
                 .replacing(#/[0-9]{4}/#) { match in moved[Int(match.0)!].map(String.init) ?? String(match.0) }
                 .replacing(#/([Tt]imeout:? |max_interval: )[1-5]s/#) { $0.1 + "20s" }
-                .replacing("TOKEN", with: token)
+                .replacing("TOKEN", with: token).replacing("/etc/millrace/authority.pem", with: authority ?? "")
         }
         let command = try ReverseProxy.prepare(kind, blocks, in: folder)
         process = try ChildProcess(
-            "/usr/bin/env", ["-C", folder.path, Tool.path(command[0])] + command.dropFirst(),
+            "/usr/bin/env",
+            ["-C", folder.path, kind == .debianCaddy ? "/usr/bin/caddy" : Tool.path(command[0])] + command.dropFirst(),
             environment: ["XDG_CONFIG_HOME": folder.path, "XDG_DATA_HOME": folder.path], output: folder.file("log"),
             errors: folder.file("log"))
     }
@@ -56,9 +62,38 @@ final class ReverseProxy: CustomStringConvertible {
 
     /// The code blocks of the guide.
     private static func blocks(of kind: Kind) throws -> [String] {
-        let name = [.envoy, .lenientEnvoy].contains(kind) ? "envoy-ext-authz" : kind.rawValue
+        let name =
+            [.envoy, .lenientEnvoy].contains(kind) ? "envoy-ext-authz" : kind == .debianCaddy ? "caddy" : kind.rawValue
         let parts = try Repository.text(of: "docs/guides/\(name).md").components(separatedBy: "```")
         return stride(from: 1, to: parts.count, by: 2).map { String(parts[$0].drop { $0 != "\n" }) }
+    }
+
+    /// Puts the later blocks of a guide where its text says.
+    private static func followRecipes(_ blocks: [String], of kind: Kind) -> [String] {
+        var text: String = blocks[kind == .traefik ? 1 : 0]
+        func add(_ numbers: Int..., after place: String) {
+            text.replace(place, with: place + numbers.map { blocks[$0] }.joined())
+        }
+        switch kind {
+        case .nginx:
+            add(1, 2, after: "listen 8000;")
+            text.replace("proxy_pass http://millrace/v1/auth-request/;", with: blocks[3] + blocks[4])
+        case .caddy, .debianCaddy:
+            add(1, 2, after: "vars rule web")
+            add(3, after: "transport http {")
+            add(4, after: ":8000 {")
+            text.replace("lb_try_duration 5s", with: "lb_try_duration 500ms")
+        case .traefik:
+            text.replace("service: millrace", with: "service: lenient")
+            add(2, after: "\n  routers:")
+            add(3, 4, after: "\n  middlewares:")
+            add(6, after: "\n  services:")
+            text.replace("[own-method", with: "[cors, own-method")
+            text.replace("http://127.0.0.1:808", with: "https://127.0.0.1:808")
+            return [blocks[0] + "ping: {manualRouting: true}\n", text + blocks[5]]
+        case .envoy, .lenientEnvoy: text += blocks[1]
+        }
+        return [text]
     }
 
     /// Writes files that keep the proxy in the foreground, in its folder and on loopback. Returns its command.
@@ -69,7 +104,7 @@ final class ReverseProxy: CustomStringConvertible {
             let main = "daemon off; master_process off; pid pid; error_log stderr; events {}"
             let file = try folder.write("nginx.conf", "\(main) http { access_log off; \(paths) \(blocks[0]) }")
             return ["nginx", "-p", folder.path, "-c", file]
-        case .caddy:
+        case .caddy, .debianCaddy:
             let file = try folder.write("Caddyfile", "{\n\tadmin off\n\tdefault_bind 127.0.0.1\n}\n" + blocks[0])
             return ["caddy", "run", "--config", file]
         case .traefik:
