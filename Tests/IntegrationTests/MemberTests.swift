@@ -161,7 +161,7 @@ extension SystemTests {
                     #expect(try node.get("/readyz").status == 503)
                     #expect(try node.get("/v1/cluster").json["leader"] as? Int == nil)
                 }
-                #expect(try nodes[0].get("/readyz").body.contains("These have not said so yet: 3"))
+                #expect(try nodes[0].get("/readyz").body.contains("waits for these nodes to start: 3"))
             }
         }
 
@@ -282,7 +282,7 @@ extension SystemTests {
                     if let first {
                         let isExplained = eventually(within: 30) {
                             guard let body = (try? first.get("/readyz"))?.body else { return false }
-                            return body.contains("These have not said so yet")
+                            return body.contains("waits for these nodes to start")
                                 && body.contains("looks for the others at file:")
                                 && body.contains("127.0.0.1:\(first.peerPort)")
                         }

@@ -35,6 +35,25 @@ extension SystemTests {
             }
         }
 
+        @Test(
+            "One folder of a release begins a new cluster",
+            arguments: ["d699631-killed", "d699631-snapshot-stopped", "46e70e1-snapshot-killed"])
+        func oneFolder(archive: String) throws {
+            func recover(_ node: ClusterHarness.Node) {
+                unpack(archive, for: node)
+                let (file, folder) = (node.dataFolder + ".backup", node.dataFolder + ".new")
+                let saved = try? Binary.run("backup", file, "--from-data", node.dataFolder)
+                let restored = try? Binary.run(
+                    "restore", file, "--node", "1", "--address", node.address, "--data", folder)
+                #expect(saved?.code == 0 && restored?.code == 0, "\([saved, restored])")
+                node.extraArguments = ["--data", folder]
+            }
+            try ClusterHarness.run(nodes: 1, prepare: recover) { cluster in
+                try expectRules(at: cluster.nodes[0])
+                try expectUsage(at: cluster.nodes[0])
+            }
+        }
+
         @Test("A cluster starts on folders with log format 4, keeps rules and quotas, and switches to the new format")
         func upgrade() throws {
             try ClusterHarness.run(nodes: 3, prepare: { unpack("folders", for: $0) }) { cluster in

@@ -22,6 +22,11 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
     /// Above this part of the budget for keys, there is a warning. The alert for Prometheus has the same threshold.
     static let nearlyUsed: Double = 0.75
 
+    /// What a node without a log says, in all releases.
+    private static let emptyFolder: String = "the data folder is empty"
+    private static let recovery: String =
+        "recover with 'millrace backup FILE --from-data DIR' (docs/operating/backup.md)"
+
     /// Judges a status. The cluster needs a majority in each group of `voters`; there are two while members change.
     /// `abstaining` are voters that are up but whose votes do not count yet, such as a node with a new disk.
     public init(of status: ClusterStatus, voters: [[Int]], abstaining: [Int] = []) {
@@ -45,6 +50,11 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
             summary = "\(count), but \(cause). It cannot decide requests."
             // The summary has said that already.
             problems.removeAll { $0.contains("not ready: no leader is known") }
+            if let advice = Self.adviceAfterLostDisks(status, voters: voters) {
+                problems = [advice] + problems.filter { !$0.contains(Self.emptyFolder) }
+            } else if spare < 0, !status.health.contains(Self.emptyFolder) {
+                problems.append("If most disks are lost, keep the remaining data folders, and \(Self.recovery).")
+            }
             if up.count < total {
                 problems.append("If the others are running, node \(status.node) is cut off from them: ask one of them.")
             }
@@ -60,6 +70,18 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
                 : "\(count). The cluster keeps working if \(others) "
                     + (spare == 1 ? "fails." : "fail.")
         }
+    }
+
+    /// What to do if this node has its data, and too few others have theirs for a majority.
+    private static func adviceAfterLostDisks(_ status: ClusterStatus, voters: [[Int]]) -> String? {
+        let empty: [Int] = status.members.filter { $0.problem?.contains(emptyFolder) == true }.map(\.id)
+        guard status.term > 0, !empty.isEmpty, !empty.contains(status.node),
+            voters.contains(where: { group in group.count { !empty.contains($0) } < majority(of: group) })
+        else { return nil }
+        let others: [Int] = status.members.map(\.id).filter { !empty.contains($0) }
+        return "\(subject(others, "holds the last copy", "hold the last copies")) of the cluster's data: keep "
+            + "\(others.count == 1 ? "its folder" : "their folders"). \(subject(empty, "has", "have")) no data: bring "
+            + "the lost disks back, or stop all nodes and \(recovery)."
     }
 
     private static func majority(of group: [Int]) -> Int { group.count / 2 + 1 }
@@ -87,6 +109,12 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
             for i in causes.indices where causes[i].text == text { causes[i].nodes.append(member.id) }
         }
         problems += causes.map { "\(subject($0.nodes.sorted(), "is", "are")) not ready: \($0.text)." }
+        let full: [Int] = status.members.filter { $0.diskNearlyFull == true }.map(\.id)
+        if !full.isEmpty {
+            problems.append(
+                "\(subject(full, "has", "have")) a nearly full disk, and a node that cannot write exits. Enlarge the "
+                    + "volume, but delete nothing in the data folder.")
+        }
         return problems + (memoryProblem(of: status.members).map { [$0] } ?? [])
     }
 

@@ -17,6 +17,8 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
         public var keyBudgetUsed: Double?
         /// Whether it has just refused new keys because that budget is used up; nil if it does not say.
         public var refusesNewKeys: Bool?
+        /// True if it last said that its data folder's disk is nearly full; otherwise nil.
+        public var diskNearlyFull: Bool?
 
         public init(id: Int, address: String, role: String, reachable: Bool) {
             self.id = id

@@ -39,7 +39,7 @@ public struct IdentityMismatch: Error, Equatable, Sendable, CustomStringConverti
         }
         return """
             The data folder belongs to the cluster "\(found.cluster)", but this node is configured for the cluster \
-            "\(expected.cluster)". Correct the configuration, or give the node an empty data folder to join as new.
+            "\(expected.cluster)". Correct the configuration, or keep this folder and name a new one to join as new.
             """
     }
 }

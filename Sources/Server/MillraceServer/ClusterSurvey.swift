@@ -37,6 +37,6 @@ struct ClusterSurvey {
     private static func clusterExists(at place: String) -> String {
         "the data folder is empty, and \(place) belongs to a cluster, so this node forms no new one. If it is a "
             + "member, it joins as soon as a majority is running with its data; if not, add it with 'millrace member "
-            + "add'. Keep the other nodes' data folders, which may be the last copies (docs/operating/cluster.md)"
+            + "add'. Keep the other nodes' data folders, which may be the last copies (docs/operating/backup.md)"
     }
 }

@@ -49,6 +49,7 @@ extension Node: NodeControl {
             shown.problem = id == view.raft.id ? notReadyReason : summary?.problem
             // Readers of events get the whole status whenever a figure changes.
             shown.keyBudgetUsed = summary.map { (100 * min(1, $0.keyBudgetUsed)).rounded() / 100 }
+            shown.diskNearlyFull = driver.isDiskNearlyFull(at: id) ? true : nil
             shown.refusesNewKeys = summary?.refusesNewKeys
             if summary?.votes == false, !view.membership.isUnknown { abstaining.append(member.id) }
             status.members.append(shown)

@@ -90,7 +90,10 @@ extension Node {
     public func backup() async throws(ControlError) -> [UInt8] {
         // The backup should include everything committed so far.
         guard await catchUp() else {
-            throw ControlError(.unavailable, "this node cannot reach a majority, so its copy may be out of date")
+            throw ControlError(
+                .unavailable,
+                "this node cannot reach a majority, so its copy may be out of date. If the other disks are "
+                    + "lost, stop it and run 'millrace backup --from-data'")
         }
         guard let image = try? await driver.withRuntime({ runtime, _ in runtime.image() }) else {
             throw ControlError(.unavailable, "there is no cluster yet, so there is nothing to save")

@@ -65,13 +65,13 @@ public final class Node: Service {
     ) throws(StartFailure) {
         try options.validate()
         files = try NodeFiles(options)
-        diskSpace = DiskSpace(folder: options.dataFolder)
         var logger = logger
         logger[metadataKey: "node"] = "\(options.node)"
         let decisionLog = try options.decisionLog.map { path throws(StartFailure) in try DecisionLog(path: path) }
         let (wal, restored) = try Node.openLog(options, logger: logger)
         var random = SystemRandomNumberGenerator()
-        incarnation = random.next() | 1
+        // Clients of the HTTP API read it as a signed number.
+        incarnation = random.next() >> 1 | 1
         peerSeed = random.next()
         path = DecisionPath(capacity: options.allowanceCapacity, clock: SystemClock.now, observer: decisionLog)
         var configuration = NodeConfiguration(
@@ -106,6 +106,9 @@ public final class Node: Service {
         driver = NodeDriver(
             runtime: runtime, loop: runtimeGroup.next(), wal: wal, axesFile: axesFile, facts: options.facts,
             decisionLog: decisionLog, logger: logger, onFatal: onFatal)
+        diskSpace = DiskSpace(folder: options.dataFolder) { [driver] isNearlyFull in
+            driver.announce { $0.diskChanged(isNearlyFull: isNearlyFull) }
+        }
         self.options = options
         stopping = Mutex(StopDelay(chosen: options.stopDelay))
         let limits = ConnectionLimits(files: options.maximumFiles)

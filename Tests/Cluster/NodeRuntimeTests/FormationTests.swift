@@ -48,7 +48,7 @@ struct FormationTests {
         for tick in 1...1_000 { exchange(&nodes, [0, 1, 2].filter { $0 != full }, at: UInt64(tick)) }
         for node in nodes { #expect(node.members(at: 1_000) == nil) }
         let other = full == 2 ? 0 : 2
-        #expect(nodes[other].obstacle(at: 1_000).contains("have not said so yet: \(all[full])."))
+        #expect(nodes[other].obstacle(at: 1_000).contains("waits for these nodes to start: \(all[full])."))
     }
 
     @Test("A notice from before the first node lost its disk does not count, and neither does an old one")

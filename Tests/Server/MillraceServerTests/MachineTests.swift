@@ -20,6 +20,11 @@ struct MachineTests {
         #expect(limit(groups: "0::/a/b:c\n", mounts: version2, limits) == 1_000)
     }
 
+    @Test func theLimitForThrottlingCounts() {
+        #expect(limit(groups: "0::/a\n", mounts: version2, ["a/memory.max": "max", "a/memory.high": "700"]) == 700)
+        #expect(limit(groups: "0::/a\n", mounts: version2, ["memory.max": "600", "a/memory.high": "700"]) == 600)
+    }
+
     @Test func aContainerSeesItsOwnGroupAtTheTop() {
         #expect(limit(groups: "0::/\n", mounts: version2, ["memory.max": "3000"]) == 3_000)
         let mounts = """

@@ -12,7 +12,10 @@ struct RosterTests {
     @Test func factsTravelAndLaterVersionsMayAddSome() {
         #expect(NodeFacts(decoding: serving.encoded[...]) == serving)
         #expect(NodeFacts(decoding: (serving.encoded + [1, 2, 3])[...]) == serving)
-        for count in 0..<serving.encoded.count { #expect(NodeFacts(decoding: serving.encoded.prefix(count)) == nil) }
+        #expect(NodeFacts(decoding: serving.encoded.dropLast()) == serving, "the facts of 0.2.0")
+        for count in 0..<serving.encoded.count - 1 {
+            #expect(NodeFacts(decoding: serving.encoded.prefix(count)) == nil)
+        }
     }
 
     @Test(arguments: ["", "1\u{1B}[2J", "1\r\n+OK", "1\"}", String(repeating: "1", count: 65)])

@@ -15,6 +15,19 @@ public struct Backup: Equatable, Sendable {
     /// Takes seconds for millions of keys.
     public init(of image: StateImage) { state = image.encoded() }
 
+    /// The state after all entries on one node's disk; nil if it has never belonged to a cluster.
+    ///
+    /// Entries beyond the commit index count too: that index lags, so callers may have been told that they are done.
+    public init?(replaying disk: PersistedState) throws(DecodingFailure) {
+        var replica = ReplicatedState()
+        if let snapshot = disk.snapshot { replica = try ReplicatedState(snapshot: snapshot.data, upTo: snapshot.index) }
+        for entry in disk.entries where entry.kind == .command && entry.index > replica.applied {
+            _ = replica.apply(try Command(decoding: entry.payload), at: entry.index)
+        }
+        guard replica.genesis != nil else { return nil }
+        self.init(of: replica.image())
+    }
+
     public var encoded: [UInt8] {
         var writer = ByteWriter(capacity: Backup.title.count + 4 + state.count)
         writer.write(raw: Backup.title)

@@ -85,9 +85,10 @@ struct Formation: Sendable {
         let missing = others.filter { heard[$0].map { $0.at + Formation.timeout <= tick } ?? true }
         guard !missing.isEmpty else { return "the cluster is being formed" }
         return
-            "the data folder is empty, and a new cluster forms only when all its nodes are running with empty data folders. "
-            + "These have not said so yet: \(Formation.list(missing)). If the cluster exists already, this node joins it as "
-            + "soon as a majority of the others is running. If they write log format 4, upgrade them"
+            "the data folder is empty. A new cluster waits for these nodes to start: \(Formation.list(missing)). If the "
+            + "cluster exists already, keep their folders, which may be the last copies: this node joins when a majority "
+            + "runs with its data (upgrade nodes with log format 4). If most disks are lost, recover with "
+            + "'millrace backup --from-data' (docs/operating/backup.md)"
     }
 
     private static func list(_ nodes: [NodeID]) -> String { nodes.map { "\($0)" }.joined(separator: ", ") }

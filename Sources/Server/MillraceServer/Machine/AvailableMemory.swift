@@ -33,8 +33,10 @@ enum AvailableMemory {
             let own = lines.first { $0.count == 3 && (isVersion2 ? $0[1].isEmpty : namesMemory($0[1])) }
             let path: [Substring] = own?[2].split(separator: "/") ?? []
             let below: [Substring] = path.starts(with: top) ? Array(path.dropFirst(top.count)) : []
-            let name: Substring = isVersion2 ? "memory.max" : "memory.limit_in_bytes"
-            return (0...below.count).map { ([folder] + Array(below[..<$0]) + [name]).joined(separator: "/") }
+            // Above `memory.high`, the kernel throttles the process.
+            let names: [String] = isVersion2 ? ["/memory.max", "/memory.high"] : ["/memory.limit_in_bytes"]
+            let folders: [String] = (0...below.count).map { ([folder] + Array(below[..<$0])).joined(separator: "/") }
+            return folders.flatMap { folder in names.map { folder + $0 } }
         }
     }
 

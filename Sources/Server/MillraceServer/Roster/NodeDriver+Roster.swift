@@ -8,6 +8,8 @@ extension NodeDriver {
     /// The version that a node ran when this one last met it; nil if it never has.
     func version(of node: NodeID) -> String? { roster.withLock { $0[node]?.version } }
 
+    func isDiskNearlyFull(at node: NodeID) -> Bool { roster.withLock { $0[node]?.isDiskNearlyFull == true } }
+
     /// Changes this node's own facts, and tells the other nodes.
     func announce(_ change: (inout Roster) -> Void) {
         roster.withLock { change(&$0) }

@@ -5,6 +5,7 @@ import Basics
 ///     version      counted UTF-8
 ///     respAddress  counted UTF-8   `HOST:PORT`; empty without a Redis port
 ///     phase        UInt8           ``Phase``
+///     disk         UInt8           1 if it is nearly full; 0.2.0 does not send it
 ///
 /// Later versions may add fields at the end.
 struct NodeFacts: Equatable, Sendable {
@@ -19,6 +20,7 @@ struct NodeFacts: Equatable, Sendable {
     /// Where Redis clients reach the node; nil if they do not.
     var respAddress: Address?
     var phase: Phase = .starting
+    var isDiskNearlyFull: Bool = false
 
     /// The facts of a node that tells none.
     static let ofFirstVersion: NodeFacts = NodeFacts(version: "0.1.0", respAddress: nil)
@@ -32,6 +34,7 @@ struct NodeFacts: Equatable, Sendable {
         writer.write(version)
         writer.write(respAddress?.description ?? "")
         writer.write(phase.rawValue)
+        writer.write(isDiskNearlyFull)
         return writer.bytes
     }
 }
@@ -45,7 +48,8 @@ extension NodeFacts {
             let phase: UInt8 = try? reader.read(), !version.isEmpty, Self.isPlain(version), Self.isPlain(address)
         else { return nil }
         self.init(
-            version: version, respAddress: try? Address(parsing: address), phase: Phase(rawValue: phase) ?? .stopping)
+            version: version, respAddress: try? Address(parsing: address), phase: Phase(rawValue: phase) ?? .stopping,
+            isDiskNearlyFull: (try? reader.readBool()) ?? false)
     }
 
     /// Whether a text has only the characters of versions and addresses.

@@ -24,6 +24,8 @@ struct Roster: Equatable, Sendable {
         if own.phase == .starting { own.phase = .serving }
     }
 
+    mutating func diskChanged(isNearlyFull: Bool) { own.isDiskNearlyFull = isNearlyFull }
+
     mutating func stopBegan() { own.phase = .stopping }
 
     /// A peer has a new connection, perhaps from a new process. It serves nobody until it says so.

@@ -1,26 +1,60 @@
 import ArgumentParser
+import Basics
+import ClusterState
 import CommandLineSupport
 import Foundation
 import MillraceServer
+import Raft
+import WriteAheadLog
 
 /// `millrace backup`: saves rules and bucket usage.
 struct BackupCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "backup", abstract: "Save the rules and bucket usage of a running cluster to a file.",
+        commandName: "backup", abstract: "Save a cluster's rules, plans and usage to a file that only you can read.",
         discussion: "'millrace restore' creates a new cluster from the file.")
 
     @Argument(help: ArgumentHelp("The file to write. It must not exist.", valueName: "file"))
     var file: String
 
+    @Option(
+        help: ArgumentHelp("Read the data folder of a stopped node, and ask no cluster.", valueName: "dir"),
+        completion: .directory)
+    var fromData: String?
+
     @OptionGroup var target: Target
 
     func run() async throws {
         try await withExitCodes {
-            let data = try await HTTPClient(target.http).get("GET", "/v1/backup")
-            do { try data.write(to: URL(fileURLWithPath: file), options: .withoutOverwriting) } catch {
-                throw StartFailure(.failed, "cannot write '\(file)' (\(error.localizedDescription)): name a new file")
-            }
-            say("saved \(data.count) bytes in \(file)")
+            if let fromData { return try save(folder: fromData) }
+            try save(await HTTPClient(target.http).get("GET", "/v1/backup"))
         }
+    }
+
+    private func save(_ data: Data) throws {
+        try PrivateFile.write(data, to: file)
+        say("saved \(data.count) bytes in \(file)")
+    }
+
+    private func save(folder: String) throws {
+        let inspection = try LogInspection(folder: folder)
+        guard let disk = inspection.state else {
+            let cause: String = inspection.damage.map { " (\($0.file): \($0.reason))" } ?? ""
+            throw StartFailure(
+                .corrupted, "the log in '\(folder)' is damaged\(cause): keep it, and try another node's folder")
+        }
+        let backup: Backup?
+        do { backup = try Backup(replaying: disk) } catch {
+            throw StartFailure(.corrupted, "keep '\(folder)', which this program cannot read: \(error)")
+        }
+        guard let backup else {
+            throw StartFailure(.configuration, "'\(folder)' has no data of a cluster: name another node's folder")
+        }
+        try save(Data(backup.encoded))
+        let term: Term = disk.entries.last?.term ?? disk.snapshot?.term ?? 0
+        let index: LogIndex = disk.entries.last?.index ?? disk.snapshot?.index ?? 0
+        warn(
+            "this copy ends in term \(term), at entry \(index). Admissions and changes that had not reached node "
+                + "\(inspection.identity.node) may be missing, and its last changes may never have been confirmed. Of "
+                + "several folders, use the one with the highest term, and then the highest entry")
     }
 }

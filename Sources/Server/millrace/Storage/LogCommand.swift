@@ -19,22 +19,7 @@ struct LogCommand: AsyncParsableCommand {
 
         func run() async throws {
             try await withExitCodes {
-                guard FileManager.default.fileExists(atPath: folder) else {
-                    throw StartFailure(.configuration, "there is no folder '\(folder)': check the path")
-                }
-                if let files = try? FileManager.default.contentsOfDirectory(atPath: folder),
-                    !files.contains(where: { $0 == "identity" || $0.hasPrefix("segment-") })
-                {
-                    throw StartFailure(.configuration, "there is no log in '\(folder)': name a node's --data folder")
-                }
-                let inspection: LogInspection
-                do {
-                    let disk = try FileDisk(path: folder)
-                    defer { disk.close() }
-                    inspection = try LogInspection(disk)
-                } catch {
-                    throw StartFailure(.configuration, "\(error)")
-                }
+                let inspection = try LogInspection(folder: folder)
                 print(inspection)
                 if inspection.damage != nil { throw ExitCode(StartFailure.Code.corrupted.exitCode) }
             }

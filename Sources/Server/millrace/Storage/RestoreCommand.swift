@@ -38,7 +38,9 @@ struct RestoreCommand: AsyncParsableCommand {
                 throw StartFailure(.configuration, "a node's number and its port are at least 1")
             }
             guard let bytes = FileManager.default.contents(atPath: file) else {
-                throw StartFailure(.configuration, "cannot read '\(file)': check the path")
+                throw StartFailure(
+                    .configuration,
+                    "cannot read '\(file)': check the path. For a data folder, run 'millrace backup --from-data' first")
             }
             let backup: Backup
             do { backup = try Backup(decoding: Array(bytes)) } catch {
