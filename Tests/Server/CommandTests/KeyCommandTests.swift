@@ -9,7 +9,7 @@ import Testing
 
 /// What `millrace key` reads and prints.
 @Suite struct KeyCommandTests {
-    private func rows(_ text: String, keyColumn: String = "key", planColumn: String = "plan") throws -> [String] {
+    private func rows(_ text: String, keyColumn: String? = nil, planColumn: String? = nil) throws -> [String] {
         try PlanTable(TextFile(name: "f", text: text).text, keyColumn: keyColumn, planColumn: planColumn).rows.map {
             "\(String(decoding: $0.key, as: UTF8.self))=\($0.plan ?? "none")"
         }

@@ -18,8 +18,9 @@ struct CSVReader {
     private static let (quote, space): (UInt8, UInt8) = (UInt8(ascii: "\""), UInt8(ascii: " "))
     private static let (lineFeed, carriageReturn): (UInt8, UInt8) = (0x0A, 0x0D)
 
-    /// The separator is the last one of the first row, because plans contain none, and keys may.
-    init(_ text: String) {
+    /// Finds the separator that makes `heading` a cell of the first row. Without one, it is the last of that row,
+    /// because plans contain none, and keys may.
+    init(_ text: String, heading: String) {
         bytes = Array(text.utf8)
         // Excel's own way to name the separator.
         if bytes.starts(with: "sep=".utf8), bytes.count > 5, CSVReader.endsLine(bytes[5]) {
@@ -32,6 +33,20 @@ struct CSVReader {
             if !isQuoted, CSVReader.endsLine(byte) { break }
             if !isQuoted, ",;\t".utf8.contains(byte) { separator = byte }
         }
+        for candidate in ",;\t".utf8 {
+            var trial: CSVReader = self
+            trial.separator = candidate
+            guard let cells = try? trial.next(), cells.map(CSVReader.heading).contains(heading.lowercased()) else {
+                continue
+            }
+            separator = candidate
+            return
+        }
+    }
+
+    /// A cell in the form in which headings are compared.
+    static func heading(_ cell: [UInt8]) -> String {
+        String(decoding: cell.prefix(256), as: UTF8.self).lowercased()
     }
 
     /// The cells of the next row that is not empty; nil at the end. Spaces around a cell count only inside quotes.
@@ -54,12 +69,14 @@ struct CSVReader {
     }
 
     private mutating func cell() throws(Fault) -> [UInt8] {
-        while take(CSVReader.space) {}
+        skipBlanks()
         guard take(CSVReader.quote) else {
             let start: Int = offset
             while !isAtEndOfCell { offset += 1 }
             var end: Int = offset
-            while end > start, bytes[end - 1] == CSVReader.space { end -= 1 }
+            while let last = bytes[start..<end].lastIndex(where: { !UTF8.isContinuation($0) }), blank(at: last) > 0 {
+                end = last
+            }
             return Array(bytes[start..<end])
         }
         var text: [UInt8] = []
@@ -70,11 +87,24 @@ struct CSVReader {
             text.append(bytes[offset])
             offset += 1
         }
-        while take(CSVReader.space) {}
+        skipBlanks()
         guard isAtEndOfCell else {
             throw Fault(line: currentLine, message: "text follows a closing quote: write a quote inside a cell twice")
         }
         return text
+    }
+
+    private mutating func skipBlanks() {
+        while !isAtEndOfCell, blank(at: offset) > 0 { offset += blank(at: offset) }
+    }
+
+    /// The length of the space or invisible mark at a place, in bytes; 0 if there is none. Pasted text often has them.
+    private func blank(at place: Int) -> Int {
+        guard bytes[place] >= 0x80 else { return bytes[place] == CSVReader.space || bytes[place] == 0x09 ? 1 : 0 }
+        guard let scalar = String(decoding: bytes[place...].prefix(4), as: UTF8.self).unicodeScalars.first,
+            scalar.properties.isWhitespace || "\u{200B}\u{200E}\u{200F}\u{2060}\u{FEFF}".unicodeScalars.contains(scalar)
+        else { return 0 }
+        return UTF8.width(scalar)
     }
 
     private var isAtEndOfCell: Bool {

@@ -25,11 +25,12 @@ extension KeyCommand {
         @Argument(help: "The file, in UTF-8, or - for the standard input.", completion: .file())
         var file: String
 
-        @Option(help: ArgumentHelp("The heading of the column with the keys.", valueName: "heading"))
-        var keyColumn: String = "key"
+        @Option(help: ArgumentHelp("The heading of the column with the keys; by default 'key'.", valueName: "heading"))
+        var keyColumn: String?
 
-        @Option(help: ArgumentHelp("The heading of the column with the plans.", valueName: "heading"))
-        var planColumn: String = "plan"
+        @Option(
+            help: ArgumentHelp("The heading of the column with the plans; by default 'plan'.", valueName: "heading"))
+        var planColumn: String?
 
         @Flag(help: "Only check the file.")
         var dryRun: Bool = false

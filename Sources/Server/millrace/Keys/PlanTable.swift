@@ -21,11 +21,23 @@ struct PlanTable {
     /// The maximum number of keys in one request. All other changes of the cluster wait while it is applied.
     static let batchSize: Int = KeyRequest.maximumItems / 2
 
-    /// The first row may name the columns. Without that, there must be two: the key and the plan.
-    init(_ text: String, keyColumn: String = "key", planColumn: String = "plan") throws(CSVReader.Fault) {
-        var reader: CSVReader = CSVReader(text)
+    /// The first row may name the columns. Without that, there must be two: the key and the plan. A column
+    /// that the caller names must exist.
+    init(_ text: String, keyColumn: String? = nil, planColumn: String? = nil) throws(CSVReader.Fault) {
+        let required: [String] = [keyColumn, planColumn ?? (keyColumn == nil ? nil : "plan")].compactMap { $0 }
+        let (keyColumn, planColumn): (String, String) = (keyColumn ?? "key", planColumn ?? "plan")
+        var reader = CSVReader(text, heading: planColumn)
         guard let first = try reader.next() else { return }
-        let names: [String] = first.map { String(decoding: $0.prefix(256), as: UTF8.self).lowercased() }
+        let names: [String] = first.map(CSVReader.heading)
+        if let missing = required.first(where: { !names.contains($0.lowercased()) }) {
+            throw CSVReader.Fault(
+                line: reader.line,
+                message: "there is no column '\(missing.visible)': --key-column and --plan-column can name "
+                    + names.prefix(20).map { "'\($0.visible)'" }.joined(separator: ", "))
+        }
+        if let twice = [keyColumn, planColumn].first(where: { name in names.count { $0 == name.lowercased() } > 1 }) {
+            throw CSVReader.Fault(line: reader.line, message: "two columns are called '\(twice.visible)': rename one")
+        }
         let named: Int? = names.firstIndex(of: planColumn.lowercased())
         let planAt: Int = named ?? 1
         let keyNamed: Int? = named == nil ? nil : names.firstIndex(of: keyColumn.lowercased())

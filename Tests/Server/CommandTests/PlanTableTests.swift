@@ -1,0 +1,26 @@
+import Testing
+
+@testable import millrace
+
+/// Tables that could be misread without anybody noticing.
+struct PlanTableTests {
+    @Test(arguments: [
+        "voilà\u{A0},pro", "\u{200B}voilà\u{202F} ,\u{3000}pro", "key\u{A0},\tplan\n\u{A0}\"voilà\"\u{A0},\tpro",
+        "key;plan;price, net\nvoilà;pro;1,50", "key,plan,a;b\nvoilà,pro,c", "n\tkey\tplan\ta, b\n\tvoilà\tpro\t",
+    ])
+    func blanksAndOtherSeparatorsChangeNothing(text: String) throws {
+        let rows: [PlanTable.Row] = try PlanTable(text).rows
+        #expect(rows.map(\.key) == [Array("voilà".utf8)] && rows.map(\.plan) == ["pro"])
+    }
+
+    @Test func aNamedColumnMustExistOnce() {
+        func message(_ text: String, key: String? = nil, plan: String? = nil) -> String {
+            #expect(throws: CSVReader.Fault.self) { try PlanTable(text, keyColumn: key, planColumn: plan) }?.message
+                ?? ""
+        }
+        #expect(message("name,plan\na,pro", key: "api_key").contains("no column 'api_key'"))
+        #expect(message("a,pro", plan: "tier").contains("no column 'tier'"))
+        #expect(message("tier,id\npro,a", key: "id").contains("no column 'plan'"))
+        #expect(message("key,plan,Plan\na,free,pro").contains("two columns are called 'plan'"))
+    }
+}
