@@ -29,6 +29,8 @@ extension RESPServer {
         public var version = "0.1.0"
         /// What the node knows of its cluster until the first call of ``RESPServer/update(_:)``.
         public var topology = Topology.alone
+        /// The names by which Sentinel clients may ask for the primary.
+        public var sentinelNames: [String] = ["millrace"]
         /// Called first for each new connection, for example to add TLS.
         public var prepareConnection: (@Sendable (any Channel) throws -> Void)?
 

@@ -22,6 +22,7 @@ extension Session {
         guard let subcommand = subcommand(of: .client, among: Session.clientSubcommands, bytes) else { return }
         switch subcommand {
         case "setinfo": setInfo(bytes)
+        case "tracking": setTracking(bytes)
         case "setname":
             let name = argument(2, bytes)
             guard Session.isName(name) else { return fail(Session.badNameText("Client names")) }
@@ -34,7 +35,7 @@ extension Session {
                 "id=\(clientID) addr=\(peer) name=\(identity.name) db=\(database.number) "
                     + "resp=\(output.version.rawValue) user=default lib-name=\(identity.libraryName) "
                     + "lib-ver=\(identity.libraryVersion)\n")
-        // The others are about data, and hold without any work: no reply can be cached, and nothing is redirected.
+        // The others are about data, and hold without any work: nothing stays cached, and nothing is redirected.
         default: output.simple("OK")
         }
     }

@@ -71,6 +71,7 @@ extension Session {
 
     private mutating func reset() {
         (identity, database, transaction, subscriptions) = (Identity(), .first, nil, Subscriptions())
+        isTracking = false
         output.version = .resp2
         logOut()
         output.simple("RESET")

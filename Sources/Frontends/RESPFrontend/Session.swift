@@ -47,6 +47,10 @@ package struct Session: ~Copyable {
     /// The commands that `EXEC` has not yet executed, because the session is blocked.
     var unexecuted: ArraySlice<UInt8> = []
     var subscriptions = Subscriptions()
+    /// Whether the client caches what it reads.
+    var isTracking: Bool = false
+    /// The keys that the last command or transaction has read for such a client.
+    var trackedKeys: [[UInt8]] = []
     var isAuthenticated: Bool
     /// The token that the client has logged in with.
     var token: AccessToken?
@@ -123,6 +127,10 @@ package struct Session: ~Copyable {
             // A transaction has begun its reply, so it is completed even if the session is ending.
             if !unexecuted.isEmpty {
                 continueTransaction()
+                continue
+            }
+            if !trackedKeys.isEmpty {
+                invalidate()
                 continue
             }
             if isEnding { break }

@@ -46,6 +46,9 @@ final class FrontEnds: Service {
                 budget: node.budget, shutdownTime: .seconds(Int64(FrontEnds.closingSeconds)))
             options.prepareConnection = node.files.tls?.prepare
             options.version = Node.version
+            if let name = node.options.sentinelName, !options.sentinelNames.contains(name) {
+                options.sentinelNames.append(name)
+            }
             options.topology = handler.roster.withLock { $0.topology(leader: nil) { _ in false } }
             let server = RESPServer(options, path: node.path, handler: handler, group: group, logger: node.logger)
             handler.topologyReceiver.set { [weak server] topology in server?.update(topology) }

@@ -10,11 +10,15 @@ struct Deletion {
     let place: UInt32
     /// The resets, until they start.
     private var unsent: [PendingRequest] = []
+    /// How many have started, and are not decided.
+    private var underWay: Int = 0
     /// For each reset, whether it has found something to forget; nil until it is decided.
     private var findings: [Bool?]
     /// Why a reset was not confirmed; nil if all were.
     private(set) var failure: Decision.Cause?
 
+    /// How many resets start together. Each has a timeout, which must not run while it waits behind all others.
+    private static let batchSize: Int = 128
     /// A reset does not look at the limit.
     private static let anyLimit: Limit = try! Limit(tokens: 1, per: 1_000_000_000, burst: 1)
 
@@ -35,23 +39,26 @@ struct Deletion {
     /// The memory of the resets that have not started, in bytes.
     var heldBytes: Int { unsent.reduce(0) { $0 + ReplyQueue.replyBytes + $1.key.count } }
 
-    var isComplete: Bool { !findings.contains(nil) }
+    var isComplete: Bool { underWay == 0 && (unsent.isEmpty || failure != nil) }
 
     /// The number of keys that had usage or an open window.
     var found: Int {
         stride(from: 0, to: findings.count, by: 2).count { findings[$0] == true || findings[$0 + 1] == true }
     }
 
-    /// The resets to submit. Only the first call returns any.
+    /// The next resets to submit; none while others are under way.
     mutating func start() -> [PendingRequest] {
-        defer { unsent = [] }
-        return unsent
+        guard underWay == 0 else { return [] }
+        underWay = min(unsent.count, Deletion.batchSize)
+        defer { unsent.removeFirst(underWay) }
+        return Array(unsent.prefix(underWay))
     }
 
     /// Handles a decision. False if none of its resets waits for it.
     mutating func take(_ decision: Decision, number: UInt32) -> Bool {
         let index: Int = Int(number &- place)
-        guard unsent.isEmpty, index < findings.count, findings[index] == nil else { return false }
+        guard index < findings.count - unsent.count, findings[index] == nil else { return false }
+        underWay -= 1
         findings[index] = decision.resetAfter > 0
         if !decision.isAllowed { failure = decision.cause }
         return true

@@ -33,6 +33,7 @@ extension Session {
 
     /// `GET key`, `TTL key` and `PTTL key`
     mutating func look(for form: AwaitedDecision.Form, _ bytes: UnsafeRawBufferPointer) {
+        track(parser.argument(1, in: bytes))
         withStoredKey(parser.argument(1, in: bytes)) { session, key in
             session.submit(
                 .look, to: session.directory!.bucket(window: .look, key: key.bytes), key: key, cost: 0, form: form)
@@ -56,11 +57,12 @@ extension Session {
     /// `DEL key [key ...]` and `UNLINK`
     mutating func delete(_ bytes: UnsafeRawBufferPointer) {
         var keys: [[UInt8]] = []
+        var seen: Set<[UInt8]> = []
         for i in 1..<parser.argumentCount {
             let key: UnsafeRawBufferPointer = parser.argument(i, in: bytes)
             guard isShortEnough(key, prefixBytes: database.prefix.count) else { return }
             let stored: [UInt8] = database.prefix + key
-            if !keys.contains(stored) { keys.append(stored) }
+            if seen.insert(stored).inserted { keys.append(stored) }
         }
         guard let directory else { return refuse(.starting, Decision.Cause.starting.errorText) }
         counts.add(.submitted)
@@ -76,7 +78,10 @@ extension Session {
     /// Handles the decision about one reset of a `DEL`. False if none waits for it.
     mutating func decided(reset number: UInt32, _ decision: Decision) -> Bool {
         guard deletion?.take(decision, number: number) == true else { return false }
-        guard let complete = deletion, complete.isComplete else { return true }
+        guard let complete = deletion, complete.isComplete else {
+            startDeletion()
+            return true
+        }
         deletion = nil
         if let cause = complete.failure {
             counts.add(cause.counter)

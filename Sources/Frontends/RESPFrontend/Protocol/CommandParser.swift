@@ -25,17 +25,20 @@ public struct CommandParser: ~Copyable {
         }
     }
 
-    /// The maximum number of arguments, including the name. No known command needs nearly as many.
-    public static let maximumArguments = 64
+    /// The maximum number of arguments, including the name: enough for a `DEL` of 1,024 keys.
+    public static let maximumArguments: Int = 1_025
+    /// A connection has room for this many until it needs more.
+    private static let usualArguments: Int = 64
 
     public var limits: ParserLimits
 
     /// The number of arguments of the last command, including its name.
     public internal(set) var argumentCount = 0
 
-    /// The arguments' places; room for ``maximumArguments``. An `InlineArray` would make the parser so large that every
+    /// The arguments' places; room for ``capacity``. An `InlineArray` would make the parser so large that every
     /// borrowing call copies it.
-    @usableFromInline let places: UnsafeMutablePointer<Place>
+    @usableFromInline var places: UnsafeMutablePointer<Place>
+    private var capacity: Int = CommandParser.usualArguments
     /// The number of arguments that are still missing from the current array; -1 outside of an array.
     private var missing = -1
     /// The number of bytes of the current command that have been parsed.
@@ -47,7 +50,7 @@ public struct CommandParser: ~Copyable {
 
     public init(limits: ParserLimits = .standard) {
         self.limits = limits
-        places = .allocate(capacity: CommandParser.maximumArguments)
+        places = .allocate(capacity: CommandParser.usualArguments)
     }
 
     deinit {
@@ -76,9 +79,12 @@ public struct CommandParser: ~Copyable {
             guard base[0] == UInt8(ascii: "*") else { return nextInline(bytes) }
             switch CommandParser.length(base, at: 1, count: count) {
             case .found(let value, let end):
-                guard value <= limits.arguments else { return .failed(tooMany(or: .invalidArrayLength)) }
+                guard value <= limits.arguments else {
+                    return .failed(tooMany(or: .arrayTooLong(maximum: limits.arguments)))
+                }
                 isInline = false
                 argumentCount = 0
+                if value > capacity { grow() }
                 missing = max(0, value)
                 position = end
             case .incomplete: return .incomplete
@@ -129,8 +135,17 @@ public struct CommandParser: ~Copyable {
     /// Adds an argument. The caller has checked the limit.
     @inline(__always)
     mutating func appendArgument(offset: Int, length: Int) {
+        if argumentCount == capacity { grow() }
         places[argumentCount] = Place(offset: offset, length: length)
         argumentCount &+= 1
+    }
+
+    @inline(never)
+    private mutating func grow() {
+        let larger: UnsafeMutablePointer<Place> = .allocate(capacity: CommandParser.maximumArguments)
+        larger.moveInitialize(from: places, count: argumentCount)
+        places.deallocate()
+        (places, capacity) = (larger, CommandParser.maximumArguments)
     }
 
     private func tooMany(or error: ProtocolError) -> ProtocolError {

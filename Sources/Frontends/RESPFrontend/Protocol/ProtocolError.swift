@@ -1,7 +1,9 @@
 /// Why a client's input cannot be parsed. Answer with the error and close the connection, as Redis does.
 public enum ProtocolError: Error, Equatable, Sendable, CustomStringConvertible {
-    /// An array's length is not a number, or is above the limit.
+    /// An array's length is not a number.
     case invalidArrayLength
+    /// An array has more elements than the limit.
+    case arrayTooLong(maximum: Int)
     /// A bulk string's length is negative or not a number.
     case invalidBulkLength
     /// A bulk string is longer than the limit.
@@ -25,6 +27,7 @@ public enum ProtocolError: Error, Equatable, Sendable, CustomStringConvertible {
     public var description: String {
         switch self {
         case .invalidArrayLength: "invalid multibulk length"
+        case .arrayTooLong(let maximum): "invalid multibulk length: the maximum is \(maximum) arguments"
         case .invalidBulkLength: "invalid bulk length"
         case .bulkTooLong(let maximum): "invalid bulk length: the maximum is \(maximum) bytes"
         case .unexpectedByte(let byte): "expected '$', got '\(ProtocolError.printable(byte))'"

@@ -11,9 +11,6 @@ package struct SentinelView: Equatable, Sendable {
         package var to: Topology.Node
     }
 
-    /// The name by which clients ask for the primary.
-    static let name = "millrace"
-
     package private(set) var topology: Topology
     /// The node that was chosen last, which may be down by now. Nil until one is chosen.
     package private(set) var primary: Topology.Node?

@@ -6,12 +6,15 @@ extension Session {
     private static let sentinelSubcommands: [Subcommand] = [
         Subcommand("GET-MASTER-ADDR-BY-NAME name"), Subcommand("MASTER name"), Subcommand("MASTERS"),
         Subcommand("SENTINELS name"), Subcommand("REPLICAS name"), Subcommand("SLAVES name"), Subcommand("MYID"),
+        Subcommand("CKQUORUM name"),
     ]
 
     mutating func sentinel(_ bytes: UnsafeRawBufferPointer) {
         guard let subcommand = subcommand(of: .sentinel, among: Session.sentinelSubcommands, bytes) else { return }
-        guard parser.argumentCount == 2 || argument(2, bytes) == SentinelView.name else {
-            return fail("ERR No such master with that name; use '\(SentinelView.name)'")
+        let name: String = parser.argumentCount == 2 ? "" : argument(2, bytes)
+        guard parser.argumentCount == 2 || options.sentinelNames.contains(name) else {
+            let known: String = options.sentinelNames.joined(separator: "' or '")
+            return fail("ERR No such master with that name; use '\(known)', or set --sentinel-name")
         }
         let view = state.sentinel.withLock { $0 }
         switch (subcommand, view.primary) {
@@ -20,11 +23,16 @@ extension Session {
             output.bulk(address(of: primary).host)
             output.bulk(String(address(of: primary).port))
         case ("get-master-addr-by-name", nil): output.nullArray()
-        case ("master", let primary?): describe(primary: primary, in: view)
+        case ("master", let primary?): describe(primary: primary, name: name, in: view)
         case ("master", nil): fail("CLUSTERDOWN this node knows no primary yet; retry, or ask another node", .starting)
         case ("masters", let primary?):
-            output.array(count: 1)
-            describe(primary: primary, in: view)
+            output.array(count: options.sentinelNames.count)
+            for name in options.sentinelNames { describe(primary: primary, name: name, in: view) }
+        // Only a majority keeps a leader. Counting Sentinels would miss the nodes that have no port for Redis clients.
+        case ("ckquorum", _) where view.topology.leader == nil:
+            fail("NOQUORUM this node reaches no majority with a leader; see 'millrace status'", .starting)
+        case ("ckquorum", _):
+            output.simple("OK the cluster has a majority and a leader")
         case ("sentinels", _):
             let others = view.nodes.filter { $0.id != view.topology.own.id }
             output.array(count: others.count)
@@ -39,18 +47,18 @@ extension Session {
     var sentinelInfo: [String] {
         let view = state.sentinel.withLock { $0 }
         guard let primary = view.primary else { return ["sentinel_masters:0"] }
-        return [
-            "sentinel_masters:1",
-            "master0:name=\(SentinelView.name),status=\(primary.isUp ? "ok" : "sdown"),address=\(address(of: primary)),"
-                + "slaves=0,sentinels=\(view.nodes.count)",
-        ]
+        return ["sentinel_masters:\(options.sentinelNames.count)"]
+            + options.sentinelNames.enumerated().map { i, name in
+                "master\(i):name=\(name),status=\(primary.isUp ? "ok" : "sdown"),address=\(address(of: primary)),"
+                    + "slaves=0,sentinels=\(view.nodes.count)"
+            }
     }
 
     func address(of node: Topology.Node) -> Address { node.address ?? Address(host: options.host, port: options.port) }
 
-    private mutating func describe(primary: Topology.Node, in view: SentinelView) {
+    private mutating func describe(primary: Topology.Node, name: String, in view: SentinelView) {
         describe(
-            primary, name: SentinelView.name, role: "master",
+            primary, name: name, role: "master",
             more: [
                 ("role-reported", "master"), ("num-slaves", "0"), ("num-other-sentinels", "\(view.nodes.count - 1)"),
                 ("quorum", "\(view.nodes.count / 2 + 1)"),

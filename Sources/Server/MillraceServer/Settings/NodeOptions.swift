@@ -29,6 +29,8 @@ public struct NodeOptions: Sendable {
     public var resp: Address?
     /// Where Redis clients reach this node, as Sentinel answers say; nil to derive it from ``resp``.
     public var respAnnounce: Address?
+    /// A further name by which Sentinel clients may ask for the primary.
+    public var sentinelName: String?
     /// The address for Envoy's rate limit service.
     public var grpc: Address?
     /// The address for embedded clients.

@@ -110,6 +110,9 @@ extension Settings {
         options.trustedProxies = try value("trusted-proxies") { try TrustedProxies(parsing: $0) } ?? .loopback
         options.resp = try address("resp")
         options.respAnnounce = try address("resp-announce")
+        options.sentinelName = try value("sentinel-name", shape: "up to 128 letters, digits, '.', '_' and '-'") {
+            (1...128).contains($0.utf8.count) && NodeFacts.isPlain($0) ? $0 : nil
+        }
         options.grpc = try address("grpc")
         options.clients = try address("clients")
     }

@@ -70,6 +70,9 @@ struct Serve: AsyncParsableCommand {
             "Where Redis clients reach this node, as Sentinel answers say; by default --resp.", valueName: "host:port"))
     var respAnnounce: String?
 
+    @Option(help: ArgumentHelp("A name for Sentinel clients, besides 'millrace'.", valueName: "name"))
+    var sentinelName: String?
+
     @Option(help: ArgumentHelp("Where to answer Envoy, as its rate limit service.", valueName: "host:port"))
     var grpc: String?
 
@@ -172,7 +175,7 @@ struct Serve: AsyncParsableCommand {
             "http-names": httpNames,
             "trusted-proxies": trustedProxies,
             "resp": resp,
-            "resp-announce": respAnnounce,
+            "resp-announce": respAnnounce, "sentinel-name": sentinelName,
             "grpc": grpc,
             "clients": clients,
             "rules": rules.isEmpty ? nil : rules.joined(separator: Settings.pathSeparator),

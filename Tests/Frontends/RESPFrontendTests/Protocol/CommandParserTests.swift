@@ -109,7 +109,7 @@ struct Reading: Equatable {
         let most = CommandParser.maximumArguments
         let arguments = (0..<most).map { "a\($0)" }
         #expect(Reading(Self.command(arguments)).commands == [arguments])
-        #expect(Reading(Self.command(arguments + ["x"])).error == .invalidArrayLength)
+        #expect(Reading(Self.command(arguments + ["x"])).error == .arrayTooLong(maximum: most))
         #expect(Reading(arguments.joined(separator: " ") + "\r\n").commands == [arguments])
         #expect(Reading(arguments.joined(separator: " ") + " x\r\n").error == .tooManyArguments)
     }

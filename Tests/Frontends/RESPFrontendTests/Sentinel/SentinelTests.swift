@@ -34,7 +34,9 @@ import Testing
                 + "|$5|flags|$28|s_down,sentinel,disconnected")
         #expect(conversation.send("SENTINEL REPLICAS millrace\nSENTINEL SLAVES millrace") == "*0|*0")
         #expect(conversation.send("SENTINEL MYID") == Self.id(1))
-        #expect(conversation.send("SENTINEL MASTER mymaster") == "-ERR No such master with that name; use 'millrace'")
+        #expect(
+            conversation.send("SENTINEL MASTER mymaster")
+                == "-ERR No such master with that name; use 'millrace', or set --sentinel-name")
         #expect(conversation.send("HELLO 3\nSENTINEL MASTERS").hasSuffix("|*1|%9|" + primary))
     }
 
@@ -79,7 +81,8 @@ import Testing
     }
 
     @Test(arguments: [
-        ("*", true), ("+s*-*r", true), ("?switch-master*", true), ("+switch-master", true), ("+switch", false),
+        ("*r", true), ("[-+]switch-[a-n]aster", true), ("[^+]switch*", false), ("\\+sw*", true), ("[", false),
+        ("+s*-*r", true), ("?switch-master*", true), ("+switch-master", true), ("+switch", false),
         ("*x*", false), ("+switch-master?", false),
     ])
     func patterns(pattern: String, matches: Bool) throws {
