@@ -53,7 +53,9 @@ import Testing
     @Test func aScriptCannotMakeACommandAboveTheLimits() throws {
         var conversation = Conversation(try TestNode())
         let script = "return redis.call('gcra', ARGV[1], ARGV[1], ARGV[1], ARGV[1], ARGV[1], unpack(ARGV))"
-        for input in [[String(repeating: "1", count: 16_000)], Array(repeating: "1", count: 61)] {
+        for input in [
+            [String(repeating: "1", count: 16_000)], Array(repeating: "1", count: ParserLimits.standard.arguments - 3),
+        ] {
             #expect(conversation.send(words: ["EVAL", script, "0"] + input).hasPrefix("-ERR the script's call is too"))
         }
     }

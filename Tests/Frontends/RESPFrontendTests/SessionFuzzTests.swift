@@ -39,7 +39,8 @@ import TestSupport
 
     @Test func mutatedCommandsNeverTrap() throws {
         let words = [
-            "\r\n", "*", "$", "$0\r\n\r\n", "*64\r\n", "*65\r\n", "$16384\r\n", "$16385\r\n", "\"", "'", "\\x", "\u{0}",
+            "\r\n", "*", "$", "$0\r\n\r\n", "*64\r\n", "*65\r\n", "*1025\r\n", "*1026\r\n", "$16384\r\n", "$16385\r\n",
+            "\"", "'", "\\x", "\u{0}",
         ]
         var mutator = Mutator(corpus: Self.corpus, words: words, seed: 1)
         var random = SplitMix64(seed: 2)
