@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Makes the fixtures of a release with that release's program. README.md says what they hold.
 
-usage: make-folders.py PROGRAM RELEASE FIRST_PORT [killed] [stopped] [snapshot] [backup]
+usage: make-folders.py PROGRAM RELEASE FIRST_PORT [killed] [stopped] [snapshot] [backup] [accounts]
 """
 
 import http.client
@@ -17,6 +17,8 @@ from pathlib import Path
 PROGRAM, RELEASE, FIRST_PORT, WANTED = sys.argv[1], sys.argv[2], int(sys.argv[3]), sys.argv[4:]
 NODES = [1, 2, 3]
 PEER, HTTP, RESP = FIRST_PORT, FIRST_PORT + 10, FIRST_PORT + 20
+# Windows and blocks end by the wall clock, and must outlast the fixtures.
+DAYS = 30 * 365
 
 
 def eventually(condition):
@@ -76,6 +78,51 @@ def use(phase):
     spend(f"MR.ACQUIRE {phase}-part spent 30", most=1)
     spend(f"CL.THROTTLE {phase} 4 1 3600 1")
     put(f"{phase}-changed", tokens=2)
+    if "accounts" in WANTED:
+        use_accounts(phase)
+
+
+def expect(status, method, path, body):
+    answer = call(method, path, body)
+    if answer[0] != status:
+        sys.exit(f"{method} {path} {body}: {answer}")
+
+
+def use_accounts(phase):
+    def quota(tokens):
+        return {"tokens": tokens, "per": f"{DAYS}d"}
+
+    def take(rule, key, cost, status=200):
+        expect(status, "POST", "/v1/acquire", {"rule": f"{phase}-{rule}", "key": key, "cost": cost})
+
+    plans = {
+        "pro": {"quota": quota(100)},
+        "paced": {"rate": "1/1h", "burst": 7},
+        "office": {"unlimited": True, "addresses": ["203.0.113.0/24"]},
+    }
+    month = {"tokens": 10, "per": "month", "timeZone": "Asia/Tokyo", "startDay": 15}
+    rules = [
+        {"name": f"{phase}-quota", "quota": quota(10), "plans": plans},
+        {"name": f"{phase}-login", "quota": quota(2), "blockFor": f"{DAYS}d"},
+        {"name": f"{phase}-calendar", "quota": month},
+    ]
+    expect(200, "PUT", "/v1/rules", {"rules": rules})
+    keys = f"/v1/rules/{phase}-quota/keys"
+    for plan in ["pro", "paced"]:
+        expect(200, "PUT", f"{keys}/{plan}", {"plan": plan})
+    for key, cost in [("spent", 10), ("part", 3), ("pro", 40), ("paced", 5), ("granted", 10), ("reset", 10)]:
+        take("quota", key, cost)
+    expect(200, "POST", f"{keys}/granted/grant", {"tokens": 5})
+    expect(200, "POST", f"{keys}/reset/reset", None)
+    for rule in ["quota", "plain"]:
+        expect(200, "PUT", f"/v1/rules/{phase}-{rule}/keys/blocked", {"blockFor": f"{DAYS}d"})
+    take("login", "blocked", 2)
+    take("login", "blocked", 1, status=429)
+    take("calendar", "part", 3)
+    with socket.create_connection(("127.0.0.1", RESP + 1), timeout=30) as connection:
+        connection.sendall(f"INCREX {phase}-counter BYINT 3 UBOUND 5 EX {DAYS * 86400} ENX\r\n".encode())
+        if (reply := connection.recv(1024)) != b"*2\r\n:3\r\n:3\r\n":
+            sys.exit(f"INCREX: {reply}")
 
 
 class Cluster:

@@ -12,9 +12,12 @@ extension SystemTests {
             arguments: [
                 "d699631-killed", "d699631-stopped", "d699631-snapshot-killed", "d699631-snapshot-stopped",
                 "46e70e1-stopped", "46e70e1-snapshot-killed", "46e70e1-snapshot-stopped",
+                "0cf80fe-stopped", "0cf80fe-snapshot-killed", "0cf80fe-snapshot-stopped",
             ])
         func folders(archive: String) throws {
-            try ClusterHarness.run(nodes: 3, prepare: { unpack(archive, for: $0) }) { cluster in
+            // Otherwise the buckets would refill for the age of the archive.
+            let arguments: [String] = hasAccounts(archive) ? ["--outage-refill", "never"] : []
+            try ClusterHarness.run(nodes: 3, with: arguments, prepare: { unpack(archive, for: $0) }) { cluster in
                 // Node 3 has missed entries in some archives, and the snapshot in others.
                 let late = cluster.nodes[2]
                 if archive.hasSuffix("snapshot-killed") {
@@ -22,16 +25,19 @@ extension SystemTests {
                     #expect(hasSnapshot, "\(late.logTail)")
                 }
                 if archive.hasPrefix("d699631") { expectNewFormat(in: cluster) }
-                for node in cluster.nodes { try expectRules(at: node) }
+                for node in cluster.nodes { try expectRules(of: archive, at: node) }
                 try expectUsage(at: late)
+                if hasAccounts(archive) { try expectAccounts(at: late) }
             }
         }
 
-        @Test("A release's backup begins a new cluster with all rules and all usage", arguments: ["46e70e1"])
+        @Test(
+            "A release's backup begins a new cluster with all rules and all usage", arguments: ["46e70e1", "0cf80fe"])
         func backup(release: String) throws {
             try ClusterHarness.run(nodes: 1, prepare: { restore(release, for: $0) }) { cluster in
-                try expectRules(at: cluster.nodes[0])
+                try expectRules(of: release, at: cluster.nodes[0])
                 try expectUsage(at: cluster.nodes[0])
+                if hasAccounts(release) { try expectAccounts(at: cluster.nodes[0]) }
             }
         }
 
@@ -68,6 +74,8 @@ extension SystemTests {
 
         // MARK: Data folders
 
+        private func hasAccounts(_ name: String) -> Bool { !["d699631", "46e70e1"].contains(name.prefix(7)) }
+
         private func unpack(_ name: String, for node: ClusterHarness.Node) {
             let archive = Repository.file("Tests/Fixtures/\(name).tar.gz").path
             let folder = URL(filePath: node.dataFolder)
@@ -92,12 +100,51 @@ extension SystemTests {
             #expect(isUpgraded)
         }
 
-        private func expectRules(at node: ClusterHarness.Node) throws {
-            let kinds = ["again", "changed", "exact", "options", "override", "part", "plain", "reserve"]
+        private func expectRules(of name: String, at node: ClusterHarness.Node) throws {
+            let rates = ["again", "changed", "exact", "options", "override", "part", "plain", "reserve"]
+            let kinds: [String] = (rates + (hasAccounts(name) ? ["calendar", "login", "quota"] : [])).sorted()
             let expected: [String] = kinds.map { "early-\($0)" } + kinds.map { "late-\($0)" }
             let rules = try node.get("/v1/rules").json["rules"] as? [[String: Any]] ?? []
             let names: [String] = rules.compactMap { $0["name"] as? String }
             #expect(names == expected, "node \(node.id)")
+        }
+
+        private func expectAccounts(at node: ClusterHarness.Node) throws {
+            let client = try node.client()
+            for phase in ["early", "late"] {
+                func state(_ rule: String, _ key: String) throws -> [String: Any] {
+                    try node.get("/v1/rules/\(phase)-\(rule)/keys/\(key)").json
+                }
+                func quota(_ rule: String, _ key: String) throws -> [String: Any] {
+                    (try state(rule, key)["limits"] as? [[String: Any]])?.last ?? [:]
+                }
+                let keys: [(key: String, used: Int, limit: Int)] = [
+                    ("spent", 10, 10), ("part", 3, 10), ("granted", 10, 15), ("reset", 0, 10), ("pro", 40, 100),
+                    ("paced", 5, 10),
+                ]
+                for (key, used, limit) in keys {
+                    let found = try quota("quota", key)
+                    #expect([found["used"] as? Int, found["limit"] as? Int] == [used, limit], "\(phase): \(key)")
+                }
+                for (key, plan) in [("pro", "pro"), ("paced", "paced"), ("203.0.113.9", "office")] {
+                    #expect(try state("quota", key)["plan"] as? String == plan, "\(phase)")
+                }
+                // The plan's rate has two tokens left, and the quota five.
+                #expect(try client.ask("MR.ACQUIRE", "\(phase)-quota", "paced", "3").integers?.first == 1)
+                for rule in ["quota", "login", "plain"] {
+                    #expect(try state(rule, "blocked")["blockedUntil"] is String, "\(phase)-\(rule)")
+                    #expect(try client.ask("MR.ACQUIRE", "\(phase)-\(rule)", "blocked").integers?.first == 1)
+                }
+
+                #expect(try client.ask("MR.ACQUIRE", "\(phase)-calendar", "part").integers?.first == 0)
+                let month = try quota("calendar", "part")
+                let end = try #require(month["resetsAt"] as? String)
+                #expect(end.hasSuffix("-14T15:00:00Z"))
+                #expect(month["used"] as? Int == (end.hasPrefix("2027-01") ? 4 : 1))
+
+                let counter = try client.ask("INCREX", "\(phase)-counter", "UBOUND", "5", "EX", "60", "ENX")
+                #expect(counter.integers == [4, 1], "\(phase)")
+            }
         }
 
         private func expectUsage(at node: ClusterHarness.Node) throws {
