@@ -6,6 +6,34 @@ extension SystemTests {
     /// The first commands of a new user.
     @Suite(.timeLimit(.minutes(5)))
     struct FirstStepsTests {
+        @Test("The commands that `dev` prints work, and the first one is the README's")
+        func welcome() throws {
+            let folder = try TemporaryFolder()
+            let log = folder.file("log")
+            let offset = try FreePorts.takeOffset(for: Binary.devPorts)
+            let dev = try ChildProcess(Binary.path(), ["dev", "--port-offset", "\(offset)"], output: log, errors: log)
+            defer { dev.destroy() }
+            try #require(eventually(within: 60) { Binary.text(of: log).contains("Ctrl-C stops it") })
+            let commands = Binary.text(of: log).matches(of: #/(?m)^  (\S.*)$/#).map { String($0.1) }
+            try #require(commands.count == 4)
+            let results = try commands.map { try Binary.run(program: "/bin/sh", ["-c", $0]) }
+            #expect(results.allSatisfy { $0.code == 0 }, "\(results)")
+            let answer = try #require(results[0].output.firstMatch(of: #/.*"remaining":\d+/#)).0
+            let request = commands[0].replacing("\(8_081 + offset)", with: "8081")
+            #expect(try Repository.text(of: "README.md").contains("$ \(request)\n\(answer)"))
+        }
+
+        @Test("Without its second program, `bench` says how to build that, and builds nothing")
+        func missingLab() throws {
+            let folder = try TemporaryFolder()
+            let build = folder.file(".build/release")
+            try FileManager.default.createDirectory(atPath: build, withIntermediateDirectories: true)
+            try FileManager.default.copyItem(atPath: Binary.path(), toPath: "\(build)/millrace")
+            let result = try Binary.run(program: "\(build)/millrace", ["bench", "local"])
+            #expect(result.code == 1 && result.errors.contains("'.ci/build millrace-lab'"), "\(result)")
+            #expect(result.errors.split(separator: "\n").count == 1, "\(result)")
+        }
+
         @Test("One bucket is shared by all nodes, over RESP and HTTP")
         func oneBucket() throws {
             try ClusterHarness.run(nodes: 3) { cluster in

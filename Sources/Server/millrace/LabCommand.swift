@@ -4,7 +4,7 @@ import Foundation
 import MillraceServer
 
 /// A command of `millrace-lab`, the program for measurements and studies. It is in the same folder as this program, and
-/// a server contains nothing of it. In a checkout it is built when it is needed for the first time.
+/// a server contains nothing of it.
 protocol LabCommand: ParsableCommand {
     var arguments: [String] { get }
 }
@@ -12,7 +12,6 @@ protocol LabCommand: ParsableCommand {
 extension LabCommand {
     func run() throws {
         let lab = program("millrace-lab").path
-        if !FileManager.default.isExecutableFile(atPath: lab) { buildLab(beside: lab) }
         let words = [lab, Self.configuration.commandName!] + arguments
         // Replace this process with the other program. So signals and the exit code need no forwarding.
         let pointers = words.map { strdup($0) } + [nil]
@@ -21,24 +20,17 @@ extension LabCommand {
             StartFailure(
                 .failed,
                 "cannot start '\(lab)', which holds the measurements and studies: \(String(cString: strerror(errno))); "
-                    + "build it with 'swift build -c release --product millrace-lab', and install it beside 'millrace'")
+                    + remedy(for: lab))
         )
     }
 
-    /// Builds the program if this one is in the build folder of a checkout. If that fails, starting it says what to do.
-    private func buildLab(beside lab: String) {
-        let folder = URL(filePath: lab).deletingLastPathComponent()
-        let parts = folder.pathComponents
-        guard let build = parts.lastIndex(of: ".build"), ["debug", "release"].contains(folder.lastPathComponent) else {
-            return
+    /// How to get the program at this path.
+    private func remedy(for lab: String) -> String {
+        guard lab.contains("/.build/") else {
+            return "install it beside 'millrace'. In a clone, '.ci/build millrace-lab' builds it"
         }
-        let swift = Process()
-        swift.executableURL = URL(filePath: "/usr/bin/env")
-        swift.arguments = ["swift", "build", "-c", folder.lastPathComponent, "--product", "millrace-lab"]
-        swift.currentDirectoryURL = URL(filePath: "/" + parts[1..<build].joined(separator: "/"))
-        swift.standardOutput = FileHandle.standardError
-        guard (try? swift.run()) != nil else { return }
-        swift.waitUntilExit()
+        let isDebug = lab.hasSuffix("/debug/millrace-lab")
+        return "build it with '\(isDebug ? "swift build --product" : ".ci/build") millrace-lab'"
     }
 }
 

@@ -2,6 +2,7 @@ import ArgumentParser
 import Basics
 import CommandLineSupport
 import Foundation
+import LimiterCore
 import Logging
 import MillraceServer
 import NIOPosix
@@ -21,7 +22,9 @@ struct Dev: AsyncParsableCommand {
     @Option(help: "How many nodes: 1, 3 or 5.")
     var nodes = 3
 
-    @Option(help: ArgumentHelp("Rules to start with. Repeat it for several.", valueName: "file|folder"))
+    @Option(
+        help: ArgumentHelp(
+            "Rules to start with, instead of the rule 'demo'. Repeat it for several.", valueName: "file|folder"))
     var rules: [String] = []
 
     @Flag(help: "Apply --rules whenever they change.")
@@ -52,6 +55,7 @@ struct Dev: AsyncParsableCommand {
             }
             let secret = ClusterSecret.random()
             let certificate = try tls ? ThrowawayFiles(in: data).files : nil
+            let rules: [String] = try self.rules.isEmpty && !watchRules ? [writeDemoRule(in: data)] : self.rules
             let all = try members.map { member in
                 var options = try NodeOptions(
                     node: member.id, members: members, dataFolder: data.appendingPathComponent("\(member.id)").path)
@@ -69,6 +73,36 @@ struct Dev: AsyncParsableCommand {
             }
             try await NodeProcess(nodes: all, endsWithTerminal: true) { say(welcome(all)) }.run()
         }
+    }
+
+    /// Writes a rule for the first request, and returns the file's path.
+    private func writeDemoRule(in folder: URL) throws -> String {
+        let file = folder.appendingPathComponent("demo.yaml")
+        do {
+            try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+            try Data("rules: [{name: demo, rate: 5/min}]\n".utf8).write(to: file)
+        } catch {
+            throw StartFailure(.failed, "cannot write '\(file.path)': set TMPDIR to a folder that you can write to")
+        }
+        return file.path
+    }
+
+    /// The path and the body of a request that works with these rules, as arguments of `curl`.
+    private func firstRequest(for paths: [String]) -> String {
+        // The node has emptied a pipe already.
+        let files: [String] = paths.filter { !TextFile.isPipe($0) }
+        guard let rule = (try? RuleSet(loading: files))?.rules.first(where: { $0.tries == nil }) else {
+            return "/v1/rules"
+        }
+        return #"/v1/acquire -d '{"rule":"\#(rule.name)","key":"ann"}'"#
+    }
+
+    /// How to start this program from another terminal. After `swift run`, it is not on the `PATH`.
+    private var command: String {
+        guard let name = CommandLine.arguments.first, name.contains("/") else { return "millrace" }
+        let path = URL(filePath: name).standardizedFileURL.path
+        let isPlain = path.allSatisfy { $0.isLetter || $0.isNumber || "/._-".contains($0) }
+        return isPlain ? path : "'\(path.replacing("'", with: #"'\''"#))'"
     }
 
     private func welcome(_ nodes: [NodeOptions]) -> String {
@@ -91,14 +125,13 @@ struct Dev: AsyncParsableCommand {
 
             Try, in another terminal:
 
-              \(redis) -p \(resp[0]) CL.THROTTLE user:1 15 30 60      # 16 at once, then 30 a minute
-              \(redis) -p \(resp.last!) CL.THROTTLE user:1 15 30 60      # another node, the same bucket
+              \(curl)127.0.0.1:\(http[0])\(firstRequest(for: nodes[0].rulesPaths))
+              \(redis) -p \(resp[0]) CL.THROTTLE user:1 15 30 60      # needs no rule: 16 at once, then 30 a minute
 
-              echo '{"rules":[{"name":"api","rate":{"tokens":100,"per":"1s"},"burst":200}]}' > rules.json
-              \(variable)millrace rules apply -f rules.json --http \(scheme)127.0.0.1:\(http[0])
-              \(curl)127.0.0.1:\(http.last!)/v1/acquire -d '{"rule":"api","key":"user:42","cost":1}'
+            Add a rule of your own, and look at the cluster:
 
-              \(variable)millrace status --http \(scheme)127.0.0.1:\(http[0])
+              echo 'rules: [{name: api, rate: 100/s}]' | \(variable)\(command) rules apply -f - --http \(scheme)127.0.0.1:\(http[0])
+              \(variable)\(command) status --http \(scheme)127.0.0.1:\(http[0])
 
             Ctrl-C stops it.
             """
