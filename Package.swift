@@ -10,7 +10,7 @@ let settings: [SwiftSetting] =
         .enableUpcomingFeature("MemberImportVisibility"),
         .enableUpcomingFeature("InternalImportsByDefault"),
         .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
-    ] + (Context.environment["CI"] == nil ? [] : [.treatAllWarnings(as: .error)])
+    ] + (Context.environment["MILLRACE_STRICT"] == nil ? [] : [.treatAllWarnings(as: .error)])
 
 typealias Dependency = Target.Dependency
 
@@ -19,6 +19,7 @@ func product(_ name: String, of package: String, for traits: String...) -> Depen
     .product(name: name, package: package, condition: traits.isEmpty ? nil : .when(traits: Set(traits)))
 }
 
+let heap = product("HeapModule", of: "swift-collections")
 let httpTypes = product("HTTPTypes", of: "swift-http-types")
 let inMemoryTracing = product("InMemoryTracing", of: "swift-distributed-tracing")
 let lifecycle = product("ServiceLifecycle", of: "swift-service-lifecycle")
@@ -90,7 +91,7 @@ let sources: [Target] = [
     library("Sources/Platform/Discovery", "Basics", "CResolver", logging, nioCore),
     library("Sources/Platform/SystemTime", "LimiterCore"),
     library("Sources/Platform/Wire", "Basics", nioCore),
-    library("Sources/Platform/FrontendBudget", "LimiterCore", "Wire"),
+    library("Sources/Platform/FrontendBudget", "LimiterCore", "Wire", heap),
     library("Sources/Platform/PeerTransport", "FrontendBudget", logging, nioPosix),
     library("Sources/Platform/PeerSecurity", "PeerTransport", asn1, crypto, nioSSL, x509),
     library("Sources/Platform/WriteAheadLog", "Raft"),
@@ -245,6 +246,7 @@ let package = Package(
     ],
     dependencies: [
         // The client compiles with these versions. For the server, Hummingbird asks for newer ones.
+        .package(url: "https://github.com/apple/swift-collections.git", from: "1.1.0"),
         .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.3.0"),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.3.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.6.0"),
@@ -262,7 +264,8 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", .upToNextMinor(from: "0.2.0")),
         .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: ["FullFoundation"]),
-        .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
+        // RuleFiles imports its target CYaml, which is no product, so any release may change it.
+        .package(url: "https://github.com/jpsim/Yams", exact: "6.2.2"),
     ],
     targets: targets
 )

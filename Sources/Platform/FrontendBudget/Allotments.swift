@@ -1,3 +1,5 @@
+import HeapModule
+
 /// Divides memory into allotments, and decides who loses when there is not enough.
 ///
 /// The largest allotment loses, and among equal ones the newest. So opening many connections, or sending large
@@ -11,12 +13,20 @@ struct Allotments {
         case refused
     }
 
+    /// An allotment, ordered by its size and then by its number.
+    private struct Entry: Comparable {
+        var bytes: Int
+        var number: UInt64
+
+        static func < (a: Entry, b: Entry) -> Bool { (a.bytes, a.number) < (b.bytes, b.number) }
+    }
+
     /// The maximum sum of all allotments, in bytes.
     let maximumBytes: Int
     private(set) var total = 0
     private var allotments: [UInt64: Int] = [:]
     /// All allotments, the largest first. It also contains outdated entries.
-    private var largest = MaximumHeap()
+    private var largest = Heap<Entry>()
 
     init(maximumBytes: Int) { self.maximumBytes = maximumBytes }
 
@@ -31,7 +41,7 @@ struct Allotments {
             add(number, bytes)
             return .granted
         }
-        guard let other = findLargest(), other > MaximumHeap.Entry(bytes: bytes, number: number) else {
+        guard let other = findLargest(), other > Entry(bytes: bytes, number: number) else {
             return .refused
         }
         // The removed allotment was at least as large as the new one, so there is enough room now.
@@ -40,10 +50,10 @@ struct Allotments {
         return .grantedInstead(of: other.number)
     }
 
-    private mutating func findLargest() -> MaximumHeap.Entry? {
-        while let entry = largest.first {
+    private mutating func findLargest() -> Entry? {
+        while let entry = largest.max {
             if allotments[entry.number] == entry.bytes { return entry }
-            largest.removeFirst()
+            largest.removeMax()
         }
         return nil
     }
@@ -52,10 +62,9 @@ struct Allotments {
         allotments[number] = bytes
         total += bytes
         if largest.count > 2 * allotments.count + 64 {
-            largest = MaximumHeap()
-            for (number, bytes) in allotments { largest.insert(MaximumHeap.Entry(bytes: bytes, number: number)) }
+            largest = Heap(allotments.map { Entry(bytes: $0.value, number: $0.key) })
         } else {
-            largest.insert(MaximumHeap.Entry(bytes: bytes, number: number))
+            largest.insert(Entry(bytes: bytes, number: number))
         }
     }
 
