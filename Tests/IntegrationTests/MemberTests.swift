@@ -209,20 +209,6 @@ extension SystemTests {
             }
         }
 
-        @Test("A transfer under a leader of the old version says to upgrade it", .enabled(if: Binary.oldPath != nil))
-        func transferUnderOldLeader() throws {
-            try ClusterHarness.run(nodes: 3, prepare: { $0.program = Binary.oldPath }) { cluster in
-                let leader = try cluster.leader()
-                let node = try #require(cluster.nodes.first { $0 !== leader })
-                #expect(cluster.terminate(node) == .exited(0))
-                node.program = nil
-                try cluster.start(node)
-                try cluster.waitUntilWhole()
-                let run = try Binary.run("member", "transfer", "--http", "127.0.0.1:\(node.httpPort)")
-                #expect(run.code != 0 && "\(run)".contains("upgrade it first"), "\(run)")
-            }
-        }
-
         @Test("A backup begins a new cluster with the same rules and quotas")
         func backup() throws {
             try ClusterHarness.run(nodes: 3) { cluster in

@@ -35,12 +35,6 @@ final class Peer {
     var dialling: UInt64?
     /// The timer for the next dial.
     var timer: Scheduled<Void>?
-    /// Whether the next dial uses the old version of the protocol, because the peer has refused the new one.
-    var knowsOnlyOldVersion = false
-    /// The version of the protocol on the last connection.
-    private(set) var version = Hello.version
-    /// Whether there has been a connection. Until then, ``version`` is a guess.
-    private(set) var isVersionKnown = false
     /// The reason why it refused this node, if that cannot change by itself.
     var misfit: PeerTransportError.Code?
 
@@ -85,8 +79,6 @@ final class Peer {
     func connected(through connection: PeerConnection, _ hello: Hello, at now: NIODeadline) {
         self.connection = connection
         self.hello = hello
-        version = hello.version
-        isVersionKnown = true
         connectedAt = now
         misfit = nil
         refusesConnections = false
@@ -102,8 +94,6 @@ final class Peer {
     func disconnected(at now: NIODeadline) -> Duration {
         connection = nil
         hello = nil
-        // By the next dial, the peer may have been upgraded.
-        knowsOnlyOldVersion = false
         dropQueue()
         bytesInChannel = 0
         return lifetime(at: now)

@@ -69,8 +69,7 @@ final class PeerConnection: ChannelInboundHandler {
         state = .helloSent(peer, attempt: attempt)
         guard let context, context.channel.isActive else { return end() }
         startTimeout(context)
-        let version = peer.knowsOnlyOldVersion ? Hello.oldVersion : Hello.version
-        write(.hello, transport.hello(to: peer.id, attempt: attempt, version: version).encoded())
+        write(.hello, transport.hello(to: peer.id, attempt: attempt).encoded())
     }
 
     /// Writes whole frames. Returns whether the kernel took all of them at once. (The channel's high-water mark is one
@@ -86,10 +85,10 @@ final class PeerConnection: ChannelInboundHandler {
     /// skips an unchanged pulse if messages were just sent, because they prove the same.
     func send(_ pulse: Pulse) {
         defer { hasWritten = false }
-        guard case .established(let peer) = state, context?.channel.isWritable == true else { return }
+        guard case .established = state, context?.channel.isWritable == true else { return }
         guard !hasWritten || pulse != lastPulse else { return }
         lastPulse = pulse
-        write(.pulse, pulse.encoded(version: peer.version))
+        write(.pulse, pulse.encoded())
     }
 
     /// Tells the peer how to send datagrams.
@@ -257,7 +256,7 @@ final class PeerConnection: ChannelInboundHandler {
             hasDelivered = true
             try transport.relay(frame.body, from: peer)
         case (.established(let peer), .pulse):
-            try transport.received(Pulse.read(frame.body, version: peer.version), from: peer)
+            try transport.received(Pulse.read(frame.body), from: peer)
         case (.established(let peer), .datagrams):
             transport.received(try DatagramOffer.read(frame.body), from: peer)
         case (.helloSent(let peer, let attempt), .hello):
@@ -309,7 +308,7 @@ final class PeerConnection: ChannelInboundHandler {
             return refuse(refusal)
         }
         state = .awaitingConfirmation(peer, hello)
-        write(.hello, transport.hello(to: peer.id, attempt: hello.attempt, version: hello.version).encoded())
+        write(.hello, transport.hello(to: peer.id, attempt: hello.attempt).encoded())
     }
 
     /// Refuses the other side if it cannot be the node that it claims to be.

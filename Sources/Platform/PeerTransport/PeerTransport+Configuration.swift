@@ -11,8 +11,6 @@ extension PeerTransport {
         /// The random number of this node's cluster; 0 if it does not belong to one yet. See
         /// ``PeerTransport/join(cluster:)``.
         public var cluster: UInt64
-        /// What nodes of the previous version call this cluster: the list of its members. Nil to refuse them.
-        public var oldName: String?
         /// A random number that is drawn when the process starts. It distinguishes a restarted node from the earlier
         /// process.
         public var incarnation: UInt64

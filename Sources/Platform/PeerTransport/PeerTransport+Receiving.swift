@@ -9,8 +9,8 @@ extension PeerTransport {
         if peer.hasIntroducedItself == nil { received(introduction: nil, from: peer) }
         routes.received(pulse, from: peer.id)
         reviewRoutes()
-        guard case .number(let cluster)? = peer.hello?.cluster, cluster != pulse.cluster else { return }
-        peer.hello?.cluster = .number(pulse.cluster)
+        guard let cluster = peer.hello?.cluster, cluster != pulse.cluster else { return }
+        peer.hello?.cluster = pulse.cluster
         leaveOtherCluster(peer)
     }
 

@@ -75,8 +75,6 @@ public final class PeerTransport {
     var totals = PeerTransportStatistics()
     /// When each complaint was last logged.
     var complaints: [Complaint: NIODeadline] = [:]
-    /// Whether peers may run the previous version. Then nothing is relayed to a peer whose version is unknown.
-    public var mayHaveOldPeers = false
     /// What this node tells its peers about itself; nil for nothing.
     var introduction: [UInt8]?
     var fatalsTold: Set<PeerTransportError.Code> = []
@@ -102,7 +100,7 @@ public final class PeerTransport {
             silenceLimit: TimeAmount(configuration.silenceLimit),
             checkInterval: TimeAmount(configuration.pulseInterval))
         handshake = HandshakeRules(
-            cluster: configuration.cluster, oldName: configuration.oldName, node: configuration.node,
+            cluster: configuration.cluster, node: configuration.node,
             incarnation: configuration.incarnation)
         let ids = Array(configuration.peers.keys) + configuration.expected
         for id in ids.sorted() { peers.append(makePeer(id, configuration.peers[id])) }
@@ -221,9 +219,6 @@ public final class PeerTransport {
         set { handshake.acceptsUnknownMembers = newValue }
     }
 
-    /// Whether `peer` knew only the previous version of the protocol when it was last connected.
-    public func knowsOnlyOldVersion(_ peer: NodeID) -> Bool { self.peer(peer)?.version == Hello.oldVersion }
-
     /// Looks for the cluster at other addresses (``Configuration/seeds``).
     public func setSeeds(_ addresses: [Address]) {
         loop.preconditionInEventLoop()
@@ -286,7 +281,7 @@ public final class PeerTransport {
         let next: Peer? =
             switch routes.route(to: target) {
             case .direct: peer
-            case .relayed(let relay): peer.isVersionKnown || !mayHaveOldPeers ? self.peer(relay) : nil
+            case .relayed(let relay): self.peer(relay)
             case .none: nil
             }
         guard let next else {

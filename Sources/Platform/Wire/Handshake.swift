@@ -9,25 +9,14 @@ package import Basics
 ///     target       UInt32    the node that the sender wants to reach; 0 for any
 ///     incarnation  UInt64    of the sender
 ///     attempt      UInt64    the dialler's number for this dial (``PairState``); the listener repeats it
-///
-/// In version 2, `cluster` is counted UTF-8: the list of all members. Nodes speak it only with peers that support
-/// nothing newer, during a rolling upgrade.
 package struct Hello: Equatable, Sendable {
-    /// How a hello names the sender's cluster.
-    package enum Cluster: Equatable, Sendable {
-        /// 0 if the sender does not belong to one yet.
-        case number(UInt64)
-        /// The list of all members, in the form that ``Hello/abbreviated(members:)`` returns.
-        case members(String)
-    }
-
-    package var cluster: Cluster
+    package var cluster: UInt64
     package var node: NodeID
     package var target: NodeID
     package var incarnation: UInt64
     package var attempt: UInt64
 
-    package init(cluster: Cluster, node: NodeID, target: NodeID, incarnation: UInt64, attempt: UInt64) {
+    package init(cluster: UInt64, node: NodeID, target: NodeID, incarnation: UInt64, attempt: UInt64) {
         self.cluster = cluster
         self.node = node
         self.target = target
@@ -36,19 +25,7 @@ package struct Hello: Equatable, Sendable {
     }
 
     package static let magic = Array("MILLRACE".utf8)
-    /// The newest version of the protocol that this code knows, and the one before.
     package static let version: UInt16 = 3
-    package static let oldVersion: UInt16 = 2
-    /// The maximum length of ``Cluster/members(_:)``, in bytes.
-    package static let maximumMembersBytes = 1024
-
-    /// The version of the protocol that the sender speaks on this connection.
-    package var version: UInt16 {
-        switch cluster {
-        case .number: Self.version
-        case .members: Self.oldVersion
-        }
-    }
 
     /// The result of reading a hello.
     package enum Reading: Equatable {
@@ -57,25 +34,11 @@ package struct Hello: Equatable, Sendable {
         case otherVersion(UInt16)
     }
 
-    /// The member list in the format of version 2. A long list is truncated, and a hash of the whole list replaces the
-    /// rest.
-    package static func abbreviated(members: String) -> String {
-        guard members.utf8.count > maximumMembersBytes else { return members }
-        // FNV-1a is enough to tell clusters apart. It does not protect them.
-        let hash = FNV1a.hash(Array(members.utf8))
-        // If the cut splits a character, the text may become three bytes longer.
-        return String(decoding: members.utf8.prefix(maximumMembersBytes - 32), as: UTF8.self)
-            + "…" + String(hash, radix: 16)
-    }
-
     package func encoded() -> [UInt8] {
         var writer = ByteWriter()
         writer.write(raw: Self.magic)
-        writer.write(version)
-        switch cluster {
-        case .number(let number): writer.write(number)
-        case .members(let members): writer.write(members)
-        }
+        writer.write(Self.version)
+        writer.write(cluster)
         writer.write(node.rawValue)
         writer.write(target.rawValue)
         writer.write(incarnation)
@@ -89,14 +52,10 @@ package struct Hello: Equatable, Sendable {
             guard try reader.read(rawCount: magic.count).elementsEqual(magic) else {
                 throw ProtocolViolation("a hello without the magic word: not a Millrace peer")
             }
-            let cluster: Cluster
-            switch try reader.read(UInt16.self) {
-            case version: cluster = .number(try reader.read())
-            case oldVersion: cluster = .members(try reader.readString(limit: maximumMembersBytes))
-            case let other: return .otherVersion(other)
-            }
+            let version = try reader.read(UInt16.self)
+            guard version == Self.version else { return .otherVersion(version) }
             let hello = Hello(
-                cluster: cluster, node: NodeID(try reader.read()), target: NodeID(try reader.read()),
+                cluster: try reader.read(), node: NodeID(try reader.read()), target: NodeID(try reader.read()),
                 incarnation: try reader.read(), attempt: try reader.read())
             try reader.finish()
             return .hello(hello)

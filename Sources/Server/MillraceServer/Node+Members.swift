@@ -105,10 +105,6 @@ extension Node {
     }
 
     public func transferLeadership(to target: NodeID?) async throws(ControlError) -> NodeID {
-        if let old = try? await driver.leaderOfOldVersion(), old != target {
-            throw ControlError(
-                .refused, "node \(old) leads, and its older version cannot be asked to hand over: upgrade it first")
-        }
         // The leader would take no changes while it waits for the target in vain.
         if let target,
             await members().members.contains(where: { $0.id == Int(target.rawValue) && $0.reachable == false })

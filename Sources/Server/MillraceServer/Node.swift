@@ -197,7 +197,6 @@ public final class Node: Service {
             listen: addresses.peers, peers: others, seed: peerSeed)
         peers.expected = needed.filter { $0 != peers.node && $0.rawValue != 0 && others[$0] == nil }
         peers.seeds = options.members.map(\.address).filter { $0 != options.address }
-        if !options.members.isEmpty { peers.oldName = options.members.map(\.description).joined(separator: ",") }
         let limits = ConnectionLimits(files: options.maximumFiles)
         peers.scaleTimes(percent: options.timescale)
         peers.sharedClock = { SystemClock.wall() }

@@ -23,23 +23,17 @@ import TestSupport
             let bytes = status.encoded()
             #expect(bytes.count <= RaftNode.maximumContextBytes)
             #expect(NodeStatus(decoding: bytes) == status)
-            for count in 0..<bytes.count where count != NodeStatus.firstBytes {
+            for count in 0..<bytes.count {
                 #expect(NodeStatus(decoding: Array(bytes.prefix(count))) == nil)
             }
             #expect(NodeStatus(decoding: bytes + [0]) == nil)
         }
     }
 
-    @Test("A node of version 0.1 sends 25 bytes, and that means that it knows no newer format")
-    func oldReports() throws {
-        let old: [UInt8] = [7, 0, 0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0, 0, 1]
-        #expect(old.count == NodeStatus.firstBytes)
-        let status = try #require(NodeStatus(decoding: old))
-        #expect(
-            status
-                == NodeStatus(incarnation: 7, applied: 9, served: 3, isDraining: true, newestFormat: .fixedMembers))
-        #expect(Array(status.encoded().prefix(25)) == old)
-        #expect(NodeStatus(decoding: old.dropLast() + [2]) == nil)
+    @Test("A status begins as earlier releases expect it")
+    func layout() {
+        let start: [UInt8] = [7, 0, 0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0, 0, 1]
+        #expect(NodeStatus(incarnation: 7, applied: 9, served: 3, isDraining: true).encoded().starts(with: start))
     }
 
     @Test("Misses come last, and a status without any is as older leaders expect it")

@@ -129,9 +129,7 @@ final class ClusterHarness {
     var members: String { nodes.filter(\.isFounder).map { "\($0.id)=\($0.address)" }.joined(separator: ",") }
 
     func arguments(of node: Node) -> [String] {
-        // Version 0.1 does not know this option.
-        let isOld = node.program != nil && node.program == Binary.oldPath
-        let grpc: [String] = isOld ? [] : ["--grpc", "\(node.host):\(node.grpcPort)"]
+        let grpc: [String] = ["--grpc", "\(node.host):\(node.grpcPort)"]
         // The harness asks for `/readyz` like a load balancer, but needs no time to notice a stop.
         let stop: [String] = node.program == nil && !node.delaysStop ? ["--stop-delay", "0s"] : []
         return [

@@ -143,37 +143,4 @@ struct ClusterTests {
         for raw in raws.dropFirst() + [next] { try await raw.close() }
         try await node.stop()
     }
-
-    @Test("A node of the old version is greeted and answered in its own way")
-    func oldVersion() async throws {
-        let members = "1=a:1,2=b:1"
-        let (raw, address) = try await RawPeer.listen { its in
-            // It refuses what it does not know, as version 2 does.
-            its.version == Hello.oldVersion
-                ? hello(1, to: 2, cluster: .members(members), attempt: its.attempt)
-                : frame(.refusal, Refusal(.otherVersion, "versions differ").encoded())
-        }
-        let node = TestNode(2) { $0.oldName = members }
-        let own = try await node.start()
-        try await node.knows(TestNode(1), at: address)
-        try await node.until("they are connected") { $0.transport.isConnected(NodeID(1)) }
-        #expect(try await node.on { $0.transport.knowsOnlyOldVersion(NodeID(1)) && $0.fatals.isEmpty })
-        try await raw.until { $0.frames.contains { $0.kind == .pulse } }
-        let pulse = try await raw.on { $0.frames.first { $0.kind == .pulse }!.body }
-        // One byte and a count: nothing that the old version would not expect.
-        #expect(pulse.count == 5)
-        try await raw.close()
-
-        // The other way round. Then it has been upgraded.
-        let dialler = try await RawPeer.dial(own)
-        try await dialler.write(hello(1, to: 2, cluster: .members(members), attempt: 90) + frame(.probe, []))
-        try await node.until("it is back") { $0.transport.isConnected(NodeID(1)) }
-        #expect(try await node.on { $0.transport.knowsOnlyOldVersion(NodeID(1)) })
-        try await dialler.close()
-        let upgraded = try await RawPeer.dial(own)
-        try await upgraded.write(hello(1, to: 2, incarnation: 78, attempt: 91) + frame(.probe, []))
-        try await node.until("it speaks the new version") { !$0.transport.knowsOnlyOldVersion(NodeID(1)) }
-        try await upgraded.close()
-        try await node.stop()
-    }
 }

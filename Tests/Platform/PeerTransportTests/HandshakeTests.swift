@@ -15,15 +15,13 @@ struct HandshakeTests {
 
     @Test("a hello survives the trip")
     func roundTrip() throws {
-        for cluster in [Hello.Cluster.number(.max), .members("1=a:1,2=b:2")] {
-            let hello = Hello(cluster: cluster, node: NodeID(7), target: NodeID(9), incarnation: .max, attempt: 3)
-            #expect(try Hello.read(hello.encoded()[...]) == .hello(hello))
-        }
+        let hello = Hello(cluster: .max, node: NodeID(7), target: NodeID(9), incarnation: .max, attempt: 3)
+        #expect(try Hello.read(hello.encoded()[...]) == .hello(hello))
     }
 
     @Test("every truncated or prolonged hello is a violation")
     func damaged() {
-        let good = Hello(cluster: .number(8), node: NodeID(7), target: NodeID(9), incarnation: 1, attempt: 3).encoded()
+        let good = Hello(cluster: 8, node: NodeID(7), target: NodeID(9), incarnation: 1, attempt: 3).encoded()
         for length in 0..<good.count {
             #expect(throws: ProtocolViolation.self) { try Hello.read(good.prefix(length)) }
         }
@@ -52,27 +50,13 @@ struct HandshakeTests {
         }
     }
 
-    @Test("nodes of the old version know a cluster by the list of its members, which may be long")
-    func oldVersion() throws {
-        let long = (1...7).map { "\($0)=\(String(repeating: "h", count: 200)):7100" }.joined(separator: ",")
-        for (ours, theirs, reason) in [
-            ("1=a:1", "1=a:1", nil), ("1=a:1", "1=b:1", Refusal.Reason.otherCluster), (nil, "1=a:1", .otherVersion),
-            (long, long, nil), (long, long + "1", .otherCluster),
-        ] {
-            let handshake = HandshakeRules(cluster: 5, oldName: ours, node: NodeID(1), incarnation: 10)
-            let bytes = hello(2, to: 1, cluster: .members(Hello.abbreviated(members: theirs)))
-            #expect(handshake.refusal(of: try read(bytes), dialled: nil, isMember: { _ in true })?.reason == reason)
-        }
-    }
-
-    @Test("What version 0.1 greeted with is still understood, and still sent to it")
+    @Test("a hello has the layout of earlier releases")
     func recordedHello() throws {
-        let members = "1=a:7101,2=b:7102"
-        var bytes = Array("MILLRACE".utf8) + [2, 0]
-        bytes += [17, 0, 0, 0] + Array(members.utf8)
+        var bytes = Array("MILLRACE".utf8) + [3, 0]
+        bytes += [17, 0, 0, 0, 0, 0, 0, 0]
         bytes += [2, 0, 0, 0] + [1, 0, 0, 0] + [8, 7, 6, 5, 4, 3, 2, 1] + [9, 0, 0, 0, 0, 0, 0, 0]
         let greeting = Hello(
-            cluster: .members(members), node: NodeID(2), target: NodeID(1), incarnation: 0x0102_0304_0506_0708,
+            cluster: 17, node: NodeID(2), target: NodeID(1), incarnation: 0x0102_0304_0506_0708,
             attempt: 9)
         #expect(try Hello.read(bytes[...]) == .hello(greeting))
         #expect(greeting.encoded() == bytes)
@@ -84,6 +68,7 @@ struct HandshakeTests {
         #expect(try refusal(hello(2, to: 1, cluster: 0xEA57), dialled: 2) == nil)
         let cases: [([UInt8], UInt32?, Refusal.Reason, String)] = [
             (hello(2, to: 1, cluster: 0xEA57, version: 9), nil, .otherVersion, "run releases of Millrace"),
+            (hello(2, to: 1, cluster: 0xEA57, version: 2), nil, .otherVersion, "run releases of Millrace"),
             (hello(2, to: 1, cluster: 0xBAD), nil, .otherCluster, "correct the addresses if two"),
             (hello(1, to: 3, cluster: 0xEA57, incarnation: 10), nil, .wrongNode, "leads back to node 1 itself"),
             (hello(1, to: 3, cluster: 0xEA57, incarnation: 11), nil, .duplicateNode, "two processes run as node 1"),

@@ -10,11 +10,11 @@ import Wire
 @Suite("Changed frames")
 struct HostileFrameTests {
     private static let corpus = [
-        hello(3, to: 2), hello(3, to: 2, cluster: .members("1=a:1,2=b:2")),
+        hello(3, to: 2), hello(3, to: 2, version: 2),
         frame(.refusal, Refusal(.otherCluster, "correct the addresses").encoded()),
         frame(.clientHello, ClientHello(name: "orders", token: "secret").encoded()),
         frame(.clientWelcome, ClientWelcome(node: NodeID(1), incarnation: 5).encoded()),
-        frame(.pulse, Pulse(cluster: 9, hearsReceiver: true, reaches: [NodeID(1), NodeID(3)]).encoded(version: 3)),
+        frame(.pulse, Pulse(cluster: 9, hearsReceiver: true, reaches: [NodeID(1), NodeID(3)]).encoded()),
         frame(.message, Array("hello".utf8)), relayFrame(from: 1, to: 3, "x"), frame(.probe, []),
         frame(.datagrams, offer.encoded()),
     ]
@@ -67,7 +67,7 @@ struct HostileFrameTests {
         case .refusal: _ = try Refusal.read(frame.body)
         case .clientHello: _ = try ClientHello.read(frame.body)
         case .clientWelcome: _ = try ClientWelcome.read(frame.body)
-        case .pulse: _ = try Pulse.read(frame.body, version: Hello.version)
+        case .pulse: _ = try Pulse.read(frame.body)
         case .datagrams: _ = try DatagramOffer.read(frame.body)
         case .relay: _ = try RelayHeader(frame.body)
         case .message, .probe, .greeting, .sealed: break

@@ -126,17 +126,9 @@ func hello(
     _ node: UInt32, to target: UInt32, cluster: UInt64 = 7, incarnation: UInt64 = 77, attempt: UInt64 = 1,
     version: UInt16 = Hello.version
 ) -> [UInt8] {
-    hello(node, to: target, cluster: .number(cluster), incarnation: incarnation, attempt: attempt, version: version)
-}
-
-/// A hello in the old version, or one that claims to be of another one.
-func hello(
-    _ node: UInt32, to target: UInt32, cluster: Hello.Cluster, incarnation: UInt64 = 77, attempt: UInt64 = 1,
-    version: UInt16? = nil
-) -> [UInt8] {
     let hello = Hello(
         cluster: cluster, node: NodeID(node), target: NodeID(target), incarnation: incarnation, attempt: attempt)
     var bytes = hello.encoded()
-    if let version { bytes[Hello.magic.count] = UInt8(version) }
+    bytes[Hello.magic.count] = UInt8(version)
     return frame(.hello, bytes)
 }

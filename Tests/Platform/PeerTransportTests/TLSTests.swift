@@ -123,17 +123,6 @@ final class TLSTests {
         try await settle(nodes, apart: [[2, 3]])
     }
 
-    @Test("During an upgrade, nothing is relayed to a node whose version is unknown")
-    func unknownVersion() async throws {
-        let nodes = try (1...3).map { try node($0, authority.make()) }
-        try await startCluster(nodes)
-        try await nodes[1].on { node in
-            node.transport.mayHaveOldPeers = true
-            #expect(node.transport.send([1], to: NodeID(3)) == .unreachable)
-        }
-        try await stopAll(nodes)
-    }
-
     @Test("Two nodes that have never met talk through a third one")
     func relay() async throws {
         let nodes = try (1...3).map { try node($0, authority.make()) }
@@ -152,7 +141,7 @@ final class TLSTests {
     func forgery() async throws {
         let nodes = try (1...3).map { try node($0, authority.make()) }
         try await startCluster(nodes)
-        // Node 1 makes up a message from node 2, without a signature, as older versions send them.
+        // Node 1 makes up a message from node 2, without a signature.
         try await nodes[0].on { node in
             let victim = try #require(node.transport.peer(NodeID(3)))
             victim.queueRelay(from: NodeID(2), to: NodeID(3), Array("obey me".utf8), at: node.loop.now)

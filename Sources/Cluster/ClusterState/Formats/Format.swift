@@ -5,7 +5,7 @@
 ///
 /// Only this folder reads and writes their bytes, in every format. Other code gets values of today's types.
 public enum Format: UInt8, CaseIterable, Comparable, Sendable {
-    /// The format of version 0.1, in which members never change.
+    /// Members never change. No release has written it, but a log of ``Format3`` goes on in it until its upgrade.
     case fixedMembers = 4
     /// The log also says who the members are, and where; and when the earlier versions of a rule have refilled. Bounds
     /// count a little longer. Nodes with this format also know settlements, charges and requests that give tokens back.

@@ -83,9 +83,6 @@ extension NodeRuntime {
     /// Whether this node waits for a new cluster to be formed.
     public var isForming: Bool { formation != nil }
 
-    /// Whether some members may still run version 0.1.
-    public var mayHaveOldMembers: Bool { state.genesis != nil && state.format < .members }
-
     /// Why this node cannot decide for every key, for an operator; nil if it can.
     public func notReadyReason(now: ClockTime) -> String? {
         if let damage { return damage }

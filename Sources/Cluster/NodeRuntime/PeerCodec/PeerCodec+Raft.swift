@@ -1,9 +1,7 @@
 import Basics
-import Owners
 import Raft
 
-// Raft's messages: from, to, the sender's disk and the term, then the fields in the order of their declaration. The old
-// version has no disk, and only the voters' numbers in the pieces of a snapshot.
+// Raft's messages: from, to, the sender's disk and the term, then the fields in the order of their declaration.
 
 extension PeerCodec {
     /// The kind, and roughly how many bytes follow the header.
@@ -37,12 +35,12 @@ extension PeerCodec {
     /// An entry without its payload: index, term, kind, count.
     private static let entryBytes = 21
 
-    static func encode(_ message: Message, as version: Version) -> [UInt8] {
+    static func encode(_ message: Message) -> [UInt8] {
         let (kind, bytes) = outline(of: message.body)
-        var writer = writer(version, kind, bytes: headerBytes + bytes)
+        var writer = writer(kind, bytes: headerBytes + bytes)
         writer.write(message.from.rawValue)
         writer.write(message.to.rawValue)
-        if version == .current { writer.write(message.disk) }
+        writer.write(message.disk)
         writer.write(message.term)
         switch message.body {
         case .preVote(let lastIndex, let lastTerm, let round):
@@ -74,10 +72,10 @@ extension PeerCodec {
         case .heartbeatResponse(let sequence, let context):
             precondition(context.count <= RaftNode.maximumContextBytes, "a heartbeat context of \(context.count) bytes")
             writer.write(sequence)
-            // The leader reads a node's status here. An older leader reads only the first part.
-            writer.write(counted: version == .old ? Array(context.prefix(NodeStatus.firstBytes)) : context)
+            // The leader reads a node's status here.
+            writer.write(counted: context)
         case .snapshotChunk(let chunk):
-            writer.write(chunk, as: version)
+            writer.write(chunk)
         case .snapshotResponse(let index, let snapshotTerm, let offset, let received):
             writer.write(index)
             writer.write(snapshotTerm)
@@ -106,17 +104,17 @@ extension PeerCodec {
     }
 
     static func decodeRaft(
-        _ kind: Kind, in version: Version, from reader: inout ByteReader
+        _ kind: Kind, from reader: inout ByteReader
     ) throws(DecodingFailure) -> Message {
         let (from, to) = (NodeID(try reader.read()), NodeID(try reader.read()))
-        let disk = version == .current ? try reader.read(UInt64.self) : 0
+        let disk = try reader.read(UInt64.self)
         let term = try reader.read(UInt64.self)
-        let body = try decodeBody(of: kind, in: version, from: &reader)
+        let body = try decodeBody(of: kind, from: &reader)
         return Message(from: from, to: to, disk: disk, term: term, body: body)
     }
 
     private static func decodeBody(
-        of kind: Kind, in version: Version, from reader: inout ByteReader
+        of kind: Kind, from reader: inout ByteReader
     ) throws(DecodingFailure) -> Message.Body {
         switch kind {
         case .preVote:
@@ -144,10 +142,9 @@ extension PeerCodec {
             .heartbeatResponse(
                 sequence: try reader.read(),
                 context: Array(
-                    try reader.readCounted(
-                        limit: version == .old ? NodeStatus.firstBytes : RaftNode.maximumContextBytes)))
+                    try reader.readCounted(limit: RaftNode.maximumContextBytes)))
         case .snapshotChunk:
-            .snapshotChunk(try reader.readSnapshotChunk(in: version))
+            .snapshotChunk(try reader.readSnapshotChunk())
         case .snapshotResponse:
             .snapshotResponse(
                 index: try reader.read(), snapshotTerm: try reader.read(), offset: try reader.read(),
@@ -201,16 +198,13 @@ extension ByteWriter {
         }
     }
 
-    fileprivate mutating func write(_ chunk: SnapshotChunk, as version: PeerCodec.Version) {
+    fileprivate mutating func write(_ chunk: SnapshotChunk) {
         precondition(
             chunk.bytes.count <= PeerCodec.Limits.snapshotChunkBytes,
             "a piece of a snapshot with \(chunk.bytes.count) bytes is more than peers accept")
         write(chunk.index)
         write(chunk.term)
-        switch version {
-        case .old: write(each: chunk.members.voters) { $0.write($1.id.rawValue) }
-        case .current: write(counted: chunk.members.encoded)
-        }
+        write(counted: chunk.members.encoded)
         write(chunk.totalBytes)
         write(chunk.checksum)
         write(chunk.offset)
@@ -240,20 +234,9 @@ extension ByteReader {
         return entries
     }
 
-    fileprivate mutating func readSnapshotChunk(
-        in version: PeerCodec.Version
-    ) throws(DecodingFailure) -> SnapshotChunk {
+    fileprivate mutating func readSnapshotChunk() throws(DecodingFailure) -> SnapshotChunk {
         let (index, term) = (try read(UInt64.self), try read(UInt64.self))
-        let members: Membership
-        switch version {
-        case .old:
-            let voters = try readEach(limit: RaftNode.maximumVoters, bytesEach: 4) {
-                (reader: inout ByteReader) throws(DecodingFailure) -> NodeID in NodeID(try reader.read())
-            }
-            members = Membership(voters: voters)
-            guard members.voters.map(\.id) == voters else { throw DecodingFailure("voters out of order") }
-        case .current: members = try Membership(encoded: try readCounted())
-        }
+        let members = try Membership(encoded: try readCounted())
         return SnapshotChunk(
             lastEntry: (index: index, term: term), members: members, totalBytes: try read(), checksum: try read(),
             offset: try read(), bytes: Array(try readCounted(limit: PeerCodec.Limits.snapshotChunkBytes)))

@@ -6,7 +6,7 @@ import Owners
 
 /// Encodes and decodes the messages between nodes.
 ///
-///     version  UInt8    ``Version``
+///     version  UInt8    ``version``
 ///     kind     UInt8    ``Kind``
 ///     body              the fields, fixed-width and little-endian
 ///
@@ -15,12 +15,7 @@ import Owners
 /// again. The receiver checks whether the numbers make sense (``CoordinationMessage/validate()`` and Raft's own
 /// validation).
 public enum PeerCodec {
-    /// A version of the messages. A node answers in the newest one that its peer knows.
-    enum Version: UInt8 {
-        /// The version without disk numbers and without member changes.
-        case old = 2
-        case current = 3
-    }
+    static let version: UInt8 = 3
 
     /// The kind of a message; the raw value is its byte. Raft's kinds count from 1, those between owners and holders
     /// from 32.
@@ -55,15 +50,6 @@ public enum PeerCodec {
         case axes = 38
         case formation = 48
         case transferLeadership = 49
-
-        var isKnownToOldNodes: Bool {
-            switch self {
-            case .forgotten, .removed, .read, .readResponse, .mayStop, .readAxes, .axes, .formation,
-                .transferLeadership:
-                false
-            default: true
-            }
-        }
     }
 
     /// Limits for messages whose types have none of their own. With Raft's default configuration, no correct node comes
@@ -80,49 +66,41 @@ public enum PeerCodec {
     /// Encodes a message, in one pass and usually with one allocation.
     ///
     /// The message must be within the limits that ``decode(_:)`` checks. No correct node exceeds them.
-    public static func encode(_ message: PeerMessage) -> [UInt8] { encode(message, as: .current) }
-
-    /// Encodes a message for a node that is not upgraded yet. Nil if such a node does not know messages of this kind.
-    public static func encodeForOldNode(_ message: PeerMessage) -> [UInt8]? {
-        let bytes = encode(message, as: .old)
-        return Kind(rawValue: bytes[1])!.isKnownToOldNodes ? bytes : nil
-    }
-
-    private static func encode(_ message: PeerMessage, as version: Version) -> [UInt8] {
+    public static func encode(_ message: PeerMessage) -> [UInt8] {
         switch message {
-        case .raft(let message): encode(message, as: version)
-        case .coordination(let message): encode(message, as: version)
+        case .raft(let message): encode(message)
+        case .coordination(let message): encode(message)
         case .formation(let notice): encode(notice)
         case .transferLeadership(let target): encodeTransfer(to: target)
         }
     }
 
-    private static func encode(_ message: CoordinationMessage, as version: Version) -> [UInt8] {
+    private static func encode(_ message: CoordinationMessage) -> [UInt8] {
         var writer: ByteWriter
         switch message {
         case .report(let report):
-            writer = self.writer(version, .report, bytes: report.encodedSize)
+            writer = self.writer(.report, bytes: report.encodedSize)
             report.encode(into: &writer)
         case .answer(let answer):
-            writer = self.writer(version, .answer, bytes: answer.encodedSize)
+            writer = self.writer(.answer, bytes: answer.encodedSize)
             answer.encode(into: &writer)
         case .verdicts(let conversation, let batch):
-            writer = self.writer(version, .verdicts, bytes: 8 + batch.encodedSize)
+            writer = self.writer(.verdicts, bytes: 8 + batch.encodedSize)
             writer.write(conversation)
             batch.encode(into: &writer)
         case .handOver(let range, let epoch):
-            writer = self.writer(version, .handOver, bytes: 9)
+            writer = self.writer(.handOver, bytes: 9)
             writer.write(range.rawValue)
             writer.write(epoch)
         case .mayStop(let incarnation):
-            writer = self.writer(version, .mayStop, bytes: 8)
+            writer = self.writer(.mayStop, bytes: 8)
             writer.write(incarnation)
         case .readAxes(let incarnation, let askedAt):
-            writer = self.writer(version, .readAxes, bytes: 16)
+            writer = self.writer(.readAxes, bytes: 16)
             writer.write(incarnation)
             writer.write(askedAt.ns)
         case .axes(let incarnation, let askedAt, let readings):
-            writer = self.writer(version, .axes, bytes: 20 + 17 * readings.count)
+            writer = self.writer(.axes, bytes: 20 + 17 * readings.count)
             writer.write(incarnation)
             writer.write(askedAt.ns)
             writer.write(readings)
@@ -136,23 +114,23 @@ public enum PeerCodec {
     public static func decode(_ bytes: ArraySlice<UInt8>) throws(DecodingFailure) -> PeerMessage {
         var reader = ByteReader(slice: bytes)
         let rawVersion = try reader.read(UInt8.self)
-        guard let version = Version(rawValue: rawVersion) else {
+        guard rawVersion == version else {
             throw DecodingFailure(
                 "peer messages of format \(rawVersion) are not known to this version of Millrace, which speaks format "
-                    + "\(Version.current.rawValue): upgrade the older of the two nodes")
+                    + "\(version): upgrade the older of the two nodes")
         }
         let raw = try reader.read(UInt8.self)
-        guard let kind = Kind(rawValue: raw), version == .current || kind.isKnownToOldNodes else {
+        guard let kind = Kind(rawValue: raw) else {
             throw DecodingFailure(
                 "peer messages of kind \(raw) are not known to this version of Millrace: upgrade this node")
         }
-        let message = try decodeBody(of: kind, in: version, from: &reader)
+        let message = try decodeBody(of: kind, from: &reader)
         try reader.finish()
         return message
     }
 
     private static func decodeBody(
-        of kind: Kind, in version: Version, from reader: inout ByteReader
+        of kind: Kind, from reader: inout ByteReader
     ) throws(DecodingFailure) -> PeerMessage {
         switch kind {
         case .report:
@@ -177,12 +155,12 @@ public enum PeerCodec {
         case .preVote, .preVoteResponse, .vote, .voteResponse, .append, .appendResponse, .appendRejection, .heartbeat,
             .heartbeatResponse, .snapshotChunk, .snapshotResponse, .staleTerm, .forward, .unmatched,
             .timeoutNow, .transferVote, .forgotten, .removed, .read, .readResponse:
-            return .raft(try decodeRaft(kind, in: version, from: &reader))
+            return .raft(try decodeRaft(kind, from: &reader))
         }
     }
 
     private static func encode(_ notice: FormationNotice) -> [UInt8] {
-        var writer = writer(.current, .formation, bytes: 64)
+        var writer = writer(.formation, bytes: 64)
         writer.write(each: notice.founders) { $0.write($1.rawValue) }
         writer.write(notice.address)
         writer.write(notice.disk)
@@ -191,15 +169,15 @@ public enum PeerCodec {
     }
 
     private static func encodeTransfer(to target: NodeID?) -> [UInt8] {
-        var writer = writer(.current, .transferLeadership, bytes: 4)
+        var writer = writer(.transferLeadership, bytes: 4)
         writer.write(target?.rawValue ?? 0)
         return writer.bytes
     }
 
     /// A writer that begins with the version and the kind, and has room for a body of `bytes`.
-    static func writer(_ version: Version, _ kind: Kind, bytes: Int) -> ByteWriter {
+    static func writer(_ kind: Kind, bytes: Int) -> ByteWriter {
         var writer = ByteWriter(capacity: 2 + bytes)
-        writer.write(version.rawValue)
+        writer.write(version)
         writer.write(kind.rawValue)
         return writer
     }

@@ -2,9 +2,6 @@ import Basics
 import ClusterState
 
 extension NodeStatus {
-    /// The length of the part that leaders of version 0.1 can read. It comes first.
-    public static let firstBytes = 25
-
     /// The status as bytes, which travel with a heartbeat's answer.
     public func encoded() -> [UInt8] {
         var writer = ByteWriter(capacity: 64)
@@ -32,8 +29,7 @@ extension NodeStatus {
         do {
             self.init(
                 incarnation: try reader.read(), applied: try reader.read(), served: try reader.read(),
-                isDraining: try reader.readBool(), newestFormat: .fixedMembers)
-            guard reader.remaining > 0 else { return }  // from a node of version 0.1
+                isDraining: try reader.readBool())
             // A format that this node does not know yet is as good as the newest one that it knows.
             newestFormat = Format(rawValue: try reader.read()) ?? .newest
             let host = try reader.readString(limit: Address.maximumHostBytes)

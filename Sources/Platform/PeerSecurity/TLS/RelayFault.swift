@@ -6,9 +6,7 @@ struct RelayFault: Error, Equatable, CustomStringConvertible {
 
     init(_ description: String) { self.description = description }
 
-    static let unsigned = RelayFault(
-        "it is not signed: if that node runs an older version of Millrace, upgrade it; until then, the two nodes understand"
-            + " each other only directly")
+    static let unsigned = RelayFault("it is not signed: somebody has taken over one of the two nodes")
     static let forged = RelayFault("the signature is wrong: somebody has taken over one of the two nodes")
     static let outdated = RelayFault(
         "a later process of that node has been heard: somebody is replaying old messages, or that node's clock was put back"

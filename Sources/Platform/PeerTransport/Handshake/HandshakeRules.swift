@@ -7,16 +7,13 @@ package import Wire
 package struct HandshakeRules: Sendable {
     /// This cluster's number; 0 while this node does not belong to one.
     package var cluster: UInt64
-    /// What nodes of the old version call this cluster; nil to refuse them.
-    package let oldName: String?
     package var node: NodeID
     package var incarnation: UInt64
     /// Whether to accept nodes of this cluster that are not among the peers.
     package var acceptsUnknownMembers = false
 
-    package init(cluster: UInt64, oldName: String? = nil, node: NodeID, incarnation: UInt64) {
+    package init(cluster: UInt64, node: NodeID, incarnation: UInt64) {
         self.cluster = cluster
-        self.oldName = oldName.map { Hello.abbreviated(members: $0) }
         self.node = node
         self.incarnation = incarnation
     }
@@ -35,7 +32,7 @@ package struct HandshakeRules: Sendable {
         if let refusal = refusal(of: hello.node, in: hello.cluster) { return refusal }
         // A seed may be a name that resolves to all nodes, this one included.
         if hello.node == node, hello.target == NodeID(0) {
-            guard cluster != 0, hello.cluster == .number(0), hello.incarnation != incarnation else {
+            guard cluster != 0, hello.cluster == 0, hello.incarnation != incarnation else {
                 return redundant(node)
             }
             return Refusal(.unknownNode, "another process is node \(node) of a cluster here; give each node its own id")
@@ -65,7 +62,7 @@ package struct HandshakeRules: Sendable {
         }
         // A node without a cluster does not know the members. They find it, once it has been added.
         let mayBeMember =
-            cluster == 0 ? hello.cluster != .number(0) : acceptsUnknownMembers && hello.cluster == .number(cluster)
+            cluster == 0 ? hello.cluster != 0 : acceptsUnknownMembers && hello.cluster == cluster
         guard isMember(hello.node) || mayBeMember else {
             return Refusal(
                 cluster == 0 ? .noCluster : .unknownNode,
@@ -77,13 +74,8 @@ package struct HandshakeRules: Sendable {
 
     /// The reason to refuse a node because of its cluster; nil to accept it. A node without a cluster may talk to every
     /// other one, since it has to find its cluster.
-    package func refusal(of other: NodeID, in cluster: Hello.Cluster) -> Refusal? {
-        switch cluster {
-        case .number(let number): guard number != self.cluster, number != 0, self.cluster != 0 else { return nil }
-        case .members(let name):
-            guard let oldName else { return otherVersion(Hello.oldVersion) }
-            guard name != oldName else { return nil }
-        }
+    package func refusal(of other: NodeID, in cluster: UInt64) -> Refusal? {
+        guard cluster != self.cluster, cluster != 0, self.cluster != 0 else { return nil }
         return Refusal(
             .otherCluster,
             "node \(other) and node \(node) belong to different clusters: correct the addresses if two clusters were mixed"

@@ -22,7 +22,7 @@ extension PeerTransport {
     public func hasIntroducedItself(_ peer: NodeID) -> Bool { self.peer(peer)?.hasIntroducedItself == true }
 
     func introduce(to peer: Peer) {
-        guard let introduction, peer.version > Hello.oldVersion else { return }
+        guard let introduction else { return }
         peer.connection?.send(introduction: introduction)
     }
 

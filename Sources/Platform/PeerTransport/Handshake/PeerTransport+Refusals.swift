@@ -23,11 +23,9 @@ struct Complaint: Hashable {
 }
 
 extension PeerTransport {
-    /// This node's hello in the version that the other side knows.
-    func hello(to target: NodeID, attempt: UInt64, version: UInt16) -> Hello {
-        let oldName = version == Hello.oldVersion ? handshake.oldName : nil
-        return Hello(
-            cluster: oldName.map { .members($0) } ?? .number(handshake.cluster), node: handshake.node, target: target,
+    func hello(to target: NodeID, attempt: UInt64) -> Hello {
+        Hello(
+            cluster: handshake.cluster, node: handshake.node, target: target,
             incarnation: handshake.incarnation, attempt: attempt)
     }
 
@@ -38,11 +36,8 @@ extension PeerTransport {
     /// A cluster's number as logs and `millrace status` show it.
     private func name(of cluster: UInt64) -> String { String(cluster, radix: 16) }
 
-    private func comparison(with cluster: Hello.Cluster) -> String {
-        switch cluster {
-        case .number(let number): "(here: \(name(of: handshake.cluster)), there: \(name(of: number)))"
-        case .members(let members): "(here: '\(handshake.oldName ?? "")', there: '\(Refusal.printable(members))')"
-        }
+    private func comparison(with cluster: UInt64) -> String {
+        "(here: \(name(of: handshake.cluster)), there: \(name(of: cluster)))"
     }
 
     /// Ends the connection to a peer that has turned out to belong to another cluster.
@@ -89,12 +84,6 @@ extension PeerTransport {
         switch connection.state {
         case .helloSent(let it, _):
             peer = it
-            if refusal.reason == .otherVersion, handshake.oldName != nil, !peer.knowsOnlyOldVersion {
-                // The next dial speaks the old version.
-                peer.knowsOnlyOldVersion = true
-                return
-            }
-            peer.knowsOnlyOldVersion = false
             peer.noteCluster(in: refusal)
             noteMisfit(peer, refusal)
         case .awaitingConfirmation(let it, _), .established(let it): peer = it

@@ -19,7 +19,7 @@ extension PeerTransport {
 }
 
 extension Peer {
-    func noteCluster(in hello: Hello) { hasCluster = hello.cluster != .number(0) }
+    func noteCluster(in hello: Hello) { hasCluster = hello.cluster != 0 }
 
     /// Notes what the refusal of a dial says about the node at a seed.
     func noteCluster(in refusal: Refusal) {

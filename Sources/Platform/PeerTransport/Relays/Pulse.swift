@@ -4,8 +4,7 @@ package import Wire
 /// The message that a node sends to each connected peer every 50 ms. It shows that the node is alive, and lists the
 /// nodes that it hears. It is left out if it has no news and other messages have just been sent.
 ///
-///     cluster        UInt64         the sender's cluster, which it may have found since its hello; 0 for none. Not in
-///                                   version 2
+///     cluster        UInt64         the sender's cluster, which it may have found since its hello; 0 for none
 ///     hearsReceiver  UInt8          1 if the sender has heard the receiver lately, else 0
 ///     reaches        counted UInt32 the other nodes that the sender can reach directly
 package struct Pulse: Equatable, Sendable {
@@ -22,21 +21,19 @@ package struct Pulse: Equatable, Sendable {
     /// The maximum number of nodes in ``reaches``. No cluster has that many members.
     package static let maximumNodes = 64
 
-    package func encoded(version: UInt16 = Hello.version) -> [UInt8] {
+    package func encoded() -> [UInt8] {
         var writer = ByteWriter()
-        if version > Hello.oldVersion { writer.write(cluster) }
+        writer.write(cluster)
         writer.write(hearsReceiver)
         writer.write(UInt32(min(reaches.count, Self.maximumNodes)))
         for node in reaches.prefix(Self.maximumNodes) { writer.write(node.rawValue) }
         return writer.bytes
     }
 
-    package static func read(
-        _ body: ArraySlice<UInt8>, version: UInt16 = Hello.version
-    ) throws(ProtocolViolation) -> Pulse {
+    package static func read(_ body: ArraySlice<UInt8>) throws(ProtocolViolation) -> Pulse {
         var reader = ByteReader(slice: body)
         do {
-            let cluster = version > Hello.oldVersion ? try reader.read(UInt64.self) : 0
+            let cluster = try reader.read(UInt64.self)
             let hearsReceiver = try reader.readBool()
             let reaches = try reader.readEach(limit: maximumNodes, bytesEach: 4) { reader throws(DecodingFailure) in
                 NodeID(try reader.read())

@@ -339,7 +339,6 @@ final class NodeDriver: @unchecked Sendable {
         if ticker.follow(ticksAtOnce: outputs.ticksAtOnce) { setTicker() }
         if let cluster = runtime.cluster { transport.join(cluster: cluster) }
         transport.acceptsUnknownMembers = runtime.mayHaveMissedMembers
-        transport.mayHaveOldPeers = runtime.mayHaveOldMembers
         if let peers = outputs.peers {
             transport.setPeers(Dictionary(uniqueKeysWithValues: peers.map { ($0.node, $0.address) }))
             roster.withLock { $0.keep(peers.map(\.node)) }
@@ -356,9 +355,7 @@ final class NodeDriver: @unchecked Sendable {
         if outputs.savesAxes { saveAxes() }
         if !outputs.messages.isEmpty {
             for next in outputs.messages {
-                let isOld = transport.knowsOnlyOldVersion(next.to)
-                let bytes = isOld ? PeerCodec.encodeForOldNode(next.message) : PeerCodec.encode(next.message)
-                if let bytes { _ = transport.send(bytes, to: next.to, asDatagram: next.mayGetLost) }
+                _ = transport.send(PeerCodec.encode(next.message), to: next.to, asDatagram: next.mayGetLost)
             }
             transport.flush()
         }
@@ -517,12 +514,6 @@ final class NodeDriver: @unchecked Sendable {
         try await loop.submit { [self] in
             (transport.statistics, connected: Set(transport.connectedPeers))
         }.get()
-    }
-
-    /// The leader, if it runs the previous version of the protocol.
-    func leaderOfOldVersion() async throws -> NodeID? {
-        try await loop.submit { [self] in runtime.leader.flatMap { transport.knowsOnlyOldVersion($0) ? $0 : nil } }
-            .get()
     }
 
     /// Runs `body` on the loop soon, unless the node is not running.

@@ -195,8 +195,8 @@ struct NodeObserver {
 }
 
 extension PeerTransport {
-    /// Sends a message to all other nodes. It skips nodes of version 0.1, which cannot read it.
+    /// Sends a message to all other nodes.
     func sendToAll(_ bytes: [UInt8]) {
-        for peer in statistics.peers.keys where !knowsOnlyOldVersion(peer) { send(bytes, to: peer) }
+        for peer in statistics.peers.keys { send(bytes, to: peer) }
     }
 }

@@ -5,7 +5,7 @@ import Raft
 import TestSupport
 import Testing
 
-/// Messages that real nodes of version 0.1 have sent to each other (`Tests/Fixtures`).
+/// Messages that real nodes with log format 4 have sent to each other (`Tests/Fixtures`).
 struct RecordedMessageTests {
     private func recorded() throws -> [[UInt8]] {
         let file = Repository.file("Tests/Fixtures/messages.txt")
@@ -14,12 +14,16 @@ struct RecordedMessageTests {
         }
     }
 
-    @Test("Each is understood, and an old node would get the same bytes from a new one")
+    @Test("Their protocol is refused, but the entries in them are still read")
     func sameBytes() throws {
         var commands = 0
         for bytes in try recorded() {
-            let message = try PeerCodec.decode(bytes[...])
-            #expect(PeerCodec.encodeForOldNode(message) == bytes, "\(message)")
+            #expect(throws: (any Error).self) { try PeerCodec.decode(bytes[...]) }
+            // Today's appends differ only in their version, and have the number of the sender's disk.
+            guard bytes[1] == 5 else { continue }
+            var append: [UInt8] = [3] + bytes[1...]
+            append.insert(contentsOf: [UInt8](repeating: 0, count: 8), at: 10)
+            let message = try PeerCodec.decode(append[...])
             guard case .raft(let raft) = message, case .append(_, _, _, let entries) = raft.body else { continue }
             for entry in entries where entry.kind == .command {
                 commands += 1
