@@ -335,7 +335,7 @@ extension SimulatedCluster {
             trace.note(
                 admission(of: request.key), at: time, [("cost", .int(request.cost)), ("client", .int(Int64(i)))],
                 details: [("key", .text(request.key))]
-                    + admissionFields(decision, request.id, cost: request.cost))
+                    + admissionFields(decided, request.id, cost: request.cost))
         }
     }
 

@@ -52,7 +52,6 @@ extension SimulatedCluster {
         guard let book = books.openPlace(ofDecided: bucket.id) else { return }
         let number: Int = books.nextAdmission()
         books.ledgers[book].spentByOwner(span, at: time, number: number)
-        if trace.keeps { decisionTimes.decided(bucket.id, span: span, resetAfter: nil, at: time) }
         for invariant in ofAdmissions { invariant.holderAdmitted(bucket, span, by: place, self) }
     }
 

@@ -104,9 +104,7 @@ extension SimulatedCluster {
         if decided.decision.isAllowed {
             if let span = decided.span { hold(span, of: permit.bucket.id) }
             if trace.keeps {
-                gatherer.details[i] = admissionFields(
-                    decided.decision, permit.bucket.id, cost: permit.cost,
-                    span: decided.span)
+                gatherer.details[i] = admissionFields(decided, permit.bucket.id, cost: permit.cost)
             }
         }
         gatherer.gathering.answer(i, decided.decision, decided.span)

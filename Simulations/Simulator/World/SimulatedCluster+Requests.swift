@@ -170,7 +170,7 @@ extension SimulatedCluster {
             if decision.dueIn > 0 { marks.reach(.delayed) }
             trace.note(
                 admission(of: request.key), at: time, node: i, [key, ("cost", .int(request.cost))],
-                details: admissionFields(decision, request.bucket, cost: request.cost))
+                details: admissionFields(decided, request.bucket, cost: request.cost))
         case .limited: trace.note("refuse", at: time, node: i, [key])
         case .unavailable:
             marks.reach(.denied)

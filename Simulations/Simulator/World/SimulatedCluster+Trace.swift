@@ -1,6 +1,8 @@
 import ClusterState
+import Holders
 import LimiterCore
 import NodeRuntime
+import Owners
 import Raft
 
 /// Writes events to the trace of a run.
@@ -41,29 +43,34 @@ extension SimulatedCluster {
         }
     }
 
-    /// The trace's fields for an admission that a caller hears of now: the time when it was decided or is due, if that
-    /// is known, and the version of the rule. That may be a later one than the request has named.
-    func admissionFields(_ decision: Decision, _ id: BucketID, cost: Int64, span: HeldSpan? = nil) -> [(
-        String, Trace.Value
-    )] {
+    /// The trace's fields for an admission that a caller hears of now: the time when it was decided or is due, and the
+    /// version of the rule. That may be a later one than the request has named.
+    func admissionFields(_ decided: Holder.Decided, _ id: BucketID, cost: Int64) -> [(String, Trace.Value)] {
         guard let asked = books.place(of: id) else { return [] }
-        func limit(_ place: Int) -> [(String, Trace.Value)] {
-            [("version", .int(Int64(books.ledgers[place].version)))]
+        func fields(at: Int64, _ place: Int) -> [(String, Trace.Value)] {
+            [("at", .int(at)), ("version", .int(Int64(books.ledgers[place].version)))]
                 + owedFields(books.ledgers[place].key!, ledger: place)
         }
-        if decision.isIsolated { return [("at", .int(time))] + limit(asked) + [("isolated", .bool(true))] }
+        if decided.decision.isIsolated { return fields(at: time, asked) + [("isolated", .bool(true))] }
         // A look takes nothing, so no owner has noted its time.
-        if cost == 0 { return [("at", .int(time))] + limit(asked) }
-        let later = books.places(ofRecord: books.ledgers[asked].record!)
-            .filter { books.ledgers[$0].version > books.ledgers[asked].version }
-        for place in [asked] + later {
-            guard let time = books.ledgers[place].terms.time(of: cost, for: .critical),
-                let at = decisionTimes.heard(
-                    books.ids[place], span: time, resetAfter: decision.resetAfter, end: span?.end)
-            else { continue }
-            return [("at", .int(at))] + limit(place)
+        if cost == 0 { return fields(at: time, asked) }
+        let places: [Int] = [asked] + books.places(ofRecord: books.ledgers[asked].record!)
+        guard let made = decisionTimes.heard(decided, now: time),
+            let place = places.first(where: { books.ledgers[$0].version == made.version })
+        else { return [] }
+        return fields(at: made.at, place)
+    }
+
+    /// Notes the times of the admissions of which a node tells its clients now.
+    func noteTimesForClients(of process: SimulatedNode.Process) {
+        for admission in process.outputs.clientAdmissions {
+            guard let place = books.place(of: admission.id) else { continue }
+            decisionTimes.decided(admission.name, (time, books.ledgers[place].version))
         }
-        return limit(asked)
+        for (name, decided) in process.outputs.passedOn {
+            let made: DecisionTimes.Made? = decisionTimes.heard(decided, now: time)
+            decisionTimes.decided(name, made)
+        }
     }
 
     /// The identity and the limit of an owed key's bucket; nothing for other keys. The header cannot list these
@@ -97,14 +104,19 @@ extension SimulatedCluster {
         tracedRules = index
         for known in view(i).rules {
             // Later entries may have been applied in the same event and have changed the rule again.
-            let earlier = known.previous.first { $0.version == index }?.limit
-            guard let limit = known.version == index ? known.rule.limit : earlier else { continue }
-            trace.annotate(
-                "limit", at: time,
+            let earlier = known.previous.first { $0.version == index }.map { ($0.limit, $0.overrides) }
+            let current = (known.rule.limit, known.rule.overrides)
+            guard let (limit, overrides) = known.version == index ? current : earlier else { continue }
+            func fields(_ limit: Limit) -> [(String, Trace.Value)] {
                 [
                     ("rule", .text(known.rule.name)), ("version", .int(Int64(index))), ("burst", .int(limit.burst)),
                     ("tokens", .int(limit.tokens)), ("periodNs", .int(limit.period)),
-                ])
+                ]
+            }
+            trace.annotate("limit", at: time, fields(limit))
+            for override in overrides {
+                trace.annotate("limit", at: time, fields(override.limit) + [("key", .text(override.key))])
+            }
         }
     }
 }

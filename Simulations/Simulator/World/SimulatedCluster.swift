@@ -326,14 +326,8 @@ package final class SimulatedCluster {
         if let book {
             let number = books.nextAdmission()
             books.ledgers[book].spentByOwner(admission.time, at: time + due, number: number)
-            if trace.keeps {
-                let axis = books.ledgers[book].range.flatMap {
-                    process.runtime.axis(of: $0, now: nodes[i].clock(at: time))
-                }
-                decisionTimes.decided(
-                    admission.id, span: admission.time,
-                    resetAfter: axis.map { admission.start + admission.time - $0 },
-                    end: admission.start + admission.time, at: time + due)
+            if trace.keeps, let name = admission.name {
+                decisionTimes.decided(name, (time + due, books.ledgers[book].version))
             }
         }
         trace.fold(UInt64(bitPattern: admission.time))
@@ -374,6 +368,7 @@ package final class SimulatedCluster {
         }
         for admission in process.outputs.admissions { record(admission, of: i, process) }
         carryOutForClients(of: i, process)
+        if trace.keeps { noteTimesForClients(of: process) }
         for decided in process.outputs.decided { answer(decided, at: i) }
         for (number, answer) in process.outputs.slotAnswers { self.answer(number, answer, at: i) }
         for (number, answer) in process.outputs.keyAnswers { self.answer(change: number, answer) }

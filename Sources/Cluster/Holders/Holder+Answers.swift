@@ -133,6 +133,13 @@ extension Holder {
                     decide(
                         waiting, decision,
                         span: decision.isAllowed ? span(waiting.request, verdict, number: k) : nil)
+                    if decision.isAllowed, decided.last?.number == waiting.request.number,
+                        decided.last?.sink == waiting.sink
+                    {
+                        decided[decided.count - 1].admission = AdmissionID(
+                            conversation: conversations[i].id, ticket: verdict.firstTicket + k,
+                            axis: role.isClient ? nil : verdict.axis)
+                    }
                 case .isolated:
                     var decision = decision(waiting.request, verdict, number: k, now: now)
                     decision.isIsolated = true

@@ -161,6 +161,7 @@ extension Holder {
             decision.isShadowed = true
         }
         decided.append(Decided(sink: sink, number: request.number, decision: decision, span: span, arrived: arrived))
+        decided[decided.count - 1].ruleVersion = request.bucket.ruleVersion
     }
 }
 

@@ -81,6 +81,10 @@ public struct Holder: ~Copyable {
         public var span: HeldSpan?
         /// When the request was submitted.
         public var arrived = ClockTime(ns: 0)
+        /// The version of the rule that has decided, which may be later than the one that the caller has named.
+        package var ruleVersion: UInt64 = 0
+        /// The admission that a verdict has brought; nil if this process has decided just now.
+        package var admission: AdmissionID?
     }
 
     let role: Role

@@ -60,6 +60,7 @@ extension NodeRuntime {
         answerSlotRequests(now: now)
         for (client, message) in lender.takePending() { outputs.clientMessages.append((client, message)) }
         swap(&outputs.clientAdmissions, &lender.admissions)
+        swap(&outputs.passedOn, &lender.passedOn)
         swap(&outputs.admissions, &owner.admissions)
         swap(&outputs.lentAllowances, &owner.lentAllowances)
         swap(&outputs.returnedTo, &owner.returnedTo)

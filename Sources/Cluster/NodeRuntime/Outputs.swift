@@ -121,6 +121,8 @@ public struct Outputs: Sendable {
     public var sendsGoodbye = false
     /// Admissions of clients' requests from this node's allowances, if ``NodeRuntime/traceAdmissions()`` was called.
     public var clientAdmissions: [Lender.ClientAdmission] = []
+    /// Other admissions that clients were told of, for the simulator's trace.
+    package var passedOn: [(name: AdmissionID, decided: Holder.Decided)] = []
     /// How many ticks the driver may let pass, and then count one after the other. More than 1 if the node rests.
     public var ticksAtOnce = 1
     private let inPlace = InPlace()
@@ -150,6 +152,7 @@ public struct Outputs: Sendable {
         clientRules.clear()
         sendsGoodbye = false
         clientAdmissions.clear()
+        passedOn.clear()
     }
 }
 

@@ -56,18 +56,18 @@ struct TraceCheck {
         var admitted: [Bucket: [(at: Int, cost: Int)]] = [:]
         for line in lines {
             if line.e == "limit" {
-                limits[Bucket(rule: line.rule!, version: line.version!)] = (
+                limits[Bucket(rule: line.rule!, version: line.version!, key: line.key)] = (
                     line.burst!, Double(line.tokens!) / Double(line.periodNs!)
                 )
             } else if line.e == "admit", line.isolated != true {
                 admissions += 1
-                let bucket = Bucket(rule: rules[line.key!]!, version: line.version!, key: line.key!)
+                let bucket = Bucket(rule: rules[line.key!]!, version: try #require(line.version), key: line.key!)
                 let at = try #require(line.at)
                 admitted[bucket, default: []].append((at, line.cost!))
             }
         }
         for (bucket, admitted) in admitted {
-            let limit = limits[Bucket(rule: bucket.rule, version: bucket.version)]!
+            let limit = limits[bucket] ?? limits[Bucket(rule: bucket.rule, version: bucket.version)]!
             let rate = limit.tokensPerNs * (1 + header.rho)
             worstExcess = max(worstExcess, TraceCheck.fullestWindow(admitted, rate: rate) - Double(limit.burst))
         }

@@ -76,6 +76,28 @@ import Testing
         #expect(admissions.contains { $0.at! > $0.t! }, "some wait for their turn")
     }
 
+    /// All admissions from a full bucket have the same numbers, so only its name identifies the one that was lost.
+    @Test func anAdmissionThatNobodyHearsOfLendsItsTimeToNoOther() throws {
+        var options = SimulatedCluster.Options()
+        options.rules = [try Workload.RuleTerms("tiny", 10, burst: 1).rule()]
+        options.keepsTrace = true
+        let cluster = SimulatedCluster(seed: 1, options: options)
+        cluster.form()
+        let (dying, living) = (cluster.addClient(), cluster.addClient())
+        cluster.run(for: 1_500_000_000)
+        #expect(cluster.clientRequest(dying, rule: "tiny", key: "k"))
+        cluster.killClient(dying)
+        cluster.run(for: 1_000_000_000)
+        let asked: Int64 = cluster.time
+        #expect(cluster.clientRequest(living, rule: "tiny", key: "k"))
+        cluster.run(for: 100_000_000)
+        let made: [Int64] = cluster.ledger(rule: "tiny", key: "k").admitted.map(\.time)
+        let traced: [Int64] = cluster.trace.events.filter { $0.kind == "admit" }.flatMap(\.fields).compactMap {
+            if case ("at", .int(let time)) = $0 { time } else { nil }
+        }
+        #expect(made.count == 2 && traced == made.filter { $0 > asked })
+    }
+
     @Test func theTraceTellsTheNewLimitsOfAChangedRule() throws {
         var schedule = Profile.calm.schedule(seed: 4, nodes: 3, seconds: 2, workload: .quiet)
         schedule.faults = [Fault(at: 500_000_000, kind: .changeRule, target: .leader, amount: 500)]

@@ -19,7 +19,7 @@ extension Lender {
             let local = Lender.decide(group, bucket, closed: share.closed, holder: holder, store: store, now: now)
             tell(local, of: group, item, to: conversation, holder: holder, now: now)
             if local.admitted > 0 {
-                note(local.admitted, group, item, now: now)
+                note(local.admitted, group, item, in: conversation, now: now)
                 let counted = RuleDecisions(allowed: UInt64(local.admitted))
                 store.withTable(for: bucket.id) { $0.decisions.add(counted, for: bucket) }
             }
@@ -232,11 +232,15 @@ extension Lender {
         lent[conversation, default: LentSpans()].add(span, of: id, at: axis)
     }
 
-    private mutating func note(_ count: UInt32, _ group: WaitingGroup, _ item: ReportItem, now: ClockTime) {
+    private mutating func note(
+        _ count: UInt32, _ group: WaitingGroup, _ item: ReportItem, in conversation: UInt64, now: ClockTime
+    ) {
         guard isTracing else { return }
-        for _ in 0..<count {
+        for k in 0..<UInt64(count) {
+            let name = AdmissionID(conversation: conversation, ticket: group.firstTicket &+ k, axis: nil)
             admissions.append(
-                ClientAdmission(id: item.id, terms: item.terms, time: group.time, priority: group.priority, at: now))
+                ClientAdmission(
+                    id: item.id, terms: item.terms, time: group.time, priority: group.priority, at: now, name: name))
         }
     }
 }

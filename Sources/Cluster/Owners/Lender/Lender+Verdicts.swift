@@ -23,6 +23,10 @@ extension Lender {
         switch decision.outcome {
         case .allowed:
             verdict.admitted = 1
+            if isTracing {
+                passedOn.append(
+                    (AdmissionID(conversation: request.conversation, ticket: request.ticket, axis: nil), decided))
+            }
             // Only the difference of the two times matters, unless the client gathers tokens.
             verdict.axis = AxisTime(ns: 0)
             verdict.tat = AxisTime(ns: decision.resetAfter)

@@ -29,7 +29,11 @@ public struct Lender: ~Copyable {
         public var time: Int64
         public var priority: Priority
         public var at: ClockTime
+        package var name: AdmissionID
     }
+
+    /// The decisions that were passed on to clients, with the names that they have there. Empty unless tracing is on.
+    package var passedOn: [(name: AdmissionID, decided: Holder.Decided)] = []
 
     var conversations = Conversations<ClientID>(maximumCount: Lender.maximumClients)
     /// Forwarded requests, by the number with which the node's holder returns them.

@@ -162,6 +162,7 @@ extension Owner {
         let tat = group.needsOwnSpans && (ruling.admitted > 0 || !group.gathers) ? bucket.tat : shown
         let standing = group.gathers ? shown : tat
         if ruling.admitted > 0 { noteAdmitted(ruling, group, of: waiter.bucket, shown: tat, in: range, now: now) }
+        nameAdmissions(Int(ruling.admitted), of: waiter, axis: axis)
         if ruling.admitted > 0 || ruling.waiting == 0 {
             count { $0.refused += UInt64(ruling.waiting == 0 ? ruling.refused : 0) }
             // If some must wait for the log, those over the limit wait behind them. They may still pass by then.
@@ -205,6 +206,7 @@ extension Owner {
             bucket.record.mayFall = true
             count { $0.admitted += 1 }
             trace(waiter.group.time, waiter.group, of: waiter.bucket, shown: shown, in: range, at: now)
+            nameAdmissions(1, of: waiter, axis: axis)
             // The spans may not be adjacent, so each gets its own verdict.
             var verdict = Verdict(
                 firstTicket: waiter.group.firstTicket, count: 1, outcome: .decided, admitted: 1, axis: axis, tat: end)
@@ -345,6 +347,15 @@ extension Owner {
             // Due when its span ends within the burst.
             let due = max(0, end - bucket.terms.tolerance - tenures[range].axis(at: now))
             trace(group.time, group, of: bucket, shown: end, in: range, at: now + due)
+        }
+    }
+
+    /// Names the admissions that were recorded last, which are those of a group's first requests.
+    private mutating func nameAdmissions(_ count: Int, of waiter: Tenure.Waiter, axis: AxisTime) {
+        guard isTracing, waiter.group.purpose == .take else { return }
+        for (k, index) in admissions.indices.suffix(count).enumerated() {
+            admissions[index].name = AdmissionID(
+                conversation: waiter.conversation, ticket: waiter.group.firstTicket &+ UInt64(k), axis: axis)
         }
     }
 

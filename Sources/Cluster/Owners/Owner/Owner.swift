@@ -84,6 +84,8 @@ public struct Owner: ~Copyable {
         /// The start of its span on the range's axis, computed as if all returned tokens were at the end of the bucket.
         public var start: AxisTime
         public var at: ClockTime
+        /// Nil if no verdict tells of it.
+        package var name: AdmissionID?
     }
 
     /// An allowance that was lent, for the simulator's invariants. This includes those that a node lends to itself.

@@ -1,0 +1,13 @@
+package import LimiterCore
+
+/// Names one admission of a verdict. Both ends of a conversation can work it out, so no message carries it. The
+/// simulator uses it to find out when an admission that a caller hears of was decided.
+package struct AdmissionID: Hashable, Sendable {
+    private let value: UInt64
+
+    /// `axis` is the owner's reading, since two processes of a node may both answer a repeated report. It is nil
+    /// between a client and its node, whose conversation ends with their connection.
+    package init(conversation: UInt64, ticket: UInt64, axis: AxisTime?) {
+        value = conversation &+ ticket &+ UInt64(bitPattern: axis?.ns ?? 0) &* 0x9E37_79B9_7F4A_7C15
+    }
+}
