@@ -80,9 +80,12 @@ enum Injector {
         case .changeRule: changeRule(fault, isUp ? node : nil, cluster, schedule)
         case .replaceRule: replaceRule(fault, isUp ? node : nil, cluster, schedule)
         case .suspend, .leap, .distrust, .drain, .campaign, .stand:
-            if isUp { injectIntoProcess(fault, at: node, cluster) }
+            if isUp { injectIntoProcess(fault, at: node, cluster) } else { skip(cluster) }
         }
     }
+
+    /// Tells readers of the trace that the last fault does not happen, because the cluster is in no state for it.
+    private static func skip(_ cluster: SimulatedCluster) { cluster.trace.annotate("skipped", at: cluster.time, []) }
 
     /// Applies a fault that needs a running process.
     private static func injectIntoProcess(_ fault: Fault, at node: Int, _ cluster: SimulatedCluster) {
@@ -275,7 +278,9 @@ enum Injector {
 
     private static func damageDisk(_ fault: Fault, at node: Int, _ cluster: SimulatedCluster) {
         // With two lost disks, nothing is promised. A node that is about to leave counts as one.
-        guard cluster.canLoseDisk(of: node), cluster.time > cluster.lastRemoval + 500_000_000 else { return }
+        guard cluster.canLoseDisk(of: node), cluster.time > cluster.lastRemoval + 500_000_000 else {
+            return skip(cluster)
+        }
         cluster.nodes[node].isDamaged = true
         if fault.kind == .rot {
             cluster.nodes[node].disk.rot { cluster.draws.below($0, .disk, node) }
@@ -286,7 +291,9 @@ enum Injector {
 
     /// Stops a node and replaces its disk with an empty one or an older copy.
     private static func exchangeDisk(_ fault: Fault, at node: Int, _ cluster: SimulatedCluster) {
-        guard cluster.nodes[node].process != nil, cluster.nodes.allSatisfy({ !$0.isDamaged }) else { return }
+        guard cluster.nodes[node].process != nil, cluster.nodes.allSatisfy({ !$0.isDamaged }) else {
+            return skip(cluster)
+        }
         let copy = fault.kind == .oldDisk ? cluster.nodes[node].disk.image() : nil
         let rest = fault.amount > 0 ? fault.amount : 500_000_000
         cluster.after(fault.kind == .oldDisk ? rest : 0) { cluster in
@@ -302,7 +309,7 @@ enum Injector {
         let isOneOfTwo = cluster.isOneOfTwoVoters(node)
         guard isOneOfTwo || cluster.canLoseDisk(of: node),
             cluster.nodes.allSatisfy({ $0.process != nil && !$0.isDamaged })
-        else { return }
+        else { return skip(cluster) }
         cluster.marks.reach(.disksUnmounted)
         let disks = (0...(isOneOfTwo ? 0 : count / 2)).map { offset in
             let i = (node + offset) % count
@@ -329,7 +336,7 @@ enum Injector {
     private static func leave(_ fault: Fault, from node: Int, _ cluster: SimulatedCluster) {
         guard let leader = cluster.leader, cluster.nodes[leader].pausedUntil <= cluster.time,
             cluster.canLoseDisk(of: node), cluster.nodes.allSatisfy({ !$0.isDamaged })
-        else { return }
+        else { return skip(cluster) }
         cluster.marks.reach(.memberLeft)
         cluster.lastRemoval = cluster.time
         let count = cluster.nodes.count
@@ -362,7 +369,7 @@ enum Injector {
     // MARK: - Rules
 
     private static func changeRule(_ fault: Fault, _ node: Int?, _ cluster: SimulatedCluster, _ schedule: Schedule) {
-        guard let node, let rule = changedRule(fault, schedule) else { return }
+        guard let node, let rule = changedRule(fault, schedule) else { return skip(cluster) }
         cluster.marks.reach(.ruleChange)
         cluster.act(node) { runtime, _ in _ = runtime.change(rules: [.put(rule)]) }
     }
@@ -388,7 +395,7 @@ enum Injector {
     }
 
     private static func replaceRule(_ fault: Fault, _ node: Int?, _ cluster: SimulatedCluster, _ schedule: Schedule) {
-        guard let node, let rule = changedRule(fault, schedule) else { return }
+        guard let node, let rule = changedRule(fault, schedule) else { return skip(cluster) }
         cluster.act(node) { runtime, _ in _ = runtime.change(rules: [.delete(rule.name)]) }
         cluster.after(fault.duration) { addAgain(rule, $0) }
     }

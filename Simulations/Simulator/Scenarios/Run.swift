@@ -16,13 +16,17 @@ package struct Run: Sendable {
         package var marks: Marks
         package var trace: Trace
         package var admitted = 0
+        /// What callers have seen, in the order in which they asked; empty unless the run keeps it.
+        package var requests: [SeenRequest] = []
 
         package var isFine: Bool { violations.isEmpty }
     }
 
     /// Runs a schedule to its end. With `keepsTrace`, the result has every event.
-    package static func run(_ schedule: Schedule, keepsTrace: Bool = false) throws -> Result {
-        let cluster = try Run.cluster(schedule, keepsTrace: keepsTrace)
+    package static func run(_ schedule: Schedule, keepsTrace: Bool = false, keepsRequests: Bool = false) throws
+        -> Result
+    {
+        let cluster = try Run.cluster(schedule, keepsTrace: keepsTrace, keepsRequests: keepsRequests)
         let drift = max(
             schedule.conditions.drift,
             schedule.faults.filter { $0.kind == .drift }.map { abs($0.amount) }.max() ?? 0)
@@ -50,7 +54,7 @@ package struct Run: Sendable {
         load.start(clients: schedule.conditions.clients, cluster)
         GatheringDriver(schedule.workload, perSecond: schedule.conditions.gatheringsPerSecond, until: end).start(
             cluster)
-        if let rule = cluster.options.slotRule {
+        if schedule.conditions.slotsPerSecond > 0, let rule = cluster.options.slotRule {
             SlotDriver(rule, perSecond: schedule.conditions.slotsPerSecond, until: end).start(cluster)
         }
         cluster.read(perSecond: schedule.conditions.readsPerSecond, until: end)
@@ -80,10 +84,11 @@ package struct Run: Sendable {
         }
         return Result(
             schedule: schedule, violations: violations, hash: cluster.trace.hash, events: cluster.trace.count,
-            simulatedNanoseconds: cluster.time, marks: cluster.marks, trace: cluster.trace)
+            simulatedNanoseconds: cluster.time, marks: cluster.marks, trace: cluster.trace, requests: cluster.seen)
     }
 
-    private static func cluster(_ schedule: Schedule, keepsTrace: Bool) throws -> SimulatedCluster {
+    private static func cluster(_ schedule: Schedule, keepsTrace: Bool, keepsRequests: Bool) throws -> SimulatedCluster
+    {
         var options = SimulatedCluster.Options()
         options.nodes = schedule.nodes
         options.rules = try schedule.workload.rules.map { try $0.rule() }
@@ -98,7 +103,7 @@ package struct Run: Sendable {
             let keys = (schedule.conditions.bucketsPerRange + 2) * RangeID.count
             options.keyMemory = keys * NodeConfiguration.bytesPerKey
         }
-        options.keepsTrace = keepsTrace
+        (options.keepsTrace, options.keepsRequests) = (keepsTrace, keepsRequests)
         return SimulatedCluster(seed: schedule.seed, options: options)
     }
 

@@ -3,13 +3,18 @@ import LimiterCore
 /// Sends a workload's requests to every node until it is stopped. They wait as long as their rule allows.
 final class LoadDriver {
     private let workload: Workload
+    /// By load; nil for those of plain rates.
+    private let plain: [PlainLoad?]
     private var hasStopped = false
     /// The keys that were looked up: by load and node, then by number.
     private var known: [[SimulatedCluster.KnownKey?]] = []
     /// The maximum number of keys of a load that are looked up once and remembered.
     private static let maximumKnown = 2_048
 
-    init(_ workload: Workload) { self.workload = workload }
+    init(_ workload: Workload) {
+        self.workload = workload
+        plain = workload.loads.map { PlainLoad($0, in: workload) }
+    }
 
     func stop() { hasStopped = true }
 
@@ -35,7 +40,7 @@ final class LoadDriver {
 
     /// Starts embedded clients with one load each. Together they send half as many requests as the nodes' own callers.
     func start(clients count: Int, _ cluster: SimulatedCluster) {
-        for i in 0..<count {
+        for i in 0..<count where plain[i % plain.count] == nil {
             let load = workload.loads[i % workload.loads.count]
             let share = max(1, count / workload.loads.count)
             let perSecond = min(50, max(1, load.perSecond * Double(cluster.nodes.count) / 2 / Double(share)))
@@ -75,7 +80,11 @@ final class LoadDriver {
 
     private func ask(_ load: Workload.Load, _ entity: Int, _ node: Int, _ cluster: SimulatedCluster) {
         let (key, cost, priority) = LoadDriver.draw(load, entity, cluster)
-        if key < LoadDriver.maximumKnown {
+        if let plain = plain[entity / 8] {
+            plain.ask(for: load.key(key), cost: cost, priority: priority, at: node, cluster)
+        } else if cluster.nodes[node].process?.directory == nil {
+            cluster.see(rule: load.rule, key: load.key(key), cost: cost, of: nil)
+        } else if key < LoadDriver.maximumKnown {
             if known[entity][key]?.isValid(at: node, cluster) != true {
                 known[entity][key] = cluster.known(node, rule: load.rule, key: load.key(key))
             }
@@ -89,5 +98,5 @@ final class LoadDriver {
 
 extension Workload.Load {
     /// The name of its n-th key.
-    package func key(_ number: Int) -> String { "\(rule)-\(number)" }
+    package func key(_ number: Int) -> String { keyName ?? "\(rule)-\(plan.map { $0 + "-" } ?? "")\(number)" }
 }

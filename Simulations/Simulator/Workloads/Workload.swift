@@ -16,6 +16,8 @@ package struct Workload: Codable, Equatable, Sendable {
         package var onIsolation = "deny"
         /// In percent of the burst. It is nil if nothing is reserved, and in old schedules.
         package var reserveForCritical: Int?
+        /// A user's whole rule as the log stores it, in Base64. It takes the place of the other fields.
+        var encoded: String?
 
         package init(
             _ name: String, _ tokens: Int64, per period: Int64 = 1_000_000_000, burst: Int64, delay: Int64 = 0,
@@ -42,7 +44,8 @@ package struct Workload: Codable, Equatable, Sendable {
         }
 
         package func rule() throws -> Rule {
-            try Rule(
+            if let encoded { return try RuleTerms.rule(decoding: encoded) }
+            return try Rule(
                 name: name, limit: Limit(tokens: tokens, per: period, burst: burst),
                 onLimit: delay > 0 ? .delay(delay) : .reject, onIsolation: RuleTerms.isolation(onIsolation),
                 exact: isExact
@@ -80,6 +83,12 @@ package struct Workload: Codable, Equatable, Sendable {
         package var isOverDemand: Bool
         /// The percentage of critical requests; nil for none.
         package var criticalPercent: Int?
+        /// The plan that its requests name.
+        package var plan: String?
+        /// The name of its only key; nil to number the keys.
+        package var keyName: String?
+        /// How long a caller keeps a slot, in nanoseconds.
+        package var work: Int64?
 
         package init(
             _ rule: String, keys: Int = 1, perSecond: Double, cost: ClosedRange<Int64> = 1...1,

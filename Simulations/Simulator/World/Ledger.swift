@@ -171,7 +171,7 @@ package struct Ledger {
 
 extension BucketTerms {
     /// The tokens that a span of virtual time is worth.
-    func worth(of span: Int64) -> Double { Double(span) / Double(emissionInterval) * Double(unit) }
+    package func worth(of span: Int64) -> Double { Double(span) / Double(emissionInterval) * Double(unit) }
 
     func hasSameRate(as other: BucketTerms) -> Bool { emissionInterval == other.emissionInterval && unit == other.unit }
 }

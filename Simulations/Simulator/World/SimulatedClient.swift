@@ -36,6 +36,7 @@ package final class SimulatedClient {
         var question: Question
         var cost: Int64
         var priority: Priority
+        var seen: Int?
     }
 
     fileprivate struct Connection {
@@ -283,9 +284,11 @@ extension SimulatedCluster {
         let book = books.openPlace(of: bucket, key: key, in: directory)
         let wait = min(wait, bucket.maximumWait)
         books.ledgers[book].offer(cost: cost, wait: wait, at: time)
+        let seen = see(rule: rule, key: key, cost: cost, of: bucket)
         let now = clients[i].clock.reading(at: time)
         if let decision = process.store.decide(bucket, cost: cost, drift: parameters.drift, now: now) {
             clients[i].decidedLocally += 1
+            see(decision, about: seen)
             guard decision.isAllowed else {
                 books.ledgers[book].refusedLocally()
                 return true
@@ -306,7 +309,7 @@ extension SimulatedCluster {
         let number = nextConnection
         let question = Question(of: cost, from: bucket)
         process.asked[number] = SimulatedClient.Asked(
-            id: bucket.id, key: key, question: question, cost: cost, priority: priority)
+            id: bucket.id, key: key, question: question, cost: cost, priority: priority, seen: seen)
         let pending = question.request(for: cost, from: bucket, key: bytes, maximumWait: wait, number: number)
         process.runtime.submit([pending], sink: 0, now: now)
         finishClient(i, process)
@@ -327,6 +330,7 @@ extension SimulatedCluster {
             return
         }
         let decision = request.question.answer(decided.decision)
+        see(decision, about: request.seen, version: decided.ruleVersion)
         if let book = books.place(of: request.id) {
             books.ledgers[book].settled(
                 decision, cost: request.cost, priority: request.priority, node: nodes.count + i, at: time)

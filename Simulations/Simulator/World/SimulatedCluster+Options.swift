@@ -22,6 +22,8 @@ extension SimulatedCluster {
         package var compactAfterBytes: Int?
         /// Keep every event, not only their hash.
         package var keepsTrace = false
+        /// Keep what callers have seen of each request.
+        var keepsRequests: Bool = false
 
         package init() {}
 

@@ -15,6 +15,7 @@ extension SimulatedCluster {
         var cost: Int64
         var priority: Priority
         var incarnation: UInt64
+        var seen: Int?
     }
 
     /// A key under the rules that a node has. Load that asks for the same key again looks it up once.
@@ -68,12 +69,14 @@ extension SimulatedCluster {
         guard nodes[i].process != nil else { return nil }
         let number = nextNumber
         nextNumber += 1
+        let seen = see(
+            rule: books.ledgers[known.ledger].rule, key: known.key, cost: cost, of: known.bucket.with(priority))
         if nodes[i].pausedUntil > time {
             after(nodes[i].pausedUntil - time) { cluster in
-                cluster.ask(i, known, cost: cost, wait: wait, priority: priority, number: number)
+                cluster.ask(i, known, cost: cost, wait: wait, priority: priority, number: number, seen: seen)
             }
         } else {
-            ask(i, known, cost: cost, wait: wait, priority: priority, number: number)
+            ask(i, known, cost: cost, wait: wait, priority: priority, number: number, seen: seen)
         }
         return number
     }
@@ -115,7 +118,9 @@ extension SimulatedCluster {
         return KnownKey(directory: directory, bucket: bucket, ledger: book, key: key, bytes: bytes ?? Array(key.utf8))
     }
 
-    private func ask(_ i: Int, _ known: KnownKey, cost: Int64, wait: Int64, priority: Priority, number: UInt64) {
+    private func ask(
+        _ i: Int, _ known: KnownKey, cost: Int64, wait: Int64, priority: Priority, number: UInt64, seen: Int?
+    ) {
         // The process may have died while it was paused.
         guard let process = nodes[i].process else { return }
         let bucket = known.bucket.with(priority)
@@ -124,6 +129,7 @@ extension SimulatedCluster {
         let now = nodes[i].clock(at: time)
         if let decision = process.store.decide(bucket, cost: cost, drift: parameters.drift, now: now) {
             if keepsDecisions { decisions[number] = decision }
+            see(decision, about: seen)
             guard decision.isAllowed else {
                 books.ledgers[known.ledger].refusedLocally()
                 trace.fold(number)
@@ -143,7 +149,7 @@ extension SimulatedCluster {
         let question = Question(of: cost, from: bucket)
         asked[number] = Asked(
             bucket: bucket.id, ledger: known.ledger, key: known.key, node: i,
-            question: question, cost: cost, priority: priority, incarnation: process.incarnation)
+            question: question, cost: cost, priority: priority, incarnation: process.incarnation, seen: seen)
         let pending = question.request(
             for: cost, from: bucket, key: known.bytes, maximumWait: wait, number: number)
         act(i) { runtime, now in runtime.submit([pending], sink: i, now: now) }
@@ -161,6 +167,7 @@ extension SimulatedCluster {
         }
         let decision = request.question.answer(decided.decision)
         if keepsDecisions { decisions[decided.number] = decision }
+        see(decision, about: request.seen, version: decided.ruleVersion)
         books.ledgers[request.ledger].settled(
             decision, cost: request.cost, priority: request.priority, node: i, at: time)
         let key = ("key", Trace.Value.text(request.key))

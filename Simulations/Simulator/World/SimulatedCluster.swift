@@ -69,6 +69,9 @@ package final class SimulatedCluster {
     @exclusivity(unchecked) package var draws: Draws
     @exclusivity(unchecked) package var trace: Trace
     @exclusivity(unchecked) var decisionTimes = DecisionTimes()
+    @exclusivity(unchecked) var plainCallers = PlainCallers()
+    /// The requests so far, if the options keep them.
+    @exclusivity(unchecked) var seen: [SeenRequest] = []
     /// Disks that were replaced by empty ones, by their numbers.
     package internal(set) var lostDisks: [UInt64: SimulatedDisk] = [:]
     /// The last log index of each disk that was replaced by an older copy, by disk number.
@@ -369,6 +372,7 @@ package final class SimulatedCluster {
         for admission in process.outputs.admissions { record(admission, of: i, process) }
         carryOutForClients(of: i, process)
         if trace.keeps { noteTimesForClients(of: process) }
+        answerPlainCallers(from: process)
         for decided in process.outputs.decided { answer(decided, at: i) }
         for (number, answer) in process.outputs.slotAnswers { self.answer(number, answer, at: i) }
         for (number, answer) in process.outputs.keyAnswers { self.answer(change: number, answer) }

@@ -45,6 +45,23 @@ package enum Figures {
     /// Milliseconds with three decimal places.
     static func ms(_ ns: Int64) -> String { fixed(Double(ns) / 1e6, 3) }
 
+    /// The length of a duration to about two digits, for a sentence.
+    static func roughSpan(_ ns: Int64) -> String {
+        let units: [(name: String, size: Double, least: Double)] = [
+            ("days", 86_400e9, 2), ("h", 3_600e9, 2), ("min", 60e9, 2), ("s", 1e9, 1), ("ms", 1e6, 0),
+        ]
+        let unit = units.first { Double(ns.magnitude) >= $0.size * $0.least } ?? units[0]
+        let value = Double(ns.magnitude) / unit.size
+        return "\(value < 10 ? coordinate(value) : fixed(value, 0)) \(unit.name)"
+    }
+
+    /// "node 1", "nodes 1, 2 and 3", for nodes that count from 0.
+    static func nodes(_ indices: [Int]) -> String {
+        let numbers: [String] = indices.map { "\($0 + 1)" }
+        guard let last = numbers.last else { return "no node" }
+        return numbers.count == 1 ? "node \(last)" : "nodes \(numbers.dropLast().joined(separator: ", ")) and \(last)"
+    }
+
     /// A duration in a suitable unit.
     package static func span(_ ns: Int64) -> String {
         let minute: Int64 = 60_000_000_000

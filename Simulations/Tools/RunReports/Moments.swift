@@ -12,7 +12,7 @@ enum Moments {
     static func isMinor(_ event: String) -> Bool {
         switch event {
         case "admit", "admit-owed", "charged", "give-back", "refuse", "unavailable", "proposal", "commit": true
-        case "quota", "quota-return": true
+        case "quota", "quota-return", "admit-probe", "permits", "no-permits", "slot": true
         default: false
         }
     }
@@ -93,6 +93,10 @@ enum Moments {
         case "gave-up": return "gives up \(ranges(line))"
         case "fault":
             return "fault" + (line.text("number").map { " \($0)" } ?? "") + (line.text("what").map { ": \($0)" } ?? "")
+        case "limit":
+            let rate = "\(line.text("tokens") ?? "?") in \(Figures.span(line.int("periodNs") ?? 0))"
+            return
+                "\(line.text("key") ?? line.text("rule") ?? "a rule") has \(rate), burst \(line.text("burst") ?? "?")"
         case "phase": return "phase: \(line.text("what") ?? "next")"
         case "violation": return "VIOLATION: \(line.text("what") ?? "an invariant does not hold")"
         default:

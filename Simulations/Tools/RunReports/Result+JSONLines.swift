@@ -1,3 +1,4 @@
+import LimiterCore
 package import Simulator
 
 extension Run.Result {
@@ -21,11 +22,10 @@ extension Run.Result {
         var keys: [String] = []
         var known: Set<String> = []
         for load in schedule.workload.loads {
-            guard let terms = schedule.workload.rules.first(where: { $0.name == load.rule }) else { continue }
-            for number in 0..<load.keys where known.insert(load.key(number)).inserted {
+            for (key, limit) in schedule.workload.tracedKeys(of: load) where known.insert(key).inserted {
                 keys.append(
-                    "{\"key\":\(TraceLine.quoted(load.key(number))),\"rule\":\(TraceLine.quoted(load.rule)),"
-                        + "\"burst\":\(terms.burst),\"tokens\":\(terms.tokens),\"periodNs\":\(terms.period)}")
+                    "{\"key\":\(TraceLine.quoted(key)),\"rule\":\(TraceLine.quoted(load.rule)),"
+                        + "\"burst\":\(limit.burst),\"tokens\":\(limit.tokens),\"periodNs\":\(limit.period)}")
             }
         }
         return

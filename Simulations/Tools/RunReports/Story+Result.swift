@@ -1,3 +1,4 @@
+import LimiterCore
 package import Simulator
 
 extension TraceLine {
@@ -23,9 +24,8 @@ extension Story {
     package init(_ result: Run.Result) {
         let schedule = result.schedule
         let keys = schedule.workload.loads.flatMap { load -> [Story.Key] in
-            guard let terms = schedule.workload.rules.first(where: { $0.name == load.rule }) else { return [] }
-            return (0..<min(load.keys, Story.maximumKeys)).map {
-                (key: load.key($0), tokens: terms.tokens, periodNs: terms.period, burst: terms.burst)
+            schedule.workload.tracedKeys(of: load, atMost: Story.maximumKeys).map {
+                (key: $0.key, tokens: $0.limit.tokens, periodNs: $0.limit.period, burst: $0.limit.burst)
             }
         }
         self.init(

@@ -31,6 +31,12 @@ package struct Load: Sendable, Equatable {
     package var at: Arrival
     /// The percentage of critical requests.
     package var criticalPercent = 0
+    /// The plan that its requests name.
+    package var plan: String?
+    /// The name of its only key, such as that of an override.
+    package var key: String?
+    /// How long a caller keeps its slot, in nanoseconds; nil if the rule has no slots.
+    package var work: Int64?
 
     package init(
         rule: String, keys: Int = 1, perSecond: Int64, cost: ClosedRange<Int64> = 1...1, pattern: Pattern = .steady,

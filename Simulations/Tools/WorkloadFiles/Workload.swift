@@ -55,6 +55,8 @@ package struct Workload: Sendable, Equatable {
     package static let maximumOfBurst: Int64 = 100_000
     /// The shortest and the longest time from burst to burst, in nanoseconds: a millisecond and an hour.
     package static let burstEvery: ClosedRange<Int64> = 1_000_000...3_600_000_000_000
+    /// How long a request may keep a slot, in nanoseconds.
+    package static let workTimes: ClosedRange<Int64> = 1_000_000...3_600_000_000_000
     /// The valid values of `profile`.
     package static let profiles = ["calm", "lossy", "split", "disk", "clock", "all"]
 

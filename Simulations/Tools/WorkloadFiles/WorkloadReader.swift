@@ -5,7 +5,9 @@ import RuleFiles
 /// files.
 struct WorkloadReader {
     private static let fields = ["nodes", "seconds", "profile", "rules", "load"]
-    private static let loadFields = ["rule", "keys", "perSecond", "cost", "pattern", "at", "critical"]
+    private static let loadFields = [
+        "rule", "keys", "perSecond", "cost", "pattern", "at", "critical", "plan", "key", "work",
+    ]
 
     private var reader: RuleReader
     private let root: Document
@@ -70,9 +72,6 @@ struct WorkloadReader {
                 let name = reader.text(entry.value)
             else { continue }
             names.append(name)
-            guard self.rules[name]?.hasAccounts == true else { continue }
-            reader.report(
-                item.position, "rule '\(name)': a workload can have only rates: omit 'quota', 'plans' and 'blockFor'")
         }
         return rules
     }
@@ -128,7 +127,40 @@ struct WorkloadReader {
         guard let rule, let keys, let pattern, let perSecond, let cost, let at, let critical else { return nil }
         var load = Load(rule: rule, keys: Int(keys), perSecond: perSecond, cost: cost, pattern: pattern, at: at)
         load.criticalPercent = critical
+        load.key = fields["key"].flatMap { key($0, of: load, path: path) }
+        guard let known = rules[rule] else { return load }
+        load.plan = fields["plan"].flatMap { plan($0, of: known, path: path) }
+        load.work = work(fields["work"], of: node, rule: known, path: path)
         return load
+    }
+
+    private mutating func key(_ node: Document, of load: Load, path: String) -> String? {
+        guard let key = reader.text(node), (1...Rule.maximumKeyBytes).contains(key.utf8.count) else {
+            reader.report(
+                node.position,
+                "\(path): field 'key': found \(node.summary); expected 1 to \(Rule.maximumKeyBytes) bytes")
+            return nil
+        }
+        if load.keys > 1 { reader.report(node.position, "\(path): field 'key' names the only key: omit 'keys'") }
+        return key
+    }
+
+    private mutating func plan(_ node: Document, of rule: Rule, path: String) -> String? {
+        guard rule.plans.isEmpty else { return word(node, name: "plan", path: path, of: rule.plans.map(\.name)) }
+        reader.report(node.position, "\(path): field 'plan': rule '\(rule.name)' has no plans: add some, or omit it")
+        return nil
+    }
+
+    private mutating func work(_ node: Document?, of load: Document, rule: Rule, path: String) -> Int64? {
+        switch (node, rule.concurrency) {
+        case (let node?, _?): return reader.duration(node, path: path, name: "work", range: Workload.workTimes)
+        case (let node?, nil):
+            reader.report(node.position, "\(path): field 'work': rule '\(rule.name)' has no 'concurrency': omit it")
+        case (nil, _?):
+            reader.report(load.position, "\(path): say how long a request keeps its slot, such as work: 200ms")
+        case (nil, nil): break
+        }
+        return nil
     }
 
     /// How many of the requests are critical.
@@ -210,8 +242,8 @@ struct WorkloadReader {
                 "\(path): field 'cost': found \(node.summary); expected a whole number or {from: 1, to: 5}")
             return nil
         }
-        if let rule, let rule = rules[rule] {
-            let limits = [rule.limit] + rule.overrides.map(\.limit)
+        if let rule, let rule = rules[rule], rule.limitsRate, !rule.plans.contains(where: \.isUnlimited) {
+            let limits: [Limit] = [rule.limit] + rule.overrides.map(\.limit) + rule.plans.compactMap(\.limit)
             guard limits.contains(where: { $0.time(of: range.upperBound) != nil }) else {
                 reader.report(
                     node.position,

@@ -36,6 +36,7 @@ enum ScheduleFile {
                 throw stop(
                     "\(path): nodes must be 1 to 5, the time up to an hour, and something must be asked for", code: 78)
             }
+            if let refusal = schedule.workload.refusal { throw stop("\(path): \(refusal)", code: 78) }
             return schedule
         } catch let error as DecodingError {
             throw stop(
@@ -102,36 +103,31 @@ enum WorkloadFile {
 extension Simulator.Workload {
     /// Converts a workload file to the simulator's representation.
     init(_ file: WorkloadFiles.Workload, name: String) throws {
-        var rules: [RuleTerms] = []
-        for rule in file.rules {
-            guard rule.overrides.isEmpty else {
-                throw stop(
-                    "\(name): rule '\(rule.name)' has overrides, which are not simulated: give the key a rule of its own",
-                    code: 78)
-            }
-            var delay: Int64 = 0
-            if case .delay(let longest) = rule.onLimit { delay = longest }
-            rules.append(
-                RuleTerms(
-                    rule.name, rule.limit.tokens, per: rule.limit.period, burst: rule.limit.burst, delay: delay,
-                    isExact: rule.exact
-                ).with(onIsolation: "\(rule.onIsolation)").with(
-                    reserveForCritical: rule.reserveForCritical == 0 ? nil : rule.reserveForCritical))
-        }
         var loads: [Load] = []
         for load in file.loads {
             let arrivals = load.at == .one || load.pattern == .hot ? 1 : file.nodes
             let perNode = Double(load.perSecond) / Double(arrivals)
             func entry(_ perSecond: Double, _ pattern: Load.Pattern) -> Load {
-                Load(load.rule, keys: load.keys, perSecond: perSecond, cost: load.cost, pattern: pattern).with(
-                    onlyNode: arrivals == 1 ? 0 : nil
-                ).with(criticalPercent: load.criticalPercent == 0 ? nil : load.criticalPercent)
+                var entry = Load(load.rule, keys: load.keys, perSecond: perSecond, cost: load.cost, pattern: pattern)
+                    .with(
+                        onlyNode: arrivals == 1 ? 0 : nil
+                    ).with(criticalPercent: load.criticalPercent == 0 ? nil : load.criticalPercent)
+                (entry.plan, entry.keyName, entry.work) = (load.plan, load.key, load.work)
+                return entry
             }
             if load.perSecond > 0 { loads.append(entry(perNode, .steady)) }
             if case .bursts(let every, let count) = load.pattern {
                 loads.append(entry(0, .bursts(every: every, of: Int(count))))
             }
         }
-        self.init(name: name, rules: rules, loads: loads)
+        // A trial gets the same load as the rule that it tries.
+        for rule in file.rules {
+            for var load in loads where load.rule == rule.tries {
+                load.rule = rule.name
+                loads.append(load)
+            }
+        }
+        self.init(name: name, rules: file.rules.map { RuleTerms($0) }, loads: loads)
+        if let refusal { throw stop("\(name): \(refusal)", code: 78) }
     }
 }

@@ -47,15 +47,20 @@ struct Choice: ParsableArguments {
     func maker() throws -> @Sendable (UInt64) -> Schedule {
         var (profile, nodes, seconds) = (profile, nodes, Int64(seconds))
         var load = workload.flatMap { Simulator.Workload.named($0) }
-        if let workload, load == nil {
-            let file = try WorkloadFile.read(workload)
+        let isUsers: Bool = workload != nil && load == nil
+        if let workload, isUsers {
+            var file = try WorkloadFile.read(workload)
+            file.nodes = nodes ?? file.nodes
             load = try Simulator.Workload(file, name: workload)
             profile = file.profile ?? profile
-            nodes = nodes ?? file.nodes
+            nodes = file.nodes
             seconds = Int64(file.seconds)
         }
         let chosen = Profile(rawValue: profile)!
-        return { [nodes, seconds, load] in chosen.schedule(seed: $0, nodes: nodes, seconds: seconds, workload: load) }
+        return { [nodes, seconds, load] in
+            let schedule = chosen.schedule(seed: $0, nodes: nodes, seconds: seconds, workload: load)
+            return isUsers ? schedule.forUsers : schedule
+        }
     }
 }
 
@@ -99,7 +104,7 @@ struct ReportOptions: ParsableArguments {
     @Option(help: "Draw the run as a page, in this one file.")
     var html: String?
 
-    @Flag(help: "Print the important events, one per line.")
+    @Flag(help: "Tell each fault, and what it has done to the cluster and its callers.")
     var story = false
 
     @Option(
@@ -117,11 +122,17 @@ struct ReportOptions: ParsableArguments {
                 + "\(schedule.faults.count) faults" + (schedule.label.map { "; outside the promise: \($0)" } ?? ""))
         if let save { try ScheduleFile.write(schedule, to: save) }
         let began = processorSeconds()
-        let result = try Run.run(schedule, keepsTrace: trace != nil || html != nil || story || tellsAlways)
+        let result = try Run.run(
+            schedule, keepsTrace: trace != nil || html != nil || story || tellsAlways, keepsRequests: true)
         let took = processorSeconds() - began
         if let trace { try TraceFile.write(result, to: trace) }
         if let html { try TextFile.write(timelineHTML(Story(result)), to: html) }
-        if story || tellsAlways { say(narrative(Story(result), maximumCount: 60)) }
+        let outcomes = try RuleOutcomes(of: result.requests, in: schedule)
+        if story || tellsAlways {
+            say("\n" + FaultStory(result, outcomes).text)
+            if !result.isFine { say("\n" + narrative(Story(result), maximumCount: 60)) }
+        }
+        say("\n" + outcomes.text + "\n")
         for violation in result.violations.prefix(20) {
             say("  \(violation.time / 1_000_000) ms: \(violation.invariant): \(violation.what)")
         }

@@ -117,7 +117,7 @@ import WorkloadFiles
                 "w.yaml:11:5: load[0]: field 'perSecond' is missing: write perSecond: 300",
                 "w.yaml:12:11: load[0]: field 'keys': found '0'; expected a whole number from 1 to 1000000",
                 "w.yaml:13:5: load[0]: unknown field 'persecond': did you mean 'perSecond'?; allowed: rule, keys, perSecond, "
-                    + "cost, pattern, at, critical",
+                    + "cost, pattern, at, critical, plan, key, work",
                 "w.yaml:14:11: load[1]: field 'rule': no rule has the name 'logn': did you mean 'login'?; rules: api, login",
             ])
     }
@@ -164,11 +164,20 @@ import WorkloadFiles
         #expect(problems.count == 1, "\(problems)")
     }
 
-    @Test func quotasAreNotIgnored() {
-        #expect(
-            Self.problems("rules: [{name: a, quota: 5/day}]\nload: [{rule: a, perSecond: 1}]") == [
-                "w.yaml:1:9: rule 'a': a workload can have only rates: omit 'quota', 'plans' and 'blockFor'"
-            ])
+    @Test func plansKeysAndSlots() throws {
+        let rules = "rules: [{name: a, quota: 5/day, concurrency: 2, plans: {pro: {}}}]\n"
+        let text = rules + "load: [{rule: a, perSecond: 1, plan: pro, key: ann, work: 2s}]"
+        let load = try Workload.read(text, file: "w.yaml").loads[0]
+        #expect(load.plan == "pro" && load.key == "ann" && load.work == 2_000_000_000)
+        let mistakes: [([String], String)] = [
+            (Self.problems(text.replacing("plan: pro", with: "plan: gold")), "expected pro"),
+            (Self.problems(text.replacing(", work: 2s", with: "")), "such as work: 200ms"),
+            (Self.problems(load: "perSecond: 1, plan: pro"), "has no plans"),
+            (Self.problems(load: "perSecond: 1, work: 1s"), "has no 'concurrency'"),
+            (Self.problems(load: "perSecond: 1, key: ann, keys: 2"), "omit 'keys'"),
+            (Self.problems(load: "perSecond: 1, key: ''"), "expected 1 to 4096 bytes"),
+        ]
+        for (problems, advice) in mistakes { #expect(problems.map { $0.contains(advice) } == [true], "\(problems)") }
     }
 
     @Test func whatIsMissing() {

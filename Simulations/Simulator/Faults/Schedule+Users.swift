@@ -1,0 +1,16 @@
+extension Schedule {
+    /// The same faults for a user's own workload, with nothing else that would change its results: no other callers, no
+    /// changes of its rules, and the default configuration instead of one that is made to find bugs.
+    package var forUsers: Schedule {
+        var schedule: Schedule = self
+        schedule.faults.removeAll { [.changeRule, .replaceRule, .forge].contains($0.kind) }
+        schedule.conditions = Conditions()
+        (schedule.conditions.tableCapacity, schedule.conditions.wallSkew) = (262_144, 0)
+        schedule.conditions.logsInFiles = conditions.logsInFiles
+        if profile == Profile.clients.rawValue { schedule.conditions.clients = conditions.clients }
+        for i in schedule.faults.indices where schedule.faults[i].kind == .drift {
+            schedule.faults[i].amount = schedule.faults[i].amount * schedule.conditions.rho / conditions.rho
+        }
+        return schedule
+    }
+}

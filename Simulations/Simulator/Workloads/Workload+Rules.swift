@@ -1,0 +1,42 @@
+import Basics
+import ClusterState
+import Foundation
+package import LimiterCore
+import NodeRuntime
+
+extension Workload.RuleTerms {
+    /// Any rule that a node takes.
+    package init(_ rule: Rule) {
+        self.init(rule.name, rule.limit.tokens, per: rule.limit.period, burst: rule.limit.burst)
+        var writer = ByteWriter()
+        writer.write(rule)
+        encoded = Data(writer.bytes).base64EncodedString()
+    }
+
+    static func rule(decoding text: String) throws -> Rule {
+        var reader = ByteReader(Array(Data(base64Encoded: text) ?? Data()))
+        return try reader.readRule()
+    }
+}
+
+extension Workload {
+    /// Why a cluster would refuse these rules; nil if it takes them.
+    package var refusal: String? {
+        let changes: [RuleChange]
+        do { changes = try rules.map { .put(try $0.rule()) } } catch { return "a rule is not valid: \(error)" }
+        let cluster = SimulatedCluster(seed: 1)
+        cluster.form()
+        switch cluster.leader.flatMap({ cluster.change($0, changes) }) {
+        case .applied: return nil
+        case .refused(let reason), .notProposed(let reason): return reason
+        case .unknown, nil: return "the cluster does not take the rules: use fewer of them"
+        }
+    }
+
+    /// The first keys of a load with their limits, if the trace has their admissions.
+    package func tracedKeys(of load: Load, atMost count: Int = .max) -> [(key: String, limit: Limit)] {
+        guard let rule = try? rules.first(where: { $0.name == load.rule })?.rule(), rule.isPlainRate else { return [] }
+        let overrides = Dictionary(rule.overrides.map { ($0.key, $0.limit) }) { first, _ in first }
+        return (0..<min(load.keys, count)).map(load.key).map { ($0, overrides[$0] ?? rule.limit) }
+    }
+}

@@ -1,0 +1,87 @@
+package import Simulator
+
+/// Each fault of a run in a sentence, and below it what has happened until the next one.
+package struct FaultStory {
+    private struct Chapter {
+        var time: Int64
+        var heading: String
+        var effects: [String] = []
+        /// The key ranges that have got a new owner, and when the last one did.
+        var moved: (count: Int, last: Int64) = (0, 0)
+    }
+
+    private var chapters: [Chapter] = []
+    private var leader: Int?
+    private let outcomes: RuleOutcomes
+
+    /// The run must have kept its trace.
+    package init(_ result: Run.Result, _ outcomes: RuleOutcomes) {
+        self.outcomes = outcomes
+        chapters = [Chapter(time: 0, heading: "\(Figures.count(result.schedule.nodes, "node")) start")]
+        for event in result.trace.events where !Moments.isMinor(event.kind) {
+            let line = TraceLine(event)
+            // The audits have faults of their own, after the load has ended.
+            if line.event == "phase", line.text("what") != "liveness" { break }
+            take(line, of: result.schedule)
+        }
+    }
+
+    private mutating func take(_ line: TraceLine, of schedule: Schedule) {
+        let (last, node) = (chapters.count - 1, (line.node ?? 1) - 1)
+        let delay: Int64 = line.time - chapters[last].time
+        let subject: String = "after \(Figures.roughSpan(delay)), node \(node + 1)"
+        switch line.event {
+        case "fault":
+            guard let fault = line.int("number").map({ schedule.faults[Int($0)] }) else { return }
+            let who: String = "node \(node + 1)" + (node == leader ? " (the leader)" : "")
+            chapters.append(Chapter(time: line.time, heading: fault.sentence(at: node, called: who, in: schedule)))
+        case "skipped": chapters[last].heading = "left out, since nodes are still unwell: " + chapters[last].heading
+        case "phase": chapters.append(Chapter(time: line.time, heading: "the faults are over, and the load goes on"))
+        case "leader":
+            leader = node
+            chapters[last].effects.append("\(subject) is elected leader")
+        case "role" where node == leader: leader = nil
+        case "crash":
+            if node == leader { leader = nil }
+            if delay > 0 { chapters[last].effects.append("\(subject) goes down") }
+        case "start" where line.time > 0: chapters[last].effects.append("\(subject) starts again")
+        case "removed": chapters[last].effects.append("\(subject) has left the cluster")
+        case "refused": chapters[last].effects.append("\(subject) cannot use its disk")
+        case "takeover" where last > 0:
+            chapters[last].moved = (chapters[last].moved.count + Int(line.int("ranges") ?? 0), delay)
+        default: break
+        }
+    }
+
+    package var text: String {
+        var troubles = outcomes.troubles.sorted { $0.time < $1.time }[...]
+        var lines: [String] = []
+        func add(_ sentence: String, after label: String = "") {
+            let margin = String(repeating: " ", count: max(0, 9 - label.count))
+            lines.append("\(margin)\(label)  \(sentence.prefix(1).uppercased())\(sentence.dropFirst()).")
+        }
+        for (chapter, end) in zip(chapters, chapters.dropFirst().map(\.time) + [.max]) {
+            add(chapter.heading, after: "\(Figures.fixed(Double(chapter.time) / 1e9, 2)) s")
+            for effect in chapter.effects { add(effect) }
+            if case (1..., let last) = chapter.moved {
+                add(
+                    "within \(Figures.roughSpan(last)), new owners take \(Figures.count(chapter.moved.count, "key range"))"
+                )
+            }
+            let own = troubles.prefix { $0.time < end }
+            troubles = troubles.dropFirst(own.count)
+            add(FaultStory.sentence(about: own.map(\.kind)))
+        }
+        return lines.joined(separator: "\n")
+    }
+
+    private static func sentence(about troubles: [RuleOutcomes.Trouble]) -> String {
+        let names: [(RuleOutcomes.Trouble, String)] = [
+            (.unanswered, "unanswered request"), (.wronglyRefused, "wrong refusal"), (.overLimit, "excess admission"),
+        ]
+        let parts: [String] = names.filter { troubles.contains($0.0) }.map { kind, name in
+            Figures.count(troubles.count { $0 == kind }, name)
+        }
+        return parts.isEmpty ? "no request fails" : "callers see " + parts.joined(separator: " and ")
+    }
+}

@@ -1,0 +1,50 @@
+import LimiterCore
+import Simulator
+
+/// One key in a limiter without faults, which sees the same requests as the cluster. It finds wrong refusals.
+///
+/// It counts what the cluster has admitted, and also each wrong refusal. Otherwise one lost token would make all later
+/// refusals wrong.
+struct IdealKey {
+    /// The tokens that its bucket lacks, and when.
+    private var used: Double = 0
+    private var usedAt: Int64 = 0
+    private var windows: WindowCounts
+    private var blockedUntil: Int64 = 0
+    /// When the callers that have slots will finish.
+    private var workEnds: [Int64] = []
+
+    init(wallStart: Int64) { windows = WindowCounts(wallStart: wallStart) }
+
+    /// Takes the next request that was admitted or refused. Returns whether it was refused although it fits.
+    mutating func isWronglyRefused(_ request: SeenRequest, rule: Rule, quotas: [Quota]) -> Bool {
+        let isRefused: Bool = request.outcome == .refused
+        if let end = request.workEnd {
+            workEnds.removeAll { $0 <= request.asked }
+            if isRefused, workEnds.count >= rule.concurrency?.slots ?? 0 { return false }
+            workEnds.append(end)
+            return isRefused
+        }
+        let hasRate: Bool = bucketHasTokens(for: request)
+        guard !isRefused || request.asked >= blockedUntil else { return false }
+        let hasQuotas: Bool = windows.haveRoom(for: request, in: quotas)
+        if isRefused, !(hasRate && hasQuotas) {
+            if !hasQuotas { windows.add(request, to: quotas, where: \.countsRefused) }
+            if let time = rule.blockFor { blockedUntil = request.heard + time }
+            return false
+        }
+        if request.rate != nil { used += Double(request.cost) }
+        windows.add(request, to: quotas) { _ in true }
+        return isRefused
+    }
+
+    private mutating func bucketHasTokens(for request: SeenRequest) -> Bool {
+        guard let rate = request.rate else { return true }
+        used = max(0, used - rate.terms.worth(of: max(0, request.asked - usedAt)))
+        usedAt = max(usedAt, request.asked)
+        return request.cost <= rate.burst && used + Double(request.cost) <= capacity(of: rate)
+    }
+
+    /// The tokens that a request may leave used, with those that it would wait for.
+    private func capacity(of rate: RequestedBucket) -> Double { rate.terms.worth(of: rate.room + rate.maximumWait) }
+}

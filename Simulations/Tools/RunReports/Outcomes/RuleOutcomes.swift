@@ -1,0 +1,108 @@
+import LimiterCore
+package import Simulator
+
+/// What became of the requests of a run, for each rule of its workload.
+package struct RuleOutcomes {
+    package struct Row: Equatable {
+        package var name: String
+        package var admitted: Int = 0
+        package var refused: Int = 0
+        package var unanswered: Int = 0
+        /// Those of the admitted requests that were over the limit.
+        package var overLimit: Int = 0
+        /// Those of the refused requests that a limiter without faults would have admitted.
+        package var wronglyRefused: Int = 0
+        /// The longest time in which a key's callers got no right answer, in nanoseconds.
+        package var longestPause: Int64 = 0
+    }
+
+    enum Trouble {
+        case unanswered, overLimit, wronglyRefused
+    }
+
+    package private(set) var rows: [Row] = []
+    /// What has gone wrong, with the time of the request.
+    private(set) var troubles: [(time: Int64, kind: Trouble)] = []
+
+    /// `requests` are in the order in which they were made.
+    package init(of requests: [SeenRequest], in schedule: Schedule) throws {
+        let byRule = Dictionary(grouping: requests, by: \.rule)
+        for rule in try schedule.workload.rules.map({ try $0.rule() }) {
+            let policy = AccountPolicy(rule)
+            for isSlots in [false, true] where isSlots ? rule.concurrency != nil : rule.limitsTokens {
+                var row = Row(name: rule.name + (isSlots ? " (slots)" : ""))
+                let own: [SeenRequest] = (byRule[rule.name] ?? []).filter { ($0.workEnd != nil) == isSlots }
+                for requests in Dictionary(grouping: own, by: \.key).values {
+                    count(requests, of: (rule, policy), in: &row, schedule.conditions)
+                }
+                rows.append(row)
+            }
+        }
+    }
+
+    /// Adds the requests of one key.
+    private mutating func count(
+        _ requests: [SeenRequest], of limits: (rule: Rule, policy: AccountPolicy), in row: inout Row,
+        _ conditions: Schedule.Conditions
+    ) {
+        func quotas(_ i: Int) -> [Quota] { limits.policy.tiers.first { $0.name == requests[i].plan }?.quotas ?? [] }
+        var found: [Trouble?] = requests.map { $0.outcome == .unanswered ? .unanswered : nil }
+
+        var excess = KeyExcess(conditions)
+        let earliest: [Int64] = requests.map { $0.due?.lowerBound ?? $0.heard }
+        for i in requests.indices.sorted(by: { earliest[$0] < earliest[$1] }) where requests[i].outcome == .admitted {
+            if excess.isOver(requests[i], rule: limits.rule, quotas: quotas(i)) { found[i] = .overLimit }
+        }
+        // A refusal comes after all admissions that may have caused it.
+        var ideal = IdealKey(wallStart: conditions.wallStart)
+        let order: [Int64] = requests.map { $0.outcome == .refused ? $0.heard + 1 : $0.asked }
+        for i in requests.indices.sorted(by: { order[$0] < order[$1] })
+        where found[i] == nil && requests[i].outcome != .shadowed {
+            if ideal.isWronglyRefused(requests[i], rule: limits.rule, quotas: quotas(i)) { found[i] = .wronglyRefused }
+        }
+
+        let shadowed: Int = requests.count { $0.outcome == .shadowed }
+        row.admitted += shadowed + requests.count { $0.outcome == .admitted }
+        row.refused += requests.count { $0.outcome == .refused }
+        row.unanswered += found.count { $0 == .unanswered }
+        row.overLimit += shadowed + found.count { $0 == .overLimit }
+        row.wronglyRefused += found.count { $0 == .wronglyRefused }
+        row.longestPause = max(row.longestPause, RuleOutcomes.longestPause(of: requests, found))
+        for (request, kind) in zip(requests, found) { if let kind { troubles.append((request.asked, kind)) } }
+    }
+
+    /// A pause begins with a request. It ends with the next right answer, or with the last failure if nobody is waiting
+    /// then. So the time in which nobody asks after a failure does not count.
+    private static func longestPause(of requests: [SeenRequest], _ found: [Trouble?]) -> Int64 {
+        let answers: [Int64] = requests.indices.filter { found[$0] == nil || found[$0] == .overLimit }
+            .map { requests[$0].heard }.sorted()
+        var (next, start, longest): (Int, Int64?, Int64) = (0, nil, 0)
+        var waitsUntil: Int64 = 0
+        for (request, trouble) in zip(requests, found) {
+            while next < answers.count, answers[next] < request.asked { (next, start) = (next + 1, nil) }
+            let isRight: Bool = trouble == nil || trouble == .overLimit
+            let since: Int64 = isRight && request.asked > waitsUntil ? request.asked : start ?? request.asked
+            (start, waitsUntil) = (since, max(waitsUntil, request.heard))
+            longest = max(longest, min(request.heard, next < answers.count ? answers[next] : .max) - since)
+        }
+        return longest
+    }
+
+    /// The rows as a table for a terminal.
+    package var text: String {
+        var cells: [[String]] = [
+            ["rule", "admitted", "refused", "no answer", "over the limit", "wrongly refused", "longest pause"]
+        ]
+        for row in rows {
+            let counts: [Int] = [row.admitted, row.refused, row.unanswered, row.overLimit, row.wronglyRefused]
+            cells.append([row.name] + counts.map { Figures.grouped(Int64($0)) } + [Figures.roughSpan(row.longestPause)])
+        }
+        let widths: [Int] = cells[0].indices.map { column in cells.map { $0[column].count }.max() ?? 0 }
+        return cells.map { line in
+            line.indices.map { column in
+                let space = String(repeating: " ", count: widths[column] - line[column].count)
+                return column == 0 ? line[column] + space : space + line[column]
+            }.joined(separator: "  ")
+        }.joined(separator: "\n")
+    }
+}

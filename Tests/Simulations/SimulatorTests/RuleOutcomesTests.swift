@@ -1,0 +1,73 @@
+import LimiterCore
+import RuleFiles
+import RunReports
+import Simulator
+import Testing
+
+/// The table and the story at the end of a run.
+@Suite struct RuleOutcomesTests {
+    private let ms: Int64 = 1_000_000
+
+    /// A run without faults, in which each rule has one key with six requests a second.
+    private func schedule(_ text: String) throws -> Schedule {
+        let rules: [Rule] = try RuleFile.parse("rules: [\(text)]", file: "r.yaml")
+        var loads: [Workload.Load] = rules.map { Workload.Load($0.name, perSecond: 2) }
+        for i in loads.indices { (loads[i].plan, loads[i].work) = (rules[i].plans.first?.name, 60_000 * ms) }
+        let workload = Workload(name: "w", rules: rules.map { .init($0) }, loads: loads)
+        var schedule: Schedule = Profile.calm.schedule(seed: 1, nodes: 3, seconds: 5, workload: workload).forUsers
+        schedule.faults = []
+        return schedule
+    }
+
+    /// The row of one key whose requests get these answers at once, 100 ms apart: admitted (+), refused (-) or none.
+    private func row(_ limits: String, _ answers: String) throws -> RuleOutcomes.Row {
+        let schedule: Schedule = try schedule("{name: r, \(limits)}")
+        let rule: Rule = try schedule.workload.rules[0].rule()
+        let requests: [SeenRequest] = answers.enumerated().map { i, answer in
+            var request = SeenRequest(rule: "r", key: "k", cost: 1, asked: Int64(i) * 100 * ms)
+            if rule.limitsRate { request.rate = RequestedBucket(id: .none, range: RangeID(0), limit: rule.limit) }
+            if rule.concurrency != nil { request.workEnd = 60_000 * ms }
+            let outcome: Decision.Outcome = answer == "+" ? .allowed : answer == "-" ? .limited : .unavailable
+            request.hear(Decision(outcome: outcome, limit: 3), at: request.asked)
+            return request
+        }
+        return try RuleOutcomes(of: requests, in: schedule).rows[0]
+    }
+
+    @Test(arguments: ["rate: 3/1h", "quota: 3/day", "concurrency: 3"])
+    func eachTokenTooManyOrTooFewCountsOnce(limits: String) throws {
+        for (answers, over, wrong) in [("+++--", 0, 0), ("+++++", 2, 0), ("+-----", 0, 2), ("+??++-", 0, 0)] {
+            let row = try row(limits, answers)
+            #expect([row.overLimit, row.wronglyRefused] == [over, wrong], "\(answers)")
+        }
+    }
+
+    @Test func aRefusalDuringABlockIsRight() throws {
+        #expect(try row("rate: 1/150ms", "+--").wronglyRefused == 1)
+        #expect(try row("rate: 1/150ms, blockFor: 1h", "+--").wronglyRefused == 0)
+    }
+
+    @Test func aPauseLastsFromTheFirstFailureToTheLast() throws {
+        #expect(try row("rate: 100/s", "+??-?+??+").longestPause == 300 * ms)
+    }
+
+    @Test func onlyRulesThatAskForItGoOverTheirLimits() throws {
+        var schedule: Schedule = try schedule(
+            """
+            {name: strict, quota: 2/day, plans: {pro: {rate: 100/s, quota: 4/day}}}, {name: jobs, concurrency: 2},
+             {name: open, quota: 1/1s, onIsolation: allow}, {name: watch, rate: 3/1h, shadow: true}
+            """)
+        schedule.faults = [Fault(at: 1_500 * ms, kind: .isolate, target: .leader, duration: 3_400 * ms)]
+        let result = try Run.run(schedule, keepsTrace: true, keepsRequests: true)
+        #expect(result.isFine, "\(result.violations)")
+        let outcomes = try RuleOutcomes(of: result.requests, in: schedule)
+        #expect(outcomes.rows.map { $0.overLimit > 0 } == [false, false, true, true], "\(outcomes.text)")
+        #expect(outcomes.rows.prefix(2).map(\.admitted) == [4, 2], "\(outcomes.text)")
+        let story: String = FaultStory(result, outcomes).text
+        let effects = try #require(story.firstMatch(of: #/(?s)\(the leader\) is cut off from the others for 3.4 s.*/#))
+            .0
+        for words in ["is elected leader", "new owners take", "unanswered requests", "excess admission"] {
+            #expect(effects.contains(words), "\(story)")
+        }
+    }
+}
