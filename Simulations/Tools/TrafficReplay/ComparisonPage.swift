@@ -171,6 +171,8 @@ extension Comparison.Side {
     fileprivate func limit(of name: String) -> String {
         guard let rule = replay.rules.first(where: { $0.name == name }) else { return "given by the caller" }
         let limit = "\(Figures.grouped(rule.limit.tokens)) per \(DurationText.render(rule.limit.period))"
-        return "\(limit), burst \(Figures.grouped(rule.limit.burst))"
+        let rate: [String] = rule.limitsRate ? ["\(limit), burst \(Figures.grouped(rule.limit.burst))"] : []
+        let plans: [String] = rule.plans.isEmpty ? [] : [Figures.count(rule.plans.count, "plan")]
+        return (rate + rule.quotas.map { "quota \(QuotaText.render($0))" } + plans).joined(separator: ", ")
     }
 }

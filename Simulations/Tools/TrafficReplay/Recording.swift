@@ -1,3 +1,4 @@
+package import Holders
 package import LimiterCore
 
 /// Requests that a real cluster has decided.
@@ -10,6 +11,8 @@ package struct Recording: Equatable, Sendable {
         package var limit: Limit
         /// The tokens in its bucket before the first request. Negative if the bucket is in debt.
         package var tokens: Double
+        /// Its plan, its quotas and its block before the first request.
+        package var account = RecordedAccount(plan: nil, windows: [])
 
         package init(rule: Int?, limit: Limit, tokens: Double) {
             self.rule = rule
@@ -30,6 +33,8 @@ package struct Recording: Equatable, Sendable {
         /// into debt.
         package var isCharge = false
         package var outcome: Outcome
+        /// The plan that has decided it.
+        package var plan: String?
 
         package init(at: Int64, key: Int, cost: Int64, node: Int, isCritical: Bool = false, outcome: Outcome) {
             self.at = at
@@ -69,6 +74,13 @@ package struct Recording: Equatable, Sendable {
     package var keys: [Key]
     /// Sorted by time.
     package var requests: [Request]
+
+    /// For each key, the time of its first request; nil if it has none.
+    var firstTimes: [Int64?] {
+        var first: [Int64?] = Array(repeating: nil, count: keys.count)
+        for request in requests where first[request.key] == nil { first[request.key] = request.at }
+        return first
+    }
 
     /// The maximum length of a recording, in seconds.
     package static let maximumSeconds = 3_600.0

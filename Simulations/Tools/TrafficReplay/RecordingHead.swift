@@ -1,3 +1,4 @@
+import Holders
 import LimiterCore
 import RuleFiles
 
@@ -72,7 +73,8 @@ struct RecordingHead {
         for item in items {
             guard
                 let fields = reader.fields(
-                    of: item, path: "a key", known: ["key", "rule", "limit", "tokens"], ignored: ["name"])
+                    of: item, path: "a key", known: ["key", "rule", "limit", "tokens", "plan", "quotas", "blockedFor"],
+                    ignored: ["name"])
             else { return nil }
             guard
                 let number = fields["key"].flatMap({
@@ -92,7 +94,6 @@ struct RecordingHead {
     private mutating func key(
         _ fields: [String: Document], of item: Document, _ places: [String: Int], _ rules: [Rule]
     ) -> Recording.Key? {
-        guard let tokens = fields["tokens"]?.number, abs(tokens) <= Double(RuleFile.maximumTokens) else { return nil }
         var rule: Int?
         if let node = fields["rule"] {
             guard case .text(let name) = node.content, let place = places[name] else {
@@ -101,11 +102,44 @@ struct RecordingHead {
             }
             rule = place
         }
-        if let node = fields["limit"] {
-            guard let limit = limit(node) else { return nil }
-            return Recording.Key(rule: rule, limit: limit, tokens: tokens)
+        guard let account = account(fields) else { return nil }
+        let ruled: Limit? = rule.map { rules[$0].limit(ofPlan: account.plan) }
+        guard let limit = fields["limit"].map({ limit($0) }) ?? ruled else { return nil }
+        // A key may have no rate.
+        let full: Double? = rule.flatMap { rules[$0].hasAccounts || limit == .unlimited ? Double(limit.burst) : nil }
+        guard let tokens = fields["tokens"].map(\.number) ?? full, abs(tokens) <= Double(RuleFile.maximumTokens) else {
+            return nil
         }
-        return rule.map { Recording.Key(rule: $0, limit: rules[$0].limit, tokens: tokens) }
+        var key = Recording.Key(rule: rule, limit: limit, tokens: tokens)
+        key.account = account
+        return key
+    }
+
+    private mutating func account(_ fields: [String: Document]) -> RecordedAccount? {
+        func time(_ node: Document?) -> Int64? {
+            node?.number.flatMap { $0 >= 0 ? Int64(min($0 * 1e9, Double(Period.lengths.upperBound))) : nil }
+        }
+        var account = RecordedAccount(plan: fields["plan"].flatMap(reader.text), windows: [])
+        if let node = fields["blockedFor"] {
+            guard let time = time(node) else { return wrong(node, "blockedFor", "a number of seconds") }
+            account.blockedFor = time
+        }
+        guard let node = fields["quotas"] else { return account }
+        let example = #"a list such as [{"left":97,"endsIn":3600}]"#
+        guard case .list(let items) = node.content else { return wrong(node, "quotas", example) }
+        for item in items {
+            guard let fields = reader.fields(of: item, path: "field 'quotas'", known: ["left", "endsIn"]),
+                case .bare(let text)? = fields["left"]?.content, let left = Int64(text),
+                let end = time(fields["endsIn"])
+            else { return wrong(item, "quotas", example) }
+            account.windows.append(RecordedAccount.Window(left: left, endsIn: end))
+        }
+        return account
+    }
+
+    private mutating func wrong(_ node: Document, _ name: String, _ expected: String) -> RecordedAccount? {
+        reader.report(node.position, "field '\(name)': found \(node.summary); expected \(expected)")
+        return nil
     }
 
     private mutating func limit(_ node: Document) -> Limit? {
@@ -149,5 +183,9 @@ extension Rule {
     func with(_ overrides: [Override]) throws(RuleError) -> Rule {
         try Rule(name: name, limit: limit, onLimit: onLimit, onIsolation: onIsolation, exact: exact, shadow: shadow)
             .reserving(percentForCritical: reserveForCritical).overriding(overrides).limiting(to: concurrency)
+            .with(quotas: quotas, plans: plans, blockFor: blockFor)
     }
+
+    /// The rate of the keys that have a plan, or none.
+    func limit(ofPlan name: String?) -> Limit { plans.first { $0.name == name }?.limit ?? limit }
 }

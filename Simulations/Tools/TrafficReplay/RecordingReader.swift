@@ -68,6 +68,7 @@ package struct RecordingReader {
         }
         var (at, key, cost, node): (Int64?, Int?, Int64?, Int?)
         var outcome: Recording.Outcome?
+        var plan: String?
         var (isCritical, isCharge) = (false, false)
         for entry in entries {
             switch entry.key {
@@ -88,6 +89,11 @@ package struct RecordingReader {
                     throw wrong(entry, "normal or critical")
                 }
                 isCritical = priority == .critical
+            case "plan":
+                guard case .text(let name) = entry.value.content, Rule.isName(name) else {
+                    throw wrong(entry, "the name of a plan")
+                }
+                plan = name
             case "charge":
                 guard case .bare(let word) = entry.value.content, ["true", "false"].contains(word) else {
                     throw wrong(entry, "true or false")
@@ -101,7 +107,7 @@ package struct RecordingReader {
         }
         var request = Recording.Request(
             at: at, key: key, cost: cost, node: node, isCritical: isCritical, outcome: outcome)
-        request.isCharge = isCharge
+        (request.isCharge, request.plan) = (isCharge, plan)
         return request
     }
 

@@ -1,4 +1,5 @@
 import ClusterState
+import Holders
 package import LimiterCore
 import NodeRuntime
 import Simulator
@@ -37,15 +38,6 @@ package struct Replay: Sendable {
                     "rule '\(change.name)' has a different concurrency, but recordings have no requests for slots: "
                     + "leave that change out")
         }
-        for change in changes
-        where change.hasAccounts
-            && recording.rules.contains(where: { $0.name == change.name || $0.name == change.tries })
-        {
-            throw ReplayError(
-                description:
-                    "rule '\(change.name)' has quotas, plans or blockFor, which cannot be replayed: "
-                    + "try it with 'tries' in a cluster")
-        }
         var rules: [Rule] = []
         let used = Set(recording.keys.compactMap(\.rule))
         for (place, recorded) in recording.rules.enumerated() where used.contains(place) {
@@ -79,7 +71,8 @@ package struct Replay: Sendable {
         of rule: Rule, _ place: Int, _ recording: Recording, _ names: KeyNames
     ) throws(ReplayError) -> Rule {
         var overrides: [Rule.Override] = []
-        for (number, key) in recording.keys.enumerated() where key.rule == place && key.limit != rule.limit {
+        for (number, key) in recording.keys.enumerated()
+        where key.rule == place && key.limit != rule.limit(ofPlan: key.account.plan) {
             overrides.append(Rule.Override(key: names[key: number], limit: key.limit))
         }
         do { return try rule.with(overrides) } catch {
@@ -94,18 +87,15 @@ package struct Replay: Sendable {
         options.conditions.tableCapacity = 262_144
         // Clock drift would only add noise to the comparison of two runs.
         options.conditions.drift = 0
+        let driver = ReplayDriver(self, told)
+        let usage = EarlierUsage(self, preparation: driver.preparation)
+        if let usage { (options.conditions.wallStart, options.conditions.wallSkew) = (usage.wallStart, 0) }
         let cluster = SimulatedCluster(seed: seed, options: options)
         cluster.keepsDecisions = true
         cluster.form()
-        if !rules.isEmpty {
-            switch cluster.leader.flatMap({ cluster.change($0, rules.map { .put($0) }) }) {
-            case .applied: break
-            case .refused(let reason), .notProposed(let reason):
-                throw ReplayError(description: "the cluster refuses the rules: \(reason)")
-            case .unknown, nil: throw ReplayError(description: "the cluster does not take the rules: use fewer of them")
-            }
-        }
-        let driver = ReplayDriver(self, told)
+        try usage?.countQuotas(in: cluster)
+        if !rules.isEmpty { try cluster.apply(rules) }
+        usage?.changeKeys(in: cluster)
         driver.spendWhatWasSpent(cluster)
         driver.start(cluster)
         if let incident {
@@ -114,5 +104,16 @@ package struct Replay: Sendable {
         cluster.run(for: recording.duration)
         _ = cluster.run(atMost: ReplayDriver.timeout) { _ in driver.isSettled(cluster) }
         return driver.outcomes
+    }
+}
+
+extension SimulatedCluster {
+    func apply(_ rules: [Rule]) throws(ReplayError) {
+        switch leader.flatMap({ change($0, rules.map { .put($0) }) }) {
+        case .applied: break
+        case .refused(let reason), .notProposed(let reason):
+            throw ReplayError(description: "the cluster refuses the rules: \(reason)")
+        case .unknown, nil: throw ReplayError(description: "the cluster does not take the rules: use fewer of them")
+        }
     }
 }

@@ -1,3 +1,4 @@
+import Holders
 import LimiterCore
 import Simulator
 
@@ -6,7 +7,7 @@ final class ReplayDriver {
     /// How long the last requests may wait for their decisions, in nanoseconds.
     static let timeout: Int64 = 20_000_000_000
     /// How long buckets are charged before the first request: a second, and 50 µs for each key.
-    private var preparation: Int64 { 1_000_000_000 + 50_000 * Int64(recording.keys.count) }
+    var preparation: Int64 { 1_000_000_000 + 50_000 * Int64(recording.keys.count) }
 
     private let recording: Recording
     private let replay: Replay
@@ -18,6 +19,9 @@ final class ReplayDriver {
     private var waiting: [UInt64: Int] = [:]
     /// The keys that were looked up, by node and key.
     private var known: [[SimulatedCluster.KnownKey?]]
+    /// The rules with quotas, plans or lock-outs, and how many of their requests wait.
+    private let withAccounts: [String: Rule]
+    private var waitingForAccounts: Int = 0
     private var next = 0
     private var start: Int64 = 0
 
@@ -25,6 +29,7 @@ final class ReplayDriver {
         self.replay = replay
         self.told = told
         recording = replay.recording
+        withAccounts = Dictionary(replay.rules.filter(\.hasAccounts).map { ($0.name, $0) }) { first, _ in first }
         // Nodes may have left and joined during the recording.
         let nodes = Set(recording.requests.map(\.node)).sorted()
         places = Dictionary(uniqueKeysWithValues: nodes.enumerated().map { ($1, $0 % replay.recording.nodes) })
@@ -57,6 +62,10 @@ final class ReplayDriver {
 
     /// Makes a request, and returns the cluster's number for it. It is nil if nobody decides the request.
     private func make(_ request: Recording.Request, at node: Int, _ cluster: SimulatedCluster) -> UInt64? {
+        if let rule = ruleWithAccounts(ofKey: request.key) {
+            make(request, under: rule, at: node, cluster)
+            return nil
+        }
         guard let key = key(request.key, at: node, cluster) else { return nil }
         guard request.isCharge else {
             return cluster.request(
@@ -66,6 +75,28 @@ final class ReplayDriver {
         if request.cost > 0 { cluster.charge(node: node, key, cost: request.cost) }
         outcomes[next] = .allowed
         return nil
+    }
+
+    private func ruleWithAccounts(ofKey number: Int) -> Rule? {
+        recording.keys[number].rule.flatMap { withAccounts[recording.rules[$0].name] }
+    }
+
+    private func make(_ request: Recording.Request, under rule: Rule, at node: Int, _ cluster: SimulatedCluster) {
+        let (key, index) = (replay.names[key: request.key], next)
+        // A request that nobody has decided does not show its plan.
+        let plan: String? =
+            request.plan ?? (request.outcome == .unanswered ? recording.keys[request.key].account.plan : nil)
+        guard let bucket = cluster.bucket(node, rule: rule.name, key: key, plan: plan) else { return }
+        guard !request.isCharge else {
+            if request.cost > 0 { cluster.charge(node, request.cost, to: bucket, key: key) }
+            outcomes[index] = .allowed
+            return
+        }
+        waitingForAccounts += 1
+        cluster.ask(node, for: request.cost, from: bucket.with(request.isCritical ? .critical : .normal), key: key) {
+            self.waitingForAccounts -= 1
+            self.outcomes[index] = Recording.Outcome($0)
+        }
     }
 
     /// A key under the rules that a node has; nil if the node is down.
@@ -86,18 +117,13 @@ final class ReplayDriver {
     /// Whether all requests have been decided.
     func isSettled(_ cluster: SimulatedCluster) -> Bool {
         readDecisions(cluster)
-        return next == recording.requests.count && waiting.isEmpty
+        return next == recording.requests.count && waiting.isEmpty && waitingForAccounts == 0
     }
 
     private func readDecisions(_ cluster: SimulatedCluster) {
         for (number, decision) in cluster.takeDecisions() {
             guard let request = waiting.removeValue(forKey: number) else { continue }
-            outcomes[request] =
-                switch decision.outcome {
-                case .allowed: decision.isShadowed ? .shadowed : decision.isIsolated ? .admittedAlone : .allowed
-                case .limited: .refused
-                case .unavailable: .unanswered
-                }
+            outcomes[request] = Recording.Outcome(decision)
         }
     }
 
@@ -109,20 +135,46 @@ final class ReplayDriver {
     /// advance.
     func spendWhatWasSpent(_ cluster: SimulatedCluster) {
         let (begin, start) = (cluster.time, cluster.time + preparation)
-        var first: [Int64?] = Array(repeating: nil, count: recording.keys.count)
-        for request in recording.requests where first[request.key] == nil { first[request.key] = request.at }
+        let first: [Int64?] = recording.firstTimes
         for (number, key) in recording.keys.enumerated() {
             guard let at = first[number], let node = cluster.living.first,
-                let known = self.key(number, at: node, cluster),
-                case let spent = known.terms.time(spent: key), spent > 0
+                let rate = rate(ofKey: number, at: node, cluster),
+                case let spent = rate.terms.time(spent: key), spent > 0
             else { continue }
             // The last charges take a moment.
             let soon = begin + 900_000_000 + 50_000 * Int64(number)
-            let (charge, tokens) = known.terms.charge(spent, at: start + at, from: soon, since: begin)
+            let (charge, tokens) = rate.terms.charge(spent, at: start + at, from: soon, since: begin)
             guard tokens > 0 else { continue }
-            cluster.after(charge - begin) { $0.charge(node: node, known, cost: tokens) }
+            cluster.after(charge - begin) { rate.charge($0, tokens) }
         }
         cluster.run(until: start)
+    }
+
+    /// The terms of a key's bucket, and how to charge it without its quotas.
+    private func rate(ofKey number: Int, at node: Int, _ cluster: SimulatedCluster) -> (
+        terms: BucketTerms, charge: (SimulatedCluster, Int64) -> Void
+    )? {
+        guard let rule = ruleWithAccounts(ofKey: number) else {
+            guard let known = key(number, at: node, cluster) else { return nil }
+            return (known.terms, { $0.charge(node: node, known, cost: $1) })
+        }
+        let key: String = replay.names[key: number]
+        let plan: PlanID = recording.keys[number].account.plan.map { PlanID(name: $0) } ?? .none
+        guard let account = cluster.bucket(node, rule: rule.name, key: key),
+            let rate = cluster.nodes[node].process?.directory?.rate(of: account, key: Array(key.utf8), plan: plan)
+        else { return nil }
+        return (rate.terms, { $0.charge(node, $1, to: rate, key: key) })
+    }
+}
+
+extension Recording.Outcome {
+    fileprivate init(_ decision: Decision) {
+        self =
+            switch decision.outcome {
+            case .allowed: decision.isShadowed ? .shadowed : decision.isIsolated ? .admittedAlone : .allowed
+            case .limited: .refused
+            case .unavailable: .unanswered
+            }
     }
 }
 

@@ -12,11 +12,16 @@ public struct Recorder: Sendable {
     /// The same for an embedded client. There may be many, and their node passes on what they have recorded.
     public static let maximumClientRequests = 8_192
 
+    private struct Identity: Hashable {
+        var bucket: BucketID
+        var plan: String?
+    }
+
     private let process: UInt64
     private let isClient: Bool
     private var sampled: UInt32
     private var total: UInt64 = 0
-    private var numbers: [BucketID: (number: UInt32, sample: UInt32)] = [:]
+    private var numbers: [Identity: (number: UInt32, sample: UInt32)] = [:]
     private var nextKey: UInt32 = 0
     private var keys: [RecordedBatch.Key] = []
     /// The requests. The age field holds the arrival time.
@@ -53,7 +58,8 @@ public struct Recorder: Sendable {
 
     /// The number of the request's key; nil if that is not recorded.
     private mutating func number(of request: borrowing WatchedRequest, by directory: RuleDirectory) -> UInt32? {
-        if let known = numbers[request.bucket.id] { return known.number }
+        let identity = Identity(bucket: request.bucket.id, plan: request.decision.account?.plan)
+        if let known = numbers[identity] { return known.number }
         let sample = directory.sample(of: request.bucket, key: request.key)
         guard sample <= sampled, let rule = directory.ruleName(of: request.bucket) else { return nil }
         if numbers.count == Recorder.maximumKeys {
@@ -67,8 +73,11 @@ public struct Recorder: Sendable {
         // Old numbers are not used again. After four billion keys, there are no new ones.
         guard number < .max, keys.count < Recorder.maximumKeys else { return nil }
         nextKey += 1
-        numbers[request.bucket.id] = (number, sample)
-        var terms = request.bucket.terms
+        numbers[identity] = (number, sample)
+        let plan: PlanID = identity.plan.map { PlanID(name: $0) } ?? .none
+        let rate: RequestedBucket? =
+            request.bucket.isAccount ? directory.rate(of: request.bucket, key: request.key, plan: plan) : request.bucket
+        var terms: BucketTerms = rate?.terms ?? BucketTerms(Limit.unlimited)
         (terms.criticalReserve, terms.isExact) = (0, false)
         // No change of the rule would affect such a request, so a replay must take its limit for a caller's.
         let (shownRule, name): (String, [UInt8]) =
@@ -78,13 +87,18 @@ public struct Recorder: Sendable {
         keys.append(
             RecordedBatch.Key(
                 rule: shownRule, name: name, sample: sample, terms: terms,
-                left: Recorder.timeLeft(before: request)))
+                left: Recorder.timeLeft(in: terms, before: request)))
+        keys[keys.count - 1].account = RecordedAccount(before: request.decision)
         return number
     }
 
     /// The virtual time that the bucket had before the request.
-    private static func timeLeft(before request: borrowing WatchedRequest) -> Int64 {
-        let (terms, decision) = (request.bucket.terms, request.decision)
+    private static func timeLeft(in terms: BucketTerms, before request: borrowing WatchedRequest) -> Int64 {
+        var decision: Decision = request.decision
+        if request.bucket.isAccount || decision.account != nil {
+            // The decision itself describes the nearest limit.
+            decision.resetAfter = decision.account?.limits.first { $0.kind == .rate }?.resetAfter ?? 0
+        }
         // It is unknown if no owner was asked.
         guard decision.outcome != .unavailable, !decision.isIsolated else { return terms.tolerance }
         let isSpent = decision.isAllowed && !decision.isShadowed

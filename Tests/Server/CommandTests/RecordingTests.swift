@@ -105,17 +105,20 @@ private let second: Int64 = 1_000_000_000
         }
     }
 
-    @Test("Rules with quotas are left out, with their requests")
+    @Test("A key has its first plan, its windows and its block, and each request its own plan")
     func quotas() throws {
-        var recording = Recording()
+        var keys: [RecordedBatch.Key] = [key("a"), key("a")]
+        keys[0].account = RecordedAccount(plan: nil, windows: [.init(left: 2, endsIn: 3 * second)], blockedFor: second)
+        keys[1].account = RecordedAccount(plan: "pro", windows: [])
         let requests: [RecordedBatch.Request] = [0, 1].map { .init(key: $0, age: 0, cost: 1, outcome: .allowed) }
-        recording.add(batch(1, at: 0, [key("a", rule: "sold"), key("b")], requests), of: 1, at: 0)
-        let sold: Rule = try Rule(name: "sold", limit: .unlimited).with(quotas: [Quota(tokens: 5, per: .calendar(.day))]
-        )
-        let files = recording.files(rules: [rule, sold], started: "2026-12-20T01:02:03Z", length: second)
-        var text: String = ""
-        files.writeRecording { text += $0 }
-        #expect(files.requests == 1 && files.keys == 1 && !text.contains("sold"))
+        let sent: RecordedBatch = batch(1, at: 0, keys, requests)
+        #expect(try RecordedBatch(decoding: sent.bytes) == sent)
+        var recording = Recording()
+        recording.add(sent, of: 1, at: 0)
+        let text: [Substring] = try lines(recording).recording
+        let state = #""quotas":[{"left":2,"endsIn":3.000000}],"blockedFor":1.000000,"tokens":10.0"#
+        #expect(text[0].hasSuffix(#""keys":[{"key":0,"rule":"api",\#(state)}]}"#))
+        #expect(text.map { $0.contains(#""plan":"pro""#) } == [false, false, true])
     }
 
     @Test("A node that dies or restarts leaves a gap")

@@ -25,7 +25,9 @@ import Testing
         let rule: Rule = try schedule.workload.rules[0].rule()
         let requests: [SeenRequest] = answers.enumerated().map { i, answer in
             var request = SeenRequest(rule: "r", key: "k", cost: 1, asked: Int64(i) * 100 * ms)
-            if rule.limitsRate { request.rate = RequestedBucket(id: .none, range: RangeID(0), limit: rule.limit) }
+            if rule.limitsRate {
+                request.rate = RequestedBucket(id: BucketID(high: 1, low: 1), range: RangeID(0), limit: rule.limit)
+            }
             if rule.concurrency != nil { request.workEnd = 60_000 * ms }
             let outcome: Decision.Outcome = answer == "+" ? .allowed : answer == "-" ? .limited : .unavailable
             request.hear(Decision(outcome: outcome, limit: 3), at: request.asked)

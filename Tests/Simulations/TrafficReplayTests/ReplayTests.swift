@@ -92,13 +92,43 @@ extension ReplayTests {
         #expect(throws: ReplayError.self) { try Replay(recording, KeyNames(numbersOf: recording), changes: [change]) }
     }
 
-    @Test("A quota's window outlasts a recording, so a replay cannot say what it would do")
+    @Test("Keys begin with their recorded windows, plans, grants and blocks, also under other rules")
     func quotas() throws {
-        let rule = RecordedLoad.rule("api", 100, burst: 100)
-        let load = RecordedLoad(rules: [rule], parts: [.init(rule: "api", keys: 2, perSecond: 20)], seconds: 1)
-        let recording = try load.recording()
-        let change = try rule.with(quotas: [Quota(tokens: 5, per: .calendar(.day))])
-        #expect(throws: ReplayError.self) { try Replay(recording, KeyNames(numbersOf: recording), changes: [change]) }
+        let rules = """
+            {"name":"api","quota":["10/day","100/month"],"plans":{"pro":{"rate":"20/1h","quota":"1000/month"}}},\
+            {"name":"login","quota":"5/8s"}
+            """
+        // Each key asks four times in the first second, and four times after midnight, in the third.
+        let keys: [(state: String, cost: Int, answers: String)] = [
+            (#""api","quotas":[{"left":2,"endsIn":1.5},{"left":5,"endsIn":9e5}]"#, 1, "++--+++-"),
+            (#""api","plan":"pro","tokens":3,"quotas":[{"left":500,"endsIn":9e5}]"#, 1, "+++-----"),
+            (#""api","quotas":[{"left":15,"endsIn":1.5},{"left":105,"endsIn":9e5}]"#, 5, "+++-++--"),
+            (#""api","blockedFor":1.5"#, 1, "----++++"),
+            (#""login","quotas":[{"left":1,"endsIn":1.5}]"#, 1, "+---++++"),
+        ]
+        let heads: String = keys.indices.map { #"{"key":\#($0),"rule":\#(keys[$0].state)}"# }.joined(separator: ",")
+        var text = #"{"recording":1,"started":"2026-12-20T23:59:58.500Z","seconds":3,"nodes":3,"#
+        text += #""rules":[\#(rules)],"keys":[\#(heads)]}\#n"#
+        for at in [0, 0.2, 0.4, 0.6, 2.2, 2.4, 2.6, 2.8] {
+            for (i, key) in keys.enumerated() {
+                let plan: String = i == 1 ? #","plan":"pro""# : ""
+                text += #"{"at":\#(at),"node":1,"key":\#(i),"cost":\#(key.cost),"outcome":"allowed"\#(plan)}\#n"#
+            }
+        }
+        var reader = RecordingReader(file: "r")
+        try reader.take(Array(text.utf8))
+        let recording = try reader.finish()
+        func answers(_ changes: [Rule]) throws -> [String] {
+            let outcomes = try Replay(recording, KeyNames(numbersOf: recording), changes: changes).run()
+            var answers = [String](repeating: "", count: keys.count)
+            for (request, outcome) in zip(recording.requests, outcomes) {
+                answers[request.key] += outcome == .allowed ? "+" : outcome == .refused ? "-" : "?"
+            }
+            return answers
+        }
+        #expect(try answers([]) == keys.map(\.answers))
+        let larger = try Rule(name: "api", limit: .unlimited).with(quotas: [Quota(tokens: 101, per: .calendar(.month))])
+        #expect(try answers([larger])[0] == "++++++--")
     }
 
     @Test("Overrides need the names of the keys, and then they apply")

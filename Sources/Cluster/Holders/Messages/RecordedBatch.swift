@@ -14,6 +14,8 @@ public struct RecordedBatch: Hashable, Sendable {
         /// The virtual time that the bucket had left before the key's first request here, in nanoseconds. It is
         /// negative while the bucket is in debt.
         public var left: Int64
+        /// Its plan, quotas and block; nil if it has none. A key occurs once for each of its plans.
+        public var account: RecordedAccount?
 
         public init(rule: String, name: [UInt8], sample: UInt32, terms: BucketTerms, left: Int64) {
             self.rule = rule
@@ -91,7 +93,7 @@ public struct RecordedBatch: Hashable, Sendable {
         writer.write(sampled)
         writer.write(total)
         writer.write(firstKey)
-        writer.write(each: keys) { writer, key in
+        writer.write(each: keys + carriers) { writer, key in
             writer.write(key.rule)
             writer.write(counted: key.name)
             writer.write(key.sample)
@@ -116,7 +118,7 @@ public struct RecordedBatch: Hashable, Sendable {
         var reader = ByteReader(bytes)
         process = try reader.read()
         isClient = try reader.readBool()
-        madeAt = ClockTime(ns: try reader.readTime())
+        madeAt = ClockTime(ns: try reader.readNotNegative())
         sampled = try reader.read()
         total = try reader.read()
         firstKey = try reader.read()
@@ -138,7 +140,9 @@ public struct RecordedBatch: Hashable, Sendable {
         let madeAt = madeAt.ns
         requests = try reader.readEach(limit: Recorder.maximumRequests, bytesEach: 29) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Request in
-            let (key, age, cost) = (try reader.read(UInt32.self), try reader.readTime(), try reader.readTime())
+            let (key, age, cost) = (
+                try reader.read(UInt32.self), try reader.readNotNegative(), try reader.readNotNegative()
+            )
             let kind = try reader.read(UInt8.self)
             guard let outcome = Outcome(rawValue: kind & 3), kind < 16, age <= madeAt else {
                 throw DecodingFailure("a recorded request of kind \(kind), \(age) ns old")
@@ -146,16 +150,17 @@ public struct RecordedBatch: Hashable, Sendable {
             var recorded = Request(
                 key: key, age: age, cost: cost, outcome: outcome, priority: kind & 4 != 0 ? .critical : .normal,
                 isCharge: kind & 8 != 0)
-            recorded.waited = try reader.readTime()
+            recorded.waited = try reader.readNotNegative()
             return recorded
         }
         try reader.finish()
+        try unpackAccounts()
     }
 }
 
 extension ByteReader {
     /// Reads a number that is not negative.
-    fileprivate mutating func readTime() throws(DecodingFailure) -> Int64 {
+    mutating func readNotNegative() throws(DecodingFailure) -> Int64 {
         let value = try read(Int64.self)
         guard value >= 0 else { throw DecodingFailure("\(value) at offset \(consumed - 8) must not be negative") }
         return value

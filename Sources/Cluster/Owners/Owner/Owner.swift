@@ -1,6 +1,6 @@
 public import Basics
 public import ClusterState
-import Holders
+package import Holders
 public import LimiterCore
 
 /// The owner of some ranges: their tenures, and the conversations with holders (design, sections 3 to 5).

@@ -17,11 +17,14 @@ extension AllowanceStore {
         }
         guard let rate = view.rate(for: account) else {
             onAdmission(view, spent, nil)
-            return view.decision(after: spent, tokens: cost, rate: nil, listsLimits: account.listsLimits, now: now)
+            return view.decision(
+                after: spent, tokens: cost, rate: nil, listsLimits: account.listsLimits || account.isWatched, now: now)
         }
         if let decided = decideFromAllowance(rate, cost: cost, drift: drift, now: now) {
             onAdmission(view, spent, decided)
-            return view.decision(after: spent, tokens: cost, rate: decided, listsLimits: account.listsLimits, now: now)
+            return view.decision(
+                after: spent, tokens: cost, rate: decided, listsLimits: account.listsLimits || account.isWatched,
+                now: now)
         }
         withTable(for: account.id) { $0.accounts.putBack(cost, of: view) }
         return refusal(.short(view, spent: spent - cost), of: cost, by: account, drift: drift, now: now)

@@ -50,16 +50,14 @@ struct RecordCommand: AsyncParsableCommand {
             let later = (try? await self.rules(of: client)) ?? rules
             let added = later.filter { rule in !rules.contains { $0.name == rule.name } }
             let files = recording.files(
-                rules: rules + added, started: started.formatted(.iso8601), length: length)
+                rules: rules + added,
+                started: started.formatted(Date.ISO8601FormatStyle(includingFractionalSeconds: true)), length: length)
             try PrivateFile.write(file, isPrivate: false, files.writeRecording)
             try PrivateFile.write(namesFile, isPrivate: true, files.writeNames)
             say(
                 "\(files.requests) requests for \(files.keys) keys in \(length / 1_000_000_000) s are in \(file), and the names "
                     + "of the keys in \(namesFile)")
             warn(of: result, members: status.members.map(\.id))
-            for rule in rules + added where rule.hasAccounts {
-                say("The rule '\(rule.name)' is left out: quotas, plans and blockFor cannot be replayed")
-            }
             for rule in later where !rules.contains(rule) && !added.contains(rule) {
                 say("The rule '\(rule.name)' changed meanwhile: a replay starts from its earlier limits")
             }

@@ -41,21 +41,18 @@ extension Recording {
     /// The recording as text. `started` is the start time in ISO 8601, and `length` its length in nanoseconds; later
     /// requests are left out.
     func files(rules: [Rule], started: String, length: Int64) -> Files {
-        // A replay could not know what these keys had used of their quotas, nor their plans.
-        let leftOut: Set<String> = Set(rules.filter(\.hasAccounts).map(\.name))
-        let rules: [Rule] = rules.filter { !$0.hasAccounts }
-        let order = order(until: length).filter { !leftOut.contains(keys[requests[$0.place].key].key.rule) }
+        let order = order(until: length)
         let demands = firstDemands(order)
         var numbers: [Int: Int] = [:]
         var (heads, names): ([String], [String]) = ([], [])
-        let limits = Dictionary(rules.map { ($0.name, $0.limit) }) { first, _ in first }
+        let policies = Dictionary(rules.map { ($0.name, AccountPolicy($0)) }) { first, _ in first }
         var lines: [(at: Int64, text: String)] = []
         for (i, at) in order {
             let request = requests[i]
             let number = numbers[request.key] ?? numbers.count
             if number == numbers.count {
                 numbers[request.key] = number
-                heads.append(head(of: request.key, number: number, demand: demands[request.key], limits: limits))
+                heads.append(head(of: request.key, number: number, demand: demands[request.key], policies: policies))
                 names.append(Recording.name(keys[request.key].key.name, number: number))
             }
             lines.append((at, Recording.line(request, of: sources[request.source], at: at, number: number)))
@@ -97,7 +94,7 @@ extension Recording {
         return demands
     }
 
-    private func head(of key: Int, number: Int, demand: Double, limits: [String: Limit]) -> String {
+    private func head(of key: Int, number: Int, demand: Double, policies: [String: AccountPolicy]) -> String {
         let (name, _, sightings) = keys[key]
         // Take the bucket's initial state from the process that asked first.
         guard
@@ -106,8 +103,13 @@ extension Recording {
         let terms = first.terms
         var text = "{\"key\":\(number)"
         // A rule that came and went during the recording is not known. Its keys have limits of their own.
-        if name.terms == nil, limits[name.rule] != nil { text += ",\"rule\":\(RuleFile.quoted(name.rule))" }
-        let hasRuleLimit = limits[name.rule].map { BucketTerms($0).hasSameArithmetic(as: terms) } ?? false
+        if name.terms == nil, policies[name.rule] != nil { text += ",\"rule\":\(RuleFile.quoted(name.rule))" }
+        if let account = first.account { text += Recording.fields(of: account) }
+        let tier = policies[name.rule]?.tiers.first { $0.name == first.account?.plan }
+        // Processes of earlier releases send the terms of the account, which say nothing of its rate.
+        let hasNoRate = terms.emissionInterval == 1 || BucketTerms(Limit.unlimited).hasSameArithmetic(as: terms)
+        if policies[name.rule] != nil, hasNoRate { return text + "}" }
+        let hasRuleLimit = tier?.limit.map { BucketTerms($0).hasSameArithmetic(as: terms) } ?? false
         if !hasRuleLimit { text += ",\"limit\":\(Recording.limit(terms))" }
         // Allowances make a bucket look used. Under a generous limit they are thousands of tokens, which would empty
         // the bucket of a stricter one in a replay. A key that stays below its rate has not used them.
@@ -117,6 +119,14 @@ extension Recording {
         let tokens =
             Double(isOnlyLent ? terms.tolerance : first.left) / Double(terms.emissionInterval) * Double(terms.unit)
         return text + ",\"tokens\":\((tokens * 1_000).rounded() / 1_000)}"
+    }
+
+    private static func fields(of account: RecordedAccount) -> String {
+        var text: String = account.plan.map { ",\"plan\":\(RuleFile.quoted($0))" } ?? ""
+        let windows: [String] = account.windows.map { "{\"left\":\($0.left),\"endsIn\":\(seconds($0.endsIn))}" }
+        if !windows.isEmpty { text += ",\"quotas\":[\(windows.joined(separator: ","))]" }
+        if account.blockedFor > 0 { text += ",\"blockedFor\":\(seconds(account.blockedFor))" }
+        return text
     }
 
     /// The limit of a bucket in rule syntax, where the shortest period is a millisecond.
@@ -139,6 +149,7 @@ extension Recording {
         var text =
             "{\"at\":\(seconds(time)),\"node\":\(source.node),\"key\":\(number),\"cost\":\(record.cost),"
             + "\"outcome\":\"\(record.outcome)\""
+        if let plan = request.plan { text += ",\"plan\":\(RuleFile.quoted(plan))" }
         if record.priority == .critical { text += ",\"priority\":\"critical\"" }
         if record.isCharge { text += ",\"charge\":true" }
         if source.isClient { text += ",\"client\":true" }

@@ -20,6 +20,7 @@ struct Recording: Sendable {
         /// The virtual time that the bucket had left, in nanoseconds.
         var left: Int64
         var terms: BucketTerms
+        var account: RecordedAccount?
     }
 
     struct Request: Sendable {
@@ -28,6 +29,7 @@ struct Recording: Sendable {
         /// By the process's clock.
         var at: Int64
         var record: RecordedBatch.Request
+        var plan: String?
     }
 
     struct Source: Sendable {
@@ -39,6 +41,8 @@ struct Recording: Sendable {
         var received: UInt64 = 0
         /// The recording's own numbers of its keys. A key that was lost or left out has none.
         var keys: [UInt32: Int] = [:]
+        /// The plans of those of its keys that have one.
+        var plans: [UInt32: String] = [:]
     }
 
     /// The maximum number of keys. If there are more, the recording continues with half of them.
@@ -104,7 +108,10 @@ struct Recording: Sendable {
             guard let key = sources[source].keys[request.key] else { continue }
             sources[source].received += 1
             guard key >= 0 else { continue }
-            requests.append(Request(key: key, source: source, at: batch.madeAt.ns - request.age, record: request))
+            requests.append(
+                Request(
+                    key: key, source: source, at: batch.madeAt.ns - request.age, record: request,
+                    plan: sources[source].plans[request.key]))
         }
     }
 
@@ -135,7 +142,9 @@ struct Recording: Sendable {
             numbers[name] = place
             keys.append((name, key.sample, []))
         }
-        keys[place].sightings.append(Sighting(source: source, at: time, left: key.left, terms: key.terms))
+        keys[place].sightings.append(
+            Sighting(source: source, at: time, left: key.left, terms: key.terms, account: key.account))
+        sources[source].plans[number] = key.account?.plan
         sources[source].keys[number] = place
     }
 

@@ -1,0 +1,73 @@
+import Foundation
+import TestSupport
+import Testing
+
+extension SystemTests {
+    /// The manual's examples of `simulate`.
+    @Suite(.timeLimit(.minutes(5)))
+    struct SimulatorGuideTests {
+        /// Runs the commands of a page that begin with `simulate`, and returns what they print.
+        private func run(_ page: String, in folder: TemporaryFolder) throws -> [String] {
+            try page.matches(of: #/(?m)^\$ simulate (.*)$/#).map { command in
+                let words: [String] = command.1.split(separator: " ").map(String.init)
+                let result = try Binary.run(
+                    program: "/usr/bin/env", ["-C", folder.path, Binary.path(of: "simulate")] + words, within: 200)
+                #expect(result.code == 0, "\(result)")
+                return result.output
+            }
+        }
+
+        @Test("A saved run is replayed with the same hash")
+        func firstCommands() throws {
+            let outputs = try run(Repository.text(of: "docs/internals/simulation.md"), in: TemporaryFolder())
+            let hashes = outputs.compactMap { $0.firstMatch(of: #/ok: hash \w+/#)?.0 }
+            #expect(outputs.count == 3 && hashes.count == 2 && Set(hashes).count == 1, "\(outputs)")
+        }
+
+        @Test("The sample workload ends with the table that the guide shows, apart from its numbers")
+        func workload() throws {
+            let (page, folder) = (try Repository.text(of: "docs/guides/trying-limits.md"), try TemporaryFolder())
+            let file = try #require(page.firstMatch(of: #/(?s)`shop.yaml`:\s+```yaml\n(.*?)```/#)).1
+            _ = try folder.write("shop.yaml", String(file))
+            func table(in text: String) throws -> [Substring] {
+                let table = try #require(text.firstMatch(of: #/rule +admitted.*\n.*\n.*/#)).0
+                return table.replacing(#/[\d.,]+( m?s)?/#, with: "0").split(whereSeparator: \.isWhitespace)
+            }
+            #expect(try run(page, in: folder).map(table) == [table(in: page)])
+        }
+
+        @Test("A replay of a real cluster's quotas and plans refuses the same requests")
+        func recording() throws {
+            try ClusterHarness.run(nodes: 1) { cluster in
+                let (node, file, log) = (
+                    cluster.nodes[0], cluster.folder.file("traffic"), cluster.folder.file("record")
+                )
+                let rules =
+                    #"{"rules":[{"name":"api","quota":"5/30d","plans":{"pro":{"rate":"8/1d","quota":"99/30d"}}}]}"#
+                #expect(try HTTPCall.send("PUT /v1/rules", port: node.httpPort, body: rules).status == 200)
+                let stored = try HTTPCall.send(
+                    "PUT /v1/rules/api/keys/bob", port: node.httpPort, body: #"{"plan":"pro"}"#)
+                #expect(stored.status == 200)
+                let client = try node.client()
+                for key in ["ann", "bob"] {
+                    #expect(try client.ask("MR.ACQUIRE", "api", key, "3").integers?.first == 0)
+                }
+
+                let recorder = try ChildProcess(
+                    Binary.path(), ["record", file, "--http", "127.0.0.1:\(node.httpPort)"], output: log, errors: log)
+                defer { recorder.destroy() }
+                try #require(eventually(within: 30) { Binary.text(of: log).contains("recording for") })
+                // The node begins with its next tick.
+                Thread.sleep(forTimeInterval: 0.5)
+                for _ in 0..<6 { for key in ["ann", "bob"] { _ = try client.ask("MR.ACQUIRE", "api", key) } }
+                Thread.sleep(forTimeInterval: 0.5)
+                recorder.send(SIGINT)
+                #expect(recorder.wait(upTo: 60) == .exited(0), "\(Binary.text(of: log))")
+
+                let replay = try Binary.run(
+                    program: Binary.path(of: "simulate"), ["replay-traffic", file, "--profile", "calm"], within: 120)
+                #expect(replay.output.contains(#/cluster refused 5 requests.* refuses 5\./#), "\(replay)")
+            }
+        }
+    }
+}
