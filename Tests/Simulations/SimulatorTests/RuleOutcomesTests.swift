@@ -20,10 +20,11 @@ import Testing
     }
 
     /// The row of one key whose requests get these answers at once, 100 ms apart: admitted (+), refused (-) or none.
+    /// A space stands for no request.
     private func row(_ limits: String, _ answers: String) throws -> RuleOutcomes.Row {
         let schedule: Schedule = try schedule("{name: r, \(limits)}")
         let rule: Rule = try schedule.workload.rules[0].rule()
-        let requests: [SeenRequest] = answers.enumerated().map { i, answer in
+        let requests: [SeenRequest] = answers.enumerated().filter { $1 != " " }.map { i, answer in
             var request = SeenRequest(rule: "r", key: "k", cost: 1, asked: Int64(i) * 100 * ms)
             if rule.limitsRate {
                 request.rate = RequestedBucket(id: BucketID(high: 1, low: 1), range: RangeID(0), limit: rule.limit)
@@ -51,6 +52,7 @@ import Testing
 
     @Test func aPauseLastsFromTheFirstFailureToTheLast() throws {
         #expect(try row("rate: 100/s", "+??-?+??+").longestPause == 300 * ms)
+        #expect(try row("rate: 100/s", "??            ?").longestPause == 100 * ms)
     }
 
     @Test func onlyRulesThatAskForItGoOverTheirLimits() throws {

@@ -72,7 +72,7 @@ package struct RuleOutcomes {
     }
 
     /// A pause begins with a request. It ends with the next right answer, or with the last failure if nobody is waiting
-    /// then. So the time in which nobody asks after a failure does not count.
+    /// then. It also ends if nobody asks for a second, or two failures of a rare key would make one long pause.
     private static func longestPause(of requests: [SeenRequest], _ found: [Trouble?]) -> Int64 {
         let answers: [Int64] = requests.indices.filter { found[$0] == nil || found[$0] == .overLimit }
             .map { requests[$0].heard }.sorted()
@@ -81,7 +81,8 @@ package struct RuleOutcomes {
         for (request, trouble) in zip(requests, found) {
             while next < answers.count, answers[next] < request.asked { (next, start) = (next + 1, nil) }
             let isRight: Bool = trouble == nil || trouble == .overLimit
-            let since: Int64 = isRight && request.asked > waitsUntil ? request.asked : start ?? request.asked
+            let isOver: Bool = request.asked - waitsUntil > (isRight ? 0 : 1_000_000_000)
+            let since: Int64 = isOver ? request.asked : start ?? request.asked
             (start, waitsUntil) = (since, max(waitsUntil, request.heard))
             longest = max(longest, min(request.heard, next < answers.count ? answers[next] : .max) - since)
         }
