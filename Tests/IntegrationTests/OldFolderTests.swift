@@ -43,7 +43,7 @@ extension SystemTests {
 
         @Test(
             "One folder of a release begins a new cluster",
-            arguments: ["d699631-killed", "d699631-snapshot-stopped", "46e70e1-snapshot-killed"])
+            arguments: ["d699631-killed", "d699631-snapshot-stopped", "46e70e1-snapshot-killed", "0cf80fe-stopped"])
         func oneFolder(archive: String) throws {
             func recover(_ node: ClusterHarness.Node) {
                 unpack(archive, for: node)
@@ -55,8 +55,9 @@ extension SystemTests {
                 node.extraArguments = ["--data", folder]
             }
             try ClusterHarness.run(nodes: 1, prepare: recover) { cluster in
-                try expectRules(at: cluster.nodes[0])
+                try expectRules(of: archive, at: cluster.nodes[0])
                 try expectUsage(at: cluster.nodes[0])
+                if hasAccounts(archive) { try expectAccounts(at: cluster.nodes[0]) }
             }
         }
 
