@@ -61,9 +61,11 @@ final class KeyChanges: Invariant {
         violated("\(ledger.key) admitted \(admitted.tokens) tokens \(when)", at: admitted.lastHeard)
     }
 
-    /// A refusal by the quota blocks the key.
+    /// A refusal by the quota blocks the key, unless its cost can never pass.
     private func judgeLockOut(_ ledger: QuotaLedger) {
-        let refusals = ledger.requests.filter { $0.cost > 0 && $0.decision?.outcome == .limited }
+        let refusals = ledger.requests.filter {
+            $0.cost > 0 && $0.decision?.outcome == .limited && $0.cost <= ledger.tariff.windows[0].tokens
+        }
         guard let first = refusals.min(by: { $0.heard < $1.heard }) else { return }
         if first.decision?.account?.blockedUntil == nil, first.decision?.hasNoRoom == false {
             violated("a refusal has not blocked \(ledger.key)", at: first.heard)

@@ -3,7 +3,7 @@ extension Mutant {
     private static let accountChanges = "Sources/Core/Accounts/AccountTable+Changes.swift"
     private static let accountImage = "Sources/Core/Accounts/AccountImage.swift"
     private static let accountLoans = "Sources/Cluster/Holders/Accounts/Holder+AccountLoans.swift"
-    private static let accountSteps = "Sources/Cluster/Holders/Accounts/Holder+AccountSteps.swift"
+    private static let callSteps = "Sources/Cluster/Holders/Calls/CallSteps.swift"
     private static let accountTable = "Sources/Core/Accounts/AccountTable.swift"
     private static let clusterClock = "Sources/Core/Accounts/ClusterClock.swift"
     private static let nodeAccounts = "Sources/Cluster/NodeRuntime/NodeRuntime+Accounts.swift"
@@ -28,7 +28,7 @@ extension Mutant {
         Mutant(
             "quotas.returns-to-any-window",
             "Tokens come back to a later window than the one that has counted them, or after a reset.",
-            .expression("returned.time >= counter.start", becomes: "true", in: accountTable)),
+            .expression("time >= counter.start", becomes: "true", in: accountTable)),
         Mutant(
             "quotas.snapshot-forgets-usage",
             "A replica that is read from a snapshot has no counters.",
@@ -50,7 +50,7 @@ extension Mutant {
             "quotas.stamps-without-clocks",
             "A new leader decides by the time of the last batch until it has heard a majority's wall clocks.",
             .insert(
-                "if known.count <= voters.count / 2 { return ClockReading(wall: 0, passed: 0) }",
+                "if majority(of: shown) == nil { return ClockReading(wall: 0, passed: 0) }",
                 before: "guard let agreed =", in: wallClocks)),
         Mutant(
             "quotas.opens-while-lent",
@@ -94,7 +94,7 @@ extension Mutant {
             "quotas.plain-block-ignored",
             "A node does not look for a block if the rule has only a rate.",
             .expression(
-                "mayBeBlocked(request.bucket, key: request.keyBytes)", becomes: "false",
+                "mayBeBlocked(request)", becomes: "false",
                 in: "Sources/Cluster/NodeRuntime/NodeRuntime.swift")),
         Mutant(
             "quotas.plan-resets",
@@ -127,7 +127,9 @@ extension Mutant {
             .expression("request.want", becomes: "(request.want > 0 ? Quota.maximumTokens : 0)", in: ruling)),
         Mutant(
             "quotas.refusal-by-rate-counts",
-            "A request that the rate refuses keeps the tokens of its quotas.",
-            .remove("if tokens > 0 { accounts.unused.append((view, tokens)) }", in: accountSteps)),
+            "A request that the rate refuses goes on to its quotas.",
+            .insert(
+                "if permits[i].needsCount { return }",
+                before: "(permits[i].rate, permits[i].isDoubtful) = (decision, isDoubtful)", in: callSteps)),
     ]
 }

@@ -7,6 +7,8 @@ public struct LimitTag: Hashable, Sendable, BitwiseCopyable {
     public var limit: UInt64
     public var emissionInterval: Int64
     public var unit: Int64
+    /// ``KeyIdentity/plan``.
+    public var plan: UInt32 = 0
 
     /// The tag of records from before ``Format/keys``, whose limit is part of their identity.
     public static let none = LimitTag(limit: 0, emissionInterval: 1, unit: 1)
@@ -18,11 +20,12 @@ public struct LimitTag: Hashable, Sendable, BitwiseCopyable {
     }
 
     /// The tag of a key of this rule. `rule` is 0 if the caller supplied the terms.
-    public init(rule: UInt64, terms: BucketTerms) {
+    public init(rule: UInt64, plan: UInt32 = 0, terms: BucketTerms) {
         self.init(
             limit: rule == 0 ? UInt64(terms.tolerance) : LimitTag.limit(ofRule: rule),
             emissionInterval: terms.emissionInterval,
             unit: terms.unit)
+        self.plan = plan
     }
 
     /// The ``limit`` of all keys of a rule.

@@ -136,8 +136,10 @@ public struct ReplicatedState: ~Copyable {
             ranges = RangeMap { _ in RangeState(capacity: capacity) }
             return [.formed]
         case .rules(let changes, let request, let origin):
+            let known: Set<String> = restorableRules
             let effects = apply(changes, request, by: origin, at: index)
             guard effects.contains(.rulesChanged) else { return effects }
+            accounts.forgetPlans(ofRules: known.subtracting(restorableRules))
             followRules()
             guard slots.count > 0 else { return effects }
             slots.remainder = slotRemainder
@@ -207,6 +209,11 @@ public struct ReplicatedState: ~Copyable {
         accounts.forgetProposers()
     }
 
+    /// The rules that are in force, or that a rollback can bring back. Only stored plans need to know.
+    private var restorableRules: Set<String> {
+        accounts.counts.plans == 0 ? [] : Set(rules.map(\.rule.name) + history.entries.map(\.name))
+    }
+
     mutating func followRules() {
         guard let genesis else { return }
         accounts.follow(rules, hash: KeyedHash(secret: (genesis.secretHigh, genesis.secretLow)))
@@ -218,6 +225,7 @@ public struct ReplicatedState: ~Copyable {
             for range in RangeID.all { ranges[range].beginMeasuring() }
         }
         self.format = format
+        accounts.knowsCalls = format >= .calls
         let axis = latestAxis
         for i in rules.indices { rules[i].noteRefilling(after: axis) }
         deletedRules.noteRefilling(after: axis)

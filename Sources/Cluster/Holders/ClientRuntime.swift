@@ -208,14 +208,19 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
                     || ticks % configuration.usageTicks == 0,
                 now: now)
         }
-        holder.serveAccounts(store: store, now: now)
+        var reports: [(to: NodeID, report: Report)] = []
+        // A call may get its rate from an allowance, and go on at once.
+        repeat {
+            holder.serveAccounts(store: store, now: now)
+            reports += holder.reportsDue(store: store, now: now)
+        } while holder.hasAccountWork
         if node != nil, let (first, operations) = holder.takeAccountOperations() {
             for start in stride(from: 0, to: operations.count, by: AccountOperation.maximumPerBatch) {
                 let part = operations[start...].prefix(AccountOperation.maximumPerBatch)
                 outputs.messages.append(.accountOperations(first: first + UInt64(start), Array(part)))
             }
         }
-        for (_, report) in holder.reportsDue(store: store, now: now) where node != nil {
+        for (_, report) in reports where node != nil {
             outputs.messages.append(.report(report))
         }
         if let goesAt, now >= goesAt || holder.hasReturnedAll { (self.goesAt, outputs.isToldToGo) = (nil, true) }

@@ -119,6 +119,7 @@ extension Holder {
                             AxisReading(range: waiting.request.bucket.range, epoch: verdict.epoch, axis: verdict.axis),
                             sent: waiting.sent, store: store, now: now)
                     }
+                    waiting.step?.axis = verdict.axis
                     if waiting.request.purpose == .reset { forget(reset: waiting.request, store: store, now: now) }
                     var decision = decision(waiting.request, verdict, number: k, now: now)
                     if verdict.mark == .blocked, role.isClient {
@@ -130,16 +131,16 @@ extension Holder {
                     if !decision.isAllowed, waiting.sink != Holder.clientSink {
                         keys.update(waiting.request.bucket.id) { $0.shortfall.noteRefusal(now: now) }
                     }
-                    decide(
-                        waiting, decision,
-                        span: decision.isAllowed ? span(waiting.request, verdict, number: k) : nil)
-                    if decision.isAllowed, decided.last?.number == waiting.request.number,
-                        decided.last?.sink == waiting.sink
-                    {
-                        decided[decided.count - 1].admission = AdmissionID(
+                    let admission: AdmissionID? =
+                        !decision.isAllowed
+                        ? nil
+                        : AdmissionID(
                             conversation: conversations[i].id, ticket: verdict.firstTicket + k,
                             axis: role.isClient ? nil : verdict.axis)
-                    }
+                    waiting.step?.admission = admission
+                    decide(
+                        waiting, decision, span: decision.isAllowed ? span(waiting.request, verdict, number: k) : nil)
+                    if waiting.step == nil { decided[decided.count - 1].admission = admission }
                 case .isolated:
                     var decision = decision(waiting.request, verdict, number: k, now: now)
                     decision.isIsolated = true

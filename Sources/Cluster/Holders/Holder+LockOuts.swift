@@ -7,11 +7,12 @@ extension Holder {
     /// How long a crash may keep a quiet key short, in nanoseconds.
     private static let crashCost: Int64 = 6_000_000_000
 
-    /// Notes that a range's new owner may have started its buckets beyond what their keys have used.
-    package mutating func doubtRefusals(in range: RangeID, now: ClockTime) {
-        doubtUntil[range.index] = now + Holder.crashCost
+    /// Whether a crash may have caused a refusal by a rate, of a request that was made at this time.
+    package func doubts(_ refusal: Decision, in range: RangeID, askedAt time: ClockTime) -> Bool {
+        guard !role.isClient else { return time <= doubtUntil[range.index] }
+        guard floors[range.index] != .never, let bracket = bracket(of: range) else { return false }
+        let age: Int64 = AxisTime(ns: bracket.base + drift.longest(time.ns)) - floors[range.index]
+        // The cost stays in a bucket until all that was in it has drained.
+        return age <= Holder.crashCost || age <= refusal.resetAfter && refusal.retryAfter <= Holder.crashCost
     }
-
-    /// Whether a crash may have caused the refusal of a request that was made at this time.
-    package func doubtsRefusal(in range: RangeID, askedAt time: ClockTime) -> Bool { time <= doubtUntil[range.index] }
 }

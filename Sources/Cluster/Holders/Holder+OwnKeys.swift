@@ -9,8 +9,8 @@ extension Holder {
     package mutating func submit(
         _ request: PendingRequest, sink: Int, beside owner: Tenant, now: ClockTime
     ) -> WaitingGroup? {
-        guard !request.bucket.isAccount, !request.mayBeBlocked else {
-            submitToAccount(request, sink: sink, now: now)
+        guard request.asksOnlyItsRate else {
+            begin(request, sink: sink, now: now)
             return nil
         }
         counters.requests += 1

@@ -8,9 +8,8 @@ extension Holder {
     public mutating func setClusterSize(_ nodes: Int) { shares.nodes = Int64(max(1, nodes)) }
 
     /// Sets the process that answers for a range. Call ``follow(_:now:)`` afterwards.
-    package mutating func setOwner(_ owner: Tenant?, epoch: UInt64, of range: RangeID, now: ClockTime) {
-        // The last owner has not released the range.
-        if owners[range.index] != nil, epoch != epochs[range.index] { doubtRefusals(in: range, now: now) }
+    package mutating func setOwner(_ owner: Tenant?, epoch: UInt64, floor: AxisTime, of range: RangeID) {
+        floors[range.index] = floor
         owners[range.index] = owner
         epochs[range.index] = epoch
     }

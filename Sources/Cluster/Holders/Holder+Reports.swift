@@ -89,7 +89,8 @@ extension Holder {
             conversations[i].waiting += 1
             deadlines.insert(ticket, at: waiting.deadline)
             let place = place(of: waiting.request, in: &items, now: now)
-            items[place].add(waiting.request, ticket: ticket)
+            items[place].add(waiting.request, ticket: ticket, reservation: waiting.reservation)
+            if let refund = waiting.step?.refund { items[place].refunds.append(refund) }
         }
         return items
     }
@@ -197,12 +198,12 @@ extension Holder {
 
 extension ReportItem {
     /// Adds a request to the last group if it matches. Otherwise starts a new group.
-    fileprivate mutating func add(_ request: PendingRequest, ticket: UInt64) {
+    fileprivate mutating func add(_ request: PendingRequest, ticket: UInt64, reservation: UInt64) {
         let time = request.time ?? 0
         let longest = request.purpose == .charge ? request.bucket.terms.maximumDebt : Rule.maximumDelay
         let wait = request.bucket.mayWait ? min(max(0, request.maximumWait), longest) : 0
         if let last = waiting.last, last.time == time, last.maximumWait == wait, last.gathers == request.gathers,
-            last.purpose == request.purpose,
+            last.purpose == request.purpose, last.reservation == 0, reservation == 0,
             last.priority == request.bucket.priority, last.closed == request.closed,
             last.firstTicket + UInt64(last.count) == ticket
         {
@@ -212,7 +213,7 @@ extension ReportItem {
                 firstTicket: ticket, count: 1, purpose: request.purpose, time: time, maximumWait: wait,
                 priority: request.bucket.priority)
             group.gathers = request.gathers
-            group.closed = request.closed
+            (group.closed, group.reservation) = (request.closed, reservation)
             waiting.append(group)
         }
     }

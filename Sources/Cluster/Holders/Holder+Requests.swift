@@ -6,7 +6,7 @@ public import LimiterCore
 extension Holder {
     /// Takes a request that the table could not decide.
     public mutating func submit(_ request: PendingRequest, sink: Int, now: ClockTime) {
-        if request.bucket.isAccount || request.mayBeBlocked { return submitToAccount(request, sink: sink, now: now) }
+        guard request.asksOnlyItsRate else { return begin(request, sink: sink, now: now) }
         counters.requests += 1
         let waiting = waiting(request, sink: sink, now: now)
         if accept(request, { waiting }, now: now) != nil { route(waiting, now: now) }
@@ -136,15 +136,22 @@ extension Holder {
 
     mutating func decide(_ waiting: Waiting, _ decision: Decision, span: HeldSpan? = nil) {
         let arrived: ClockTime = waiting.deadline + -requestTimeout
-        guard let step = waiting.step else {
-            return decide(waiting.request, sink: waiting.sink, arrived: arrived, decision, span: span)
-        }
-        decide(step.request, sink: waiting.sink, arrived: arrived, conclude(step, rate: decision), span: span)
+        if let step = waiting.step { return take(decision, span: span, for: step) }
+        decide(waiting.request, sink: waiting.sink, arrived: arrived, decision, span: span)
     }
 
     mutating func decide(
         _ request: PendingRequest, sink: Int, arrived: ClockTime, _ decision: Decision, span: HeldSpan? = nil
     ) {
+        // A client reports its own requests to watchers.
+        let decision: Decision = note(decision, about: request, tells: sink >= 0 && !request.gathers, arrived: arrived)
+        decided.append(Decided(sink: sink, number: request.number, decision: decision, span: span, arrived: arrived))
+        decided[decided.count - 1].ruleVersion = request.bucket.ruleVersion
+    }
+
+    /// Counts a decision, and returns it as its caller gets it.
+    mutating func note(_ decision: Decision, about request: PendingRequest, tells: Bool, arrived: ClockTime) -> Decision
+    {
         var decision = decision
         switch decision.outcome {
         case .allowed: counters.admitted += 1
@@ -152,16 +159,14 @@ extension Holder {
         case .unavailable: counters.unavailable += 1
         }
         count(decision, about: request)
-        // A client reports its own requests to watchers, and a front end reports the requests that it gathers.
-        if request.bucket.isWatched, sink >= 0, !request.gathers {
+        if request.bucket.isWatched, tells {
             watched.append(WatchedRequest(request, decision, arrived: arrived))
         }
         if request.bucket.isShadow, decision.outcome == .limited {
             decision.outcome = .allowed
             decision.isShadowed = true
         }
-        decided.append(Decided(sink: sink, number: request.number, decision: decision, span: span, arrived: arrived))
-        decided[decided.count - 1].ruleVersion = request.bucket.ruleVersion
+        return decision
     }
 }
 
@@ -170,6 +175,7 @@ extension Holder.Waiting {
     /// back twice is not, so that kind of request becomes read-only.
     var repeated: Self {
         var waiting = self
+        step?.refund?.drainTime = 0
         if request.purpose == .giveBack {
             waiting.request.purpose = .take
             waiting.request.cost = 0
@@ -179,6 +185,9 @@ extension Holder.Waiting {
 }
 
 extension PendingRequest {
+    /// Whether one token bucket decides it alone.
+    var asksOnlyItsRate: Bool { !bucket.isAccount && !mayBeBlocked && joint == nil }
+
     /// Makes it a request under a later version of its rule, since owners decide only by the version in force. A span
     /// of that version is of no use to the caller, so it gets none.
     fileprivate mutating func move(to successor: RequestedBucket) {
@@ -189,7 +198,7 @@ extension PendingRequest {
 }
 
 extension WatchedRequest {
-    fileprivate init(_ request: PendingRequest, _ decision: Decision, arrived: ClockTime) {
+    init(_ request: PendingRequest, _ decision: Decision, arrived: ClockTime) {
         self.init(
             request.bucket, key: request.key, cost: request.cost, purpose: request.purpose, decision: decision,
             arrived: arrived)

@@ -29,7 +29,9 @@ extension Holder {
             let waiting = conversations[i].queue[k]
             let (id, range) = (waiting.request.bucket.id, waiting.request.bucket.range)
             for settled in store.withTable(for: id, { $0.takeSettled() }) { settle(settled, now: now) }
-            if waiting.request.purpose == .giveBack { settleSpent(of: id, returnsRest: true, store: store, now: now) }
+            if waiting.request.purpose == .giveBack || waiting.reservation != 0 {
+                settleSpent(of: id, returnsRest: true, store: store, now: now)
+            }
             if reading(of: range, in: i) == nil { unread.insert(id) }
         }
         guard !unread.isEmpty else { return [] }
@@ -110,6 +112,6 @@ extension Holder {
 extension Holder.Waiting {
     /// Whether the owner should hear of its bucket's ended reservations first.
     fileprivate var followsSettlements: Bool {
-        !wasHeldBack && (request.cost == 0 || request.gathers || request.purpose == .giveBack)
+        !wasHeldBack && (request.cost == 0 || request.gathers || request.purpose == .giveBack || reservation != 0)
     }
 }

@@ -12,7 +12,9 @@ extension Holder {
         for k in 0..<count {
             let id: BucketID = conversations[i].queue[k].request.bucket.id
             let admission: (span: HeldSpan?, decision: Decision)? = store.withTable(for: id) { table in
-                table.contains(id) ? table.admit(conversations[i].queue[k].request, scaled: scaled) : nil
+                // Only the owner can say when reserved tokens have drained.
+                table.contains(id) && conversations[i].queue[k].reservation == 0
+                    ? table.admit(conversations[i].queue[k].request, scaled: scaled) : nil
             }
             guard let admission else {
                 conversations[i].queue.swapAt(kept, k)
@@ -20,6 +22,8 @@ extension Holder {
                 continue
             }
             let waiting: Waiting = conversations[i].queue[k]
+            let bracket: Bracket = brackets[waiting.request.bucket.range.index]
+            waiting.step?.axis = AxisTime(ns: bracket.base + scaled) - bracket.width
             store.spent(waiting.request.cost, of: waiting.request.bucket, at: now)
             decide(waiting, admission.decision, span: admission.span)
         }

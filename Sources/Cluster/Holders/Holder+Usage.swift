@@ -44,7 +44,9 @@ extension Holder {
         var usage: [AllowanceTable.Usage] = []
         var ended: [SettledReservation] = []
         var returned: [(view: AccountView, tokens: Int64)] = []
+        for id in loans.due(at: now) { settleSpent(of: id, returnsRest: true, store: store, now: now) }
         store.withEachTable { table in
+            table.refresh(scaled: scaled)
             guard !table.isEmpty else { return }
             // This comes first, so that the records with usage are still there below.
             table.clear(4, scaled: scaled)
@@ -70,7 +72,6 @@ extension Holder {
             // If an owner stays silent for a long time, the rest is dropped: usage is for statistics only.
             if conversations[i].usage.count < Holder.maximumUsage { conversations[i].usage.append(use) }
         }
-        for id in loans.due(at: now) { settleSpent(of: id, returnsRest: true, store: store, now: now) }
         settle(ended, now: now)
     }
 }

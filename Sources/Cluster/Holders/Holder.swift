@@ -19,8 +19,8 @@ public struct Holder: ~Copyable {
         var sent = ClockTime(ns: 0)
         /// Whether it has skipped a report in order to travel with its bucket's settlement.
         var wasHeldBack = false
-        /// What the key's account has decided, if the request has passed one.
-        var step: AccountStep?
+        /// Set if it is only a step of a call.
+        var step: OpenCalls.Step?
     }
 
     /// The conversation with one owner.
@@ -79,12 +79,16 @@ public struct Holder: ~Copyable {
         public var decision: Decision
         /// The span that an admitted request gathered, if it asked for that.
         public var span: HeldSpan?
+        /// The rest of the answer to a ``JointCall``.
+        public var joint: JointAnswer?
         /// When the request was submitted.
         public var arrived = ClockTime(ns: 0)
         /// The version of the rule that has decided, which may be later than the one that the caller has named.
         package var ruleVersion: UInt64 = 0
         /// The admission that a verdict has brought; nil if this process has decided just now.
         package var admission: AdmissionID?
+        /// The same for each permit of a joint call.
+        package var admissions: [AdmissionID?] = []
     }
 
     let role: Role
@@ -99,6 +103,7 @@ public struct Holder: ~Copyable {
         }
     }
     var accounts = OpenAccounts()
+    var calls = OpenCalls()
     /// Whether a client sends empty reports, to tell a node that waits for the log from one that has stopped.
     var probesNode: Bool = false
     var conversations: [Conversation] = []
@@ -118,7 +123,9 @@ public struct Holder: ~Copyable {
     package internal(set) var ownerlessSince: [ClockTime?]
     /// The newest epoch of each range in this node's own log; a client has none.
     var epochs = [UInt64](repeating: 0, count: RangeID.count)
-    /// For each range, refusals of requests until this time may be the cost of a crash.
+    /// The floor of each range in this node's own log, which says when an owner has last crashed.
+    var floors: [AxisTime] = Array(repeating: .never, count: RangeID.count)
+    /// For each range, a client's requests until this time may have been refused because of a crash.
     var doubtUntil: [ClockTime] = Array(repeating: ClockTime(ns: .min), count: RangeID.count)
     var brackets = Array(repeating: Bracket(), count: RangeID.count)
     /// Whether the other side supports settlements, charges and requests that give back.
@@ -127,6 +134,8 @@ public struct Holder: ~Copyable {
     package var canReportSpent = false
     /// Whether owners keep one record for each key, and so need to know its ``KeyIdentity``.
     package var namesKeys = false
+    /// Whether the log counts a call at once and keeps reservations, and owners know plans and refunds.
+    package var knowsCalls: Bool = false
     var loans: Loans
     /// Whether it asks for allowances. It stops before it leaves.
     var borrows = true
@@ -206,12 +215,15 @@ public struct Holder: ~Copyable {
 
     /// The identity of a bucket's key; nil if owners do not use it yet.
     package func identity(of bucket: borrowing RequestedBucket, key: borrowing KeyBytes) -> KeyIdentity? {
-        namesKeys ? directory?.identity(of: bucket, key: key) : nil
+        guard namesKeys, var identity = directory?.identity(of: bucket, key: key) else { return nil }
+        if knowsCalls, identity.rule != 0 { identity.plan = bucket.plan.number }
+        return identity
     }
 
     /// The number of requests that wait for an owner or for their account.
     public var waitingCount: Int {
-        conversations.reduce(tickets.count + unrouted.count + accounts.waitingCount) { $0 + $1.queue.count }
+        let others: Int = tickets.count + unrouted.count + accounts.waitingCount + calls.waitingCount
+        return conversations.reduce(others) { $0 + $1.queue.count }
     }
 
     /// Makes room for this many decisions at once, if they are the first ones.

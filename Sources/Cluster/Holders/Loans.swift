@@ -15,6 +15,8 @@ package struct Loans {
     static let keepingTime: Int64 = 500_000_000
     /// By when it is back with its owner, even if a node has lent it on to a client at the last moment.
     package static let returningTime: Int64 = 2 * (keepingTime + 2 * lookInterval)
+    /// By when nobody can spend it, even if its holders were paused.
+    package static let longestLife: Int64 = returningTime + 2 * AllowanceTable.freshTime
     /// How often it looks for loans that are due, in nanoseconds.
     private static let lookInterval: Int64 = 100_000_000
 

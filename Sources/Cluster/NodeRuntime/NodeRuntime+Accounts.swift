@@ -6,8 +6,7 @@ public import LimiterCore
 import Owners
 import Raft
 
-// The operations on accounts of this node's holder and of its clients, and the clock that a leader stamps them with
-// (design, section 10).
+// The operations on accounts of this node's holder and of its clients (design, section 10).
 
 /// What a node knows of one client's operations on accounts.
 struct AccountClient {
@@ -37,14 +36,6 @@ public struct AccountFigures: Equatable, Sendable {
 }
 
 extension NodeRuntime {
-    /// Says what this machine's wall clock shows at `now`, in nanoseconds since 1970. Call it with each tick.
-    public mutating func setWallClock(_ wall: Int64, now: ClockTime) {
-        ownWallClock = (min(max(0, wall), Period.latestTime), now)
-        wallClocks.heard(wall, from: configuration.node, now: now)
-    }
-
-    func wallClock(at now: ClockTime) -> Int64? { ownWallClock.map { $0.wall + (now - $0.readAt) } }
-
     /// The last changes of keys, newest first.
     public var keyChanges: [PastKeyChange] { state.accounts.pastChanges }
 
@@ -66,6 +57,11 @@ extension NodeRuntime {
             return false
         }
         return state.accounts.mayBeBlocked(id)
+    }
+
+    func mayBeBlocked(_ request: PendingRequest) -> Bool {
+        guard let joint = request.joint else { return mayBeBlocked(request.bucket, key: request.keyBytes) }
+        return joint.permits.contains { mayBeBlocked($0.bucket, key: KeyBytes($0.key)) }
     }
 
     /// The buckets in a client's report whose keys may be blocked without its knowing.
@@ -120,6 +116,12 @@ extension NodeRuntime {
 
     /// Passes the holder's operations on, and proposes the batches that are due. Returns whether there were any.
     mutating func proposeAccounts(now: ClockTime, isTick: Bool) -> Bool {
+        if isTick || accountBatcher.hasRequeued {
+            for (caller, outcome) in accountBatcher.expire(now: now) { deliver(outcome, to: caller, now: now) }
+        }
+        for (id, rate) in owner.conversions.takeAll() where state.accounts.reservations.hasAny(of: id) {
+            submit(.drains(id, interval: rate.emissionInterval, unit: rate.unit), for: .nobody, now: now)
+        }
         holder.serveAccounts(store: store, now: now)
         let own = holder.takeAccountOperations()
         if let own {
@@ -128,21 +130,12 @@ extension NodeRuntime {
             }
         }
         var batches: [AccountBatch] = accountBatcher.flush(applied: state.applied, now: now, isTick: isTick)
+        for i in batches.indices where state.format >= .calls { batches[i].deadline = deadline(now: now) }
         // A batch that is not appended is lost. The batcher repeats it later.
         for i in batches.indices where raft.role != .leader || stamp(&batches[i], now: now) {
             _ = propose(.accounts(batches[i]))
         }
         return own != nil || !batches.isEmpty
-    }
-
-    /// Gives a batch the time at which this leader appends it. Returns false if it is in the log already, or if the
-    /// leader has not heard enough wall clocks yet.
-    mutating func stamp(_ batch: inout AccountBatch, now: ClockTime) -> Bool {
-        guard pendingIndex(of: .accounts(batch)) == nil,
-            let reading = wallClocks.stamp(voters: raft.voters, drift: state.parameters.drift, now: now)
-        else { return false }
-        batch.clock = reading
-        return true
     }
 
     /// Handles a batch that has counted, in the order of its operations.
@@ -154,6 +147,7 @@ extension NodeRuntime {
             if case .change(let request, _) = batch.operations[i], case .changed(.done) = outcome {
                 changed(by: request, now: now)
             }
+            if case .ended(let ended?) = outcome { holder.expectRest(of: ended, store: store, now: now) }
             guard i < callers.count else { continue }
             deliver(outcome, to: callers[i], now: now)
             if case .request(let request) = batch.operations[i], case .answer(let answer) = outcome, answer.lent > 0 {
@@ -182,7 +176,13 @@ extension NodeRuntime {
             if accountClients.values[at].answers.isEmpty { answeredClients.append(client) }
             accountClients.values[at].answers.append(NumberedAnswer(number: number, answer: answer))
         case (.keyRequest(let number), .changed(let answer)): continueKeyRequest(number, after: answer, now: now)
-        case (.holder, .changed), (.client, .changed), (.keyRequest, .answer):
+        case (.holder(let number), .ended(let ended)): holder.receive(ended, to: number, store: store, now: now)
+        case (.change(let number), .answer(let answer)):
+            guard let at = changes.firstIndex(where: { $0.number == number }) else { return }
+            changes.remove(at: at)
+            complete(number, answer.refusal == .quota ? .applied(state.applied) : .unknown)
+        case (.nobody, _): break
+        case (.holder, _), (.client, _), (.keyRequest, _), (.change, _):
             preconditionFailure("\(outcome) is not the kind of outcome that \(caller) waits for")
         }
     }

@@ -31,7 +31,6 @@ extension NodeRuntime {
             owner.sweep(state: &state, now: now)
             lender.tick()
             slotBatcher.tick(table: state.slots, now: now)
-            for (caller, outcome) in accountBatcher.expire(now: now) { deliver(outcome, to: caller, now: now) }
             expireKeyRequests(now: now)
             expireChanges()
             confirmDue(now: now)
@@ -134,6 +133,7 @@ extension NodeRuntime {
         pendingProposals.applied(command)
         if case .outage(_, _, let isCertain, let request) = command { noteOutage(of: request, isCertain: isCertain) }
         let effects = state.apply(command, at: entry.index)
+        if case .accounts(let batch) = command { noteBatch(batch, term: entry.term, now: now) }
         owner.applied(effects, state: state, now: now)
         holder.applied(effects, state: state, now: now)
         for effect in effects {

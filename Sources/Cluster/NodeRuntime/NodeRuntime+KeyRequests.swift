@@ -3,6 +3,7 @@ import Basics
 import ClusterState
 public import Holders
 public import LimiterCore
+import Owners
 
 // Operators' requests about keys. A request has up to three steps: the key's owner resets its rate, the log changes
 // its account, and a look finds its state for the answer.
@@ -150,11 +151,26 @@ extension NodeRuntime {
     /// Makes a committed change act at this node, and tells its clients of blocks that no account of theirs would show.
     mutating func changed(by request: KeyRequest, now: ClockTime) {
         holder.forget(after: request, store: store, now: now)
+        followPlans(of: request, now: now)
         guard let place = state.rules.place(ofRule: request.rule), !state.rules[place].rule.hasAccounts else { return }
         let blocks: [KeyRequest.Item] = request.items.filter {
             if case .block(.some) = $0.action { true } else { false }
         }
         if !blocks.isEmpty { outputs.blockedKeys.append(KeyRequest(rule: request.rule, items: blocks)) }
+    }
+
+    /// Lets the keys whose plans have changed drain at their new rates.
+    private mutating func followPlans(of request: KeyRequest, now: ClockTime) {
+        guard let directory, let place = directory.rules.place(ofRule: request.rule), directory.policies[place].hasRates
+        else { return }
+        let name: [UInt8] = Array(request.rule.utf8)
+        for item in request.items {
+            guard case .plan(let stored) = item.action,
+                let account = directory.bucket(rule: name.span.bytes, key: item.key.span.bytes), account.isAccount
+            else { continue }
+            let plan: PlanID = stored.map(PlanID.init(name:)) ?? directory.policies[place].plan(ofAddress: item.key)
+            owner.follow(plan, of: account.id, in: account.range, state: state, now: now)
+        }
     }
 
     mutating func expireKeyRequests(now: ClockTime) {

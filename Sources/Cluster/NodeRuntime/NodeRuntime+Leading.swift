@@ -18,6 +18,7 @@ extension NodeRuntime {
             term: raft.term, commit: raft.commitIndex, voters: raft.voters, state: state)
         assigner.heard(ownStatus, from: configuration.node)
         hearFollowers()
+        keepClockRunning(now: now)
         var hasProposed = leadMembers()
         if state.slots.count > 0 { slotBatcher.lead(processes: assigner.processes, table: state.slots, now: now) }
         if !plan.assignments.isEmpty {
@@ -81,10 +82,11 @@ extension NodeRuntime {
         case .heartbeat:
             var status = ownStatus
             if state.format >= .keys { status.wallClock = wallClock(at: now) }
+            if state.format >= .calls { status.wallLeap = leapWatch.leap }
             raft.heartbeatContext = status.encoded()
         case .heartbeatResponse(_, let context):
-            if let wall = NodeStatus(decoding: context)?.wallClock {
-                wallClocks.heard(wall, from: message.from, now: now)
+            if let status = NodeStatus(decoding: context), let wall = status.wallClock {
+                wallClocks.heard(wall, leap: status.wallLeap, from: message.from, now: now)
             }
         case .append, .snapshotChunk: wallClocks.receivedEntries(now: now)
         default: break

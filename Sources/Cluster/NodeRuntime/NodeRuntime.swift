@@ -28,6 +28,9 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var answeredClients: [ClientID] = []
     var keyRequests = KeyRequests()
     var wallClocks: WallClocks
+    var leapWatch = LeapWatch()
+    /// When the last batch of operations on accounts was applied, and the term of its entry.
+    var lastBatch: (at: ClockTime, term: Term) = (ClockTime(ns: 0), 0)
     var ownWallClock: (wall: Int64, readAt: ClockTime)?
     var assigner: Assigner
     var pendingProposals = PendingProposals()
@@ -52,7 +55,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var changes: [(number: UInt64, deadline: UInt64)] = []
     /// Changes that were applied, with the time at which their callers may hear of it.
     var confirmations: [(number: UInt64, index: LogIndex, due: ClockTime)] = []
-    private var nextChange: UInt64
+    var nextChange: UInt64
     /// The numbers of the reads that are under way.
     var reads: [ReadID: UInt64] = [:]
     var ticks: UInt64 = 0
@@ -95,7 +98,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     private(set) var damage: String?
 
     /// How long a rule change waits for its commit, in ticks.
-    private static var changeTimeout: UInt64 { 500 }
+    static var changeTimeout: UInt64 { 500 }
 
     /// A node that starts with the state `restored` from its disk. Throws if the snapshot cannot be read.
     public init(
@@ -211,7 +214,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         if let proposal, pendingIndex(of: proposal) != nil { return }
         var message = message
         if case .accounts(var batch)? = proposal, raft.role == .leader {
-            guard stamp(&batch, now: now) else { return }
+            // Its deadline holds only within its term.
+            guard message.term == raft.term, stamp(&batch, now: now) else { return }
             message.body = .forward(payload: Command.accounts(batch).encoded(as: state.format))
         }
         noteClocks(in: message, now: now)
@@ -244,7 +248,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     }
 
     private mutating func submit(_ request: PendingRequest, key: KeyIdentity?, sink: Int, now: ClockTime) {
-        if state.accounts.hasBlocks, mayBeBlocked(request.bucket, key: request.keyBytes) {
+        if state.accounts.hasBlocks, mayBeBlocked(request) {
             var request = request
             request.mayBeBlocked = true
             return holder.submit(request, sink: sink, now: now)
@@ -381,7 +385,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         holder.distrustClock(store: store)
         slotBatcher.distrustClock(now: now)
         accountBatcher.distrustClock()
-        (wallClocks, ownWallClock) = (WallClocks(now: now), nil)
+        wallClocks.distrustClock(now: now)
+        ownWallClock = nil
     }
 
     /// Records each admission in the outputs from now on, for a decision log.

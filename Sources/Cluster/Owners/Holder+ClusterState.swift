@@ -10,6 +10,7 @@ extension Holder {
         canSettle = format >= .members
         canReportSpent = format >= .offers
         namesKeys = format >= .keys
+        knowsCalls = format >= .calls
     }
 
     /// Handles applied entries: requests follow their ranges to new owners, and conversations with dead processes end.
@@ -25,7 +26,7 @@ extension Holder {
         }
         guard moved != 0 else { return }
         for range in RangeMask(moved) {
-            setOwner(state.owner(of: range), epoch: state.epoch(of: range), of: range, now: now)
+            setOwner(state.owner(of: range), epoch: state.epoch(of: range), floor: state.floor(of: range), of: range)
         }
         follow(moved, now: now)
     }
@@ -35,9 +36,7 @@ extension Holder {
         setDrift(state.parameters.drift)
         if !state.members.all.isEmpty { setClusterSize(state.members.all.count) }
         for range in RangeID.all {
-            setOwner(state.owner(of: range), epoch: state.epoch(of: range), of: range, now: now)
-            // A snapshot does not say when its tenures began.
-            doubtRefusals(in: range, now: now)
+            setOwner(state.owner(of: range), epoch: state.epoch(of: range), floor: state.floor(of: range), of: range)
         }
         follow(.max, now: now)
     }

@@ -11,6 +11,8 @@ public struct AccountBatch: Hashable, Sendable {
     public var after: LogIndex
     /// The leader fills it in.
     public var clock: ClockReading = ClockReading(wall: 0, passed: 0)
+    /// The steady time after which this copy does not count; nil before log format 12.
+    package var deadline: Int64?
     public var operations: [AccountOperation]
 
     public init(proposer: Tenant, number: UInt64, after: LogIndex, operations: [AccountOperation]) {

@@ -12,6 +12,9 @@ package struct AccountBatcher: Sendable {
         case client(id: UInt64, number: UInt64)
         /// A request about keys.
         case keyRequest(UInt64)
+        /// A change that ends with a completion, like one of the rules.
+        case change(UInt64)
+        case nobody
     }
 
     /// What the node knows beside its accounts.
@@ -33,6 +36,16 @@ package struct AccountBatcher: Sendable {
         var since: ClockTime
         /// Whether it may take a place in the budget.
         var isNew: Bool = false
+
+        /// Whether nobody waits for it any more. Returned tokens are never too late.
+        func isLate(at now: ClockTime) -> Bool {
+            guard now - since > AccountBatcher.requestTimeout else { return false }
+            return switch operation {
+            case .request, .lockOut, .reserve, .end: true
+            case .change, .setClock: now - since > AccountBatcher.changeTimeout
+            case .putBack, .drains: false
+            }
+        }
     }
 
     private struct Batch {
@@ -41,6 +54,8 @@ package struct AccountBatcher: Sendable {
         var since: ClockTime
         /// Nil if it is due at once.
         var proposedAt: ClockTime?
+        /// Whether one of its callers was told that nobody could decide. Then it is never proposed again.
+        var isGivenUp: Bool = false
     }
 
     private let process: Tenant
@@ -50,6 +65,10 @@ package struct AccountBatcher: Sendable {
     /// The number of pending operations of each account. A later one must not overtake them.
     private var pendingByAccount: [BucketID: Int] = [:]
     private var pendingNewKeys: Int = 0
+    /// Whether a batch is due even without operations: to overtake one that was given up, or to move the clock.
+    package var needsBatch: Bool = false
+    /// Whether operations have come back to the queue, so that ``expire(now:)`` is due before the next flush.
+    package private(set) var hasRequeued: Bool = false
     /// The cluster's clock at this process's last batch, with the time that the batch took.
     private var anchor: (clock: ClusterClock, appliedAt: ClockTime, delay: Int64)?
     /// Requests for new keys that were refused for lack of memory.
@@ -69,6 +88,8 @@ package struct AccountBatcher: Sendable {
     /// Operations that have waited so long for a batch are dropped, since nobody waits for them any more.
     private static var requestTimeout: Int64 { 1_250_000_000 }
     package static var changeTimeout: Int64 { 5_000_000_000 }
+    /// How long after it was proposed a batch may reach the leader's log.
+    package static var travelTime: Int64 { 3_000_000_000 }
 
     package init(process: Tenant) { self.process = process }
 
@@ -85,7 +106,7 @@ package struct AccountBatcher: Sendable {
             request.mayOpen = table.hasRoom(for: request.limits, pending: pendingNewKeys, budget: context.budget)
             let estimate: ClusterClock? = clock(of: table, now: now)
             let ruling = table.ruling(on: request, at: estimate ?? table.clock, drift: context.drift)
-            if context.isCurrent, pendingByAccount[request.account] == nil,
+            if context.isCurrent, request.call == 0, pendingByAccount[request.account] == nil,
                 let answer = answer(by: ruling, knowsTime: estimate != nil)
             {
                 return counted(.answer(answer), of: operation)
@@ -115,7 +136,7 @@ package struct AccountBatcher: Sendable {
         let passed: Int64 = now - anchor.appliedAt
         return ClusterClock(
             time: max(table.clock.time, anchor.clock.time + passed),
-            steady: max(table.clock.steady, anchor.clock.steady + passed))
+            steady: max(table.clock.steady, anchor.clock.steady + passed), offset: table.clock.offset)
     }
 
     /// The answer, if the log would give the same one.
@@ -142,12 +163,27 @@ package struct AccountBatcher: Sendable {
                 guard count == 0 || bytes <= Self.maximumBytes else { break }
                 count += 1
             }
+            // The operations of a call stay together.
+            let call: UInt32 = count < queue.count ? queue[count].operation.call : 0
+            while call != 0, count > 1, queue[count - 1].operation.call == call { count -= 1 }
             inFlight.append(Batch(number: nextBatch, pending: Array(queue.prefix(count)), since: now))
             queue.removeFirst(count)
             nextBatch += 1
         }
+        func isDue(_ batch: Batch) -> Bool {
+            !batch.isGivenUp && batch.proposedAt.map { now - $0 > Self.proposalTimeout } ?? true
+        }
+        for i in inFlight.indices
+        where isDue(inFlight[i]) && inFlight[i].pending.contains(where: { $0.isLate(at: now) }) {
+            (inFlight[i].isGivenUp, needsBatch) = (true, true)
+        }
+        if needsBatch, inFlight.last?.isGivenUp != false {
+            inFlight.append(Batch(number: nextBatch, pending: [], since: now))
+            nextBatch += 1
+        }
+        needsBatch = false
         var due: [AccountBatch] = []
-        for i in inFlight.indices where inFlight[i].proposedAt.map({ now - $0 > Self.proposalTimeout }) ?? true {
+        for i in inFlight.indices where isDue(inFlight[i]) {
             inFlight[i].proposedAt = now
             let operations: [AccountOperation] = inFlight[i].pending.map(\.operation)
             due.append(
@@ -161,6 +197,11 @@ package struct AccountBatcher: Sendable {
         for i in inFlight.indices { inFlight[i].proposedAt = nil }
     }
 
+    /// Repeats a batch whose copy has come to the log after its deadline.
+    package mutating func repeatBatch(_ number: UInt64) {
+        if let at = inFlight.firstIndex(where: { $0.number == number }) { inFlight[at].proposedAt = nil }
+    }
+
     /// Takes a batch of this process that has counted, and returns who waits for each of its outcomes.
     package mutating func applied(
         _ number: UInt64, outcomes: [AccountOutcome], clock: ClusterClock, now: ClockTime
@@ -172,6 +213,7 @@ package struct AccountBatcher: Sendable {
         anchor = (clock, now, now - batch.since)
         // It has overtaken the earlier batches, so the log will never take those.
         queue.insert(contentsOf: inFlight[..<at].flatMap(\.pending), at: 0)
+        hasRequeued = hasRequeued || at > 0
         inFlight.removeSubrange(...at)
         for (pending, outcome) in zip(batch.pending, outcomes) {
             end(pending)
@@ -188,18 +230,12 @@ package struct AccountBatcher: Sendable {
         return fail(lost)
     }
 
-    /// Drops what has waited too long for a batch. Returned tokens stay, since they are never too late.
+    /// Drops what has waited too long for a batch.
     package mutating func expire(now: ClockTime) -> [(caller: Caller, outcome: AccountOutcome)] {
-        func isLate(_ pending: Pending) -> Bool {
-            switch pending.operation {
-            case .request: now - pending.since > Self.requestTimeout
-            case .change: now - pending.since > Self.changeTimeout
-            case .putBack, .lockOut: false
-            }
-        }
+        hasRequeued = false
         guard let first = queue.first, now - first.since > Self.requestTimeout else { return [] }
-        let late: [Pending] = queue.filter(isLate)
-        queue.removeAll(where: isLate)
+        let late: [Pending] = queue.filter { $0.isLate(at: now) }
+        queue.removeAll { $0.isLate(at: now) }
         return fail(late)
     }
 
@@ -234,6 +270,10 @@ package struct AccountBatcher: Sendable {
 extension AccountOperation {
     /// Its size in a log entry at most.
     fileprivate var maximumBytes: Int {
-        if case .change(let request, _) = self { 256 + 12 * request.items.count + request.textBytes } else { 64 }
+        switch self {
+        case .change(let request, _): 256 + 12 * request.items.count + request.textBytes
+        case .reserve(let reserved, _): reserved.parts.reduce(64) { $0 + 128 + $1.watchedKey.count }
+        default: 80
+        }
     }
 }

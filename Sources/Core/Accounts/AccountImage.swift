@@ -6,12 +6,16 @@ package struct AccountImage: Sendable {
     fileprivate var clock: ClusterClock
     fileprivate var counters: ShardedTable<Counter>
     fileprivate var blocks: ShardedTable<Block>
-    fileprivate var plans: ShardedTable<PlanID>
+    fileprivate var plans: ShardedTable<StoredPlan>
     fileprivate var changes: [PastKeyChange]
     fileprivate var proposers: [AccountTable.Proposer]
+    fileprivate var reservations: ReservationTable<Reserved>
+    fileprivate var clockSteps: [ClockStep]
+    fileprivate var era: UInt8
+    fileprivate var knowsCalls: Bool
 
     /// About the size of its encoding, and rather more.
-    package var expectedBytes: Int { 56 * counters.count + 28 * blocks.count + 24 * plans.count }
+    package var expectedBytes: Int { 60 * counters.count + 28 * blocks.count + 32 * plans.count }
 
     package func encode(into writer: inout ByteWriter) {
         writer.write(clock.time)
@@ -26,12 +30,19 @@ package struct AccountImage: Sendable {
             writer.write(varying: counter.granted)
             writer.write(varying: counter.previousUsed)
             writer.write(varying: counter.lentUntil)
+            guard knowsCalls else { return }
+            writer.write(counter.era)
+            writer.write(varying: Int64(counter.minutes) << 1 | (counter.isReset ? 1 : 0))
+            if counter.minutes > 0 { writer.write(UInt16(bitPattern: counter.extraMinutes)) }
         }
         writer.write(blocks, where: { $0.until > clock.time }) { writer, block in
             writer.write(block.until)
             writer.write(block.limit.rawValue)
         }
-        writer.write(plans, where: { _ in true }) { writer, plan in writer.write(plan.rawValue) }
+        writer.write(plans, where: { _ in true }) { writer, stored in
+            writer.write(stored.plan.rawValue)
+            if knowsCalls { writer.write(stored.rule) }
+        }
         writer.write(each: changes) { writer, change in
             writer.write(change.version)
             writer.write(change.rule)
@@ -43,6 +54,18 @@ package struct AccountImage: Sendable {
             writer.write(proposer.process)
             writer.write(proposer.number)
             writer.write(proposer.since)
+        }
+        guard knowsCalls else { return }
+        writer.write(clock.offset)
+        writer.write(era)
+        writer.write(each: clockSteps) { writer, step in
+            writer.write(step.by)
+            writer.write(step.to)
+        }
+        writer.write(each: reservations.all) { writer, entry in
+            writer.write(entry.value)
+            writer.write(entry.deadline)
+            writer.write(entry.isKept)
         }
     }
 }
@@ -68,7 +91,8 @@ extension ByteWriter {
 extension AccountTable {
     package func image() -> AccountImage {
         AccountImage(
-            clock: clock, counters: counters, blocks: blocks, plans: plans, changes: history.all, proposers: proposers)
+            clock: clock, counters: counters, blocks: blocks, plans: plans, changes: history.all, proposers: proposers,
+            reservations: reservations, clockSteps: clockSteps, era: era, knowsCalls: knowsCalls)
     }
 
     /// Reads what ``AccountImage/encode(into:)`` has written into an empty table.
@@ -85,6 +109,12 @@ extension AccountTable {
             )
             counter.previousUsed = try reader.readVarying()
             counter.lentUntil = try reader.readVarying(upTo: ByteReader.latestEnd)
+            if knowsCalls {
+                counter.era = try reader.read()
+                let bits: Int64 = try reader.readVarying(upTo: Int64(UInt32.max))
+                (counter.minutes, counter.isReset) = (UInt32(bits >> 1), bits & 1 == 1)
+                if counter.minutes > 0 { counter.extraMinutes = Int16(bitPattern: try reader.read()) }
+            }
             store(counter, as: id)
         }
         count = try reader.readCount(bytesEach: 28)
@@ -96,7 +126,8 @@ extension AccountTable {
         count = try reader.readCount(bytesEach: 24)
         plans.reserve(count)
         for _ in 0..<count {
-            plans.set(try reader.readBucketID(), to: PlanID(rawValue: try reader.read()))
+            let (id, plan) = (try reader.readBucketID(), PlanID(rawValue: try reader.read()))
+            plans.set(id, to: StoredPlan(plan: plan, rule: knowsCalls ? try reader.read() : 0))
         }
         let changes: [PastKeyChange] = try reader.readEach(limit: 2 * PastKeyChange.maximumCount, bytesEach: 30) {
             (reader: inout ByteReader) throws(DecodingFailure) -> PastKeyChange in
@@ -110,5 +141,27 @@ extension AccountTable {
             (reader: inout ByteReader) throws(DecodingFailure) -> Proposer in
             Proposer(process: try reader.readTenant(), number: try reader.read(), since: try reader.read())
         }
+        if knowsCalls { try readClockAndReservations(from: &reader) }
+    }
+
+    private mutating func readClockAndReservations(from reader: inout ByteReader) throws(DecodingFailure) {
+        (clock.offset, era) = (try reader.readOffset(), try reader.read())
+        clockSteps = try reader.readEach(limit: ClockStep.maximumCount, bytesEach: 16) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> ClockStep in
+            ClockStep(by: try reader.readOffset(), to: try reader.readTime())
+        }
+        for _ in 0..<(try reader.readCount(limit: reservations.capacity, bytesEach: 31)) {
+            var entry = try reader.readReserved().entry(until: try reader.readTime())
+            entry.isKept = try reader.readBool()
+            guard reservations.insert(entry, as: entry.value.id) else { throw DecodingFailure("a reservation twice") }
+        }
+    }
+}
+
+extension ByteReader {
+    fileprivate mutating func readOffset() throws(DecodingFailure) -> Int64 {
+        let offset: Int64 = try read()
+        guard offset.magnitude <= ByteReader.latestEnd else { throw DecodingFailure("no clock is off by \(offset)") }
+        return offset
     }
 }

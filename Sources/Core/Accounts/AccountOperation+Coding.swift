@@ -11,6 +11,10 @@ extension ByteWriter {
         write(batch.clock.wall)
         write(batch.clock.passed)
         write(each: batch.operations) { $0.write($1) }
+        guard let deadline = batch.deadline else { return }
+        write(deadline)
+        write(varying: batch.clock.leap)
+        write(batch.clock.isFirst)
     }
 
     mutating func write(_ tenant: Tenant) {
@@ -21,7 +25,8 @@ extension ByteWriter {
     package mutating func write(_ operation: AccountOperation) {
         switch operation {
         case .request(let request):
-            write(UInt8(request.mayOpen ? 0 : 1))
+            write(UInt8(request.mayOpen ? 0 : 1) + (request.call == 0 ? 0 : 10))
+            if request.call != 0 { write(request.call) }
             write(request.account)
             write(request.limits)
             write(request.purpose.rawValue)
@@ -43,10 +48,24 @@ extension ByteWriter {
             write(UInt8(4))
             write(request)
             write(origin)
+        case .reserve(let reserved, let call):
+            write(UInt8(5))
+            write(reserved)
+            write(call)
+        case .end(let id, let actual):
+            write(UInt8(6))
+            write(id)
+            write(varying: actual)
+        case .drains(let account, let interval, let unit):
+            write(UInt8(7))
+            write(account)
+            write(varying: interval)
+            write(varying: unit - 1)
+        case .setClock: write(UInt8(8))
         }
     }
 
-    private mutating func write(_ limits: AccountLimits) {
+    mutating func write(_ limits: AccountLimits) {
         switch limits {
         case .rule(let rule, let plan):
             write(UInt8(plan == .none ? 0 : 1))
@@ -95,11 +114,16 @@ extension ByteReader {
     /// No window or block ends later. The time itself gains a nanosecond with each operation.
     static let latestEnd: Int64 = Period.latestTime + Period.lengths.upperBound + 1 << 40
 
+    /// Reads a batch, which ends its log entry.
     package mutating func readAccountBatch() throws(DecodingFailure) -> AccountBatch {
         var batch: AccountBatch = AccountBatch(
             proposer: try readTenant(), number: try read(), after: try read(), operations: [])
         batch.clock = ClockReading(wall: try readTime(), passed: try readTime())
         batch.operations = try readAccountOperations()
+        if remaining > 0 || !batch.operations.allSatisfy(\.isOfFormat11) {
+            batch.deadline = try readTime()
+            (batch.clock.leap, batch.clock.isFirst) = (try readVarying(), try readBool())
+        }
         return batch
     }
 
@@ -114,21 +138,23 @@ extension ByteReader {
     }
 
     package mutating func readAccountOperations() throws(DecodingFailure) -> [AccountOperation] {
-        try readEach(limit: AccountOperation.maximumPerBatch, bytesEach: 20) {
+        try readEach(limit: AccountOperation.maximumPerBatch, bytesEach: 1) {
             (reader: inout ByteReader) throws(DecodingFailure) -> AccountOperation in try reader.readAccountOperation()
         }
     }
 
     private mutating func readAccountOperation() throws(DecodingFailure) -> AccountOperation {
         switch try read(UInt8.self) {
-        case let kind where kind <= 1:
+        case let kind where kind <= 1 || kind == 10 || kind == 11:
+            let call: UInt32 = kind <= 1 ? 0 : try read(UInt32.self, otherThan: 0)
             let (account, limits) = (try readBucketID(), try readAccountLimits())
             guard let purpose = Purpose(rawValue: try read()) else { throw DecodingFailure("an unknown purpose") }
             let mayDrain: Bool = try readBool()
             var request: AccountRequest = AccountRequest(
                 account: account, limits: limits, purpose: purpose, cost: try readVarying(upTo: Quota.maximumTokens),
                 count: UInt32(try readVarying(upTo: Int64(AccountRequest.maximumCount))))
-            (request.want, request.mayDrain, request.mayOpen) = (try readVarying(), mayDrain, kind == 0)
+            (request.want, request.mayDrain, request.mayOpen) = (try readVarying(), mayDrain, kind % 2 == 0)
+            request.call = call
             return .request(request)
         case 2:
             return .putBack(
@@ -137,11 +163,16 @@ extension ByteReader {
                     time: try readTime()))
         case 3: return .lockOut(try readBucketID(), rule: try read())
         case 4: return .change(try readKeyRequest(), by: try readOrigin())
+        case 5: return .reserve(try readReserved(), call: try read())
+        case 6: return .end(reservation: try read(), actual: try readVarying())
+        case 7:
+            return .drains(try readBucketID(), interval: try readVarying(), unit: try readVarying(upTo: .max - 1) + 1)
+        case 8: return .setClock
         case let kind: throw DecodingFailure("an unknown operation \(kind) on accounts")
         }
     }
 
-    private mutating func readAccountLimits() throws(DecodingFailure) -> AccountLimits {
+    mutating func readAccountLimits() throws(DecodingFailure) -> AccountLimits {
         switch try read(UInt8.self) {
         case 0: return .rule(try read(), plan: .none)
         case 1: return .rule(try read(), plan: PlanID(rawValue: try read(UInt64.self, otherThan: 0)))

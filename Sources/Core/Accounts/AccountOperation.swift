@@ -16,6 +16,8 @@ public struct AccountRequest: Hashable, Sendable {
     /// Whether there is memory for a new key. The proposing node decides that: replicas remove the counters of past
     /// windows at different times, so their number must not change what an entry does.
     package var mayOpen: Bool = true
+    /// See ``AccountOperation/call``.
+    package var call: UInt32 = 0
 
     /// The maximum number of requests in a group.
     package static let maximumCount: UInt32 = 65_536
@@ -49,20 +51,44 @@ public struct AccountReturn: Hashable, Sendable {
 public enum AccountOperation: Hashable, Sendable {
     case request(AccountRequest)
     case putBack(AccountReturn)
-    /// The key's rate has refused a request, and its rule says `blockFor`. The rule is named by its hash.
+    /// The key was over its limit, and its rule says `blockFor`. The rule is named by its hash.
     case lockOut(BucketID, rule: UInt64)
     case change(KeyRequest, by: ChangeOrigin)
+    /// Keeps a reservation. It comes last in its call.
+    indirect case reserve(Reserved, call: UInt32)
+    case end(reservation: UInt64, actual: Int64)
+    /// A key with open reservations has got another rate.
+    case drains(BucketID, interval: Int64, unit: Int64)
+    /// Sets the cluster's clock to the wall clocks.
+    case setClock
+
+    /// Neighbours in a batch with the same number count together or not at all, unless it is 0.
+    package var call: UInt32 {
+        switch self {
+        case .request(let request): request.call
+        case .reserve(_, let call): call
+        case .putBack, .lockOut, .change, .end, .drains, .setClock: 0
+        }
+    }
+
+    /// Whether log format 11 has it.
+    var isOfFormat11: Bool {
+        switch self {
+        case .request, .putBack, .lockOut, .change: call == 0
+        case .reserve, .end, .drains, .setClock: false
+        }
+    }
 
     /// The maximum number of operations in a log entry or a message.
     public static let maximumPerBatch: Int = 4_096
 
-    /// The account, unless it is an operator's change.
+    /// The account whose later requests must not overtake it.
     package var account: BucketID? {
         switch self {
         case .request(let request): request.account
         case .putBack(let returned): returned.account
         case .lockOut(let account, _): account
-        case .change: nil
+        case .change, .reserve, .end, .drains, .setClock: nil
         }
     }
 
@@ -73,7 +99,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .request(let request): limits = request.limits
         case .putBack(let returned): limits = returned.limits
         case .lockOut(_, let rule): return rule
-        case .change: return nil
+        case .change, .reserve, .end, .drains, .setClock: return nil
         }
         return if case .rule(let rule, _) = limits { rule } else { nil }
     }
@@ -81,7 +107,7 @@ public enum AccountOperation: Hashable, Sendable {
     /// Whether an embedded client may send it.
     package var isOfClient: Bool {
         if case .request(let request) = self, request.purpose != .take, request.purpose != .charge { return false }
-        return rule != nil
+        return rule != nil && isOfFormat11
     }
 }
 
@@ -91,4 +117,6 @@ public enum AccountOutcome: Hashable, Sendable {
     case answer(AccountAnswer)
     /// To a change. If it is done, it has no state yet.
     case changed(KeyAnswer)
+    /// To the end of a reservation; nil if that was not open.
+    indirect case ended(EndedReservation?)
 }

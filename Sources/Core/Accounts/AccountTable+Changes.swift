@@ -22,8 +22,11 @@ extension AccountTable {
             let account: BucketID = account(of: item.key, rule: rule)
             switch item.action {
             case .show: continue
-            case .reset: reset(account, by: limits)
-            case .plan(let name): plans.set(account, to: name.map(PlanID.init(name:)))
+            case .reset:
+                let plan: PlanID = tier(of: account, for: request, policy).id
+                reset(account, by: knowsCalls ? .rule(rule, plan: plan) : limits)
+            case .plan(let name):
+                plans.set(account, to: name.map { StoredPlan(plan: PlanID(name: $0), rule: knowsCalls ? rule : 0) })
             case .block(let time):
                 store(time.map { Block(until: clock.time + $0, limit: LimitNumber(limits)) }, as: account)
             case .grant(let tokens):
@@ -50,7 +53,7 @@ extension AccountTable {
             let quotas: [CounterTerms] = quotas(of: account(of: item.key, rule: rule), for: request, rule: rule, policy)
             if quotas.isEmpty { return "the key has no quota to add tokens to: reset it, or give it another plan" }
             for terms in quotas {
-                let known: Int64 = terms.current(counter(terms.id, at: clock), at: clock.time).counter.granted
+                let known: Int64 = window(terms, at: clock).counter.granted
                 guard (granted + known).value > Quota.maximumTokens else { continue }
                 return "a window can be granted \(Quota.maximumTokens) tokens in all: grant fewer"
             }
@@ -58,35 +61,44 @@ extension AccountTable {
         return nil
     }
 
+    private func tier(of account: BucketID, for request: KeyRequest, _ policy: AccountPolicy) -> AccountPolicy.Tier {
+        let byAddress: PlanID =
+            request.onlyKey.map { knowsCalls ? policy.plan(ofAddress: $0) : policy.formerPlan(ofAddress: $0) } ?? .none
+        return tier(of: account, in: policy, requested: request.plan.map(PlanID.init(name:)) ?? byAddress).tier
+    }
+
     /// The counters that limit a key under its plan.
     private func quotas(
         of account: BucketID, for request: KeyRequest, rule: UInt64, _ policy: AccountPolicy
     ) -> [CounterTerms] {
-        let byAddress: PlanID = request.onlyKey.map(policy.plan(ofAddress:)) ?? .none
-        let tier = tier(of: account, in: policy, requested: request.plan.map(PlanID.init(name:)) ?? byAddress).tier
+        let tier: AccountPolicy.Tier = tier(of: account, for: request, policy)
         return policy.counters(of: account, in: tier, limit: LimitNumber(.rule(rule, plan: .none)))
             .filter { $0.tokens != nil }
     }
 
     private mutating func grant(_ tokens: Int64, to terms: CounterTerms) {
-        var counter: Counter = terms.current(counter(terms.id, at: clock), at: clock.time).counter
+        var counter: Counter = window(terms, at: clock).counter
         counter.granted = min(Quota.maximumTokens, counter.granted + tokens)
-        store(terms.stored(counter), as: terms.id)
+        store(terms.stored(counter, keepsEnds: knowsCalls), as: terms.id)
     }
 
     private mutating func reset(_ account: BucketID, by limits: AccountLimits) {
         store(nil as Block?, as: account)
+        reservations.update(of: account) { $0.forget(account) }
         let own: [CounterTerms] = allCounters(of: account, by: limits)
         for end in CallerWindow.endsInRules {
             let id: BucketID = CounterTerms(end.period!, quota: nil, of: account, limit: LimitNumber(limits)).id
             if counters[id] != nil, !own.contains(where: { $0.id == id }) { store(nil as Counter?, as: id) }
         }
         for terms in own {
-            guard let known = counter(terms.id, at: clock) else { continue }
-            var counter: Counter = terms.current(known, at: clock.time).counter
-            (counter.used, counter.granted, counter.start) = (0, 0, clock.time)
+            guard counter(terms.id, at: clock) != nil else { continue }
+            var counter: Counter = window(terms, at: clock).counter
+            (counter.used, counter.granted, counter.start, counter.isReset) = (0, 0, clock.time, knowsCalls)
+            if knowsCalls { counter.lentUntil = 0 }
             // Any other window begins anew with the next request.
-            store(terms.isFixed && counter.previousUsed > 0 ? terms.stored(counter) : nil, as: terms.id)
+            store(
+                terms.isFixed && counter.previousUsed > 0 ? terms.stored(counter, keepsEnds: knowsCalls) : nil,
+                as: terms.id)
         }
     }
 }

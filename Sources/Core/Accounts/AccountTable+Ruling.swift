@@ -20,13 +20,20 @@ extension AccountTable {
     }
 
     /// One counter while a request is decided.
-    private struct Window {
+    struct Window {
         let terms: CounterTerms
         let stored: Counter?
         var counter: Counter
         var isOpen: Bool
 
-        var limit: Int64? { terms.tokens.map { $0 + counter.granted } }
+        var limit: Int64? { terms.limit(of: counter) }
+    }
+
+    func window(_ terms: CounterTerms, at clock: ClusterClock) -> Window {
+        let stored: Counter? = counter(terms.id, at: clock).map { $0.era == era ? $0 : datedAgain($0, by: terms) }
+        var (counter, isOpen) = terms.current(stored, at: clock.time, keepsEnds: knowsCalls)
+        counter.era = era
+        return Window(terms: terms, stored: stored, counter: counter, isOpen: isOpen)
     }
 
     /// An allowance ends this long before its window. The wall clocks that two leaders have heard may differ by that
@@ -42,7 +49,7 @@ extension AccountTable {
         answer.time = clock.time
         var (terms, blockFor): ([CounterTerms], Int64?) = ([], nil)
         switch request.limits {
-        case .window(let window): terms = [CounterTerms(window, of: request.account)]
+        case .window(let window): terms = [CounterTerms(window, of: request.account, clock: clock)]
         case .windowInRule:
             terms = allCounters(of: request.account, by: request.limits)
             answer.blockedUntil = blockedUntil(request.account, at: clock) ?? 0
@@ -54,11 +61,7 @@ extension AccountTable {
             terms = policy.counters(of: request.account, in: tier, limit: LimitNumber(request.limits))
             blockFor = policy.blockFor
         }
-        var windows: [Window] = terms.map { terms in
-            let stored: Counter? = counter(terms.id, at: clock)
-            let (counter, isOpen) = terms.current(stored, at: clock.time)
-            return Window(terms: terms, stored: stored, counter: counter, isOpen: isOpen)
-        }
+        var windows: [Window] = terms.map { window($0, at: clock) }
         let options: CallerWindow.Options = terms.reduce([]) { $0.union($1.options) }
         let room: Int64 = windows.reduce(.max) { room, window in
             window.limit.map { min(room, max(0, $0 - window.counter.used)) } ?? room
@@ -67,9 +70,11 @@ extension AccountTable {
             $0.isOpen && $0.counter.lentUntil > 0 && clock.steady < $0.counter.lentUntil + AccountAnswer.returningTime
         }
         answer.life = AccountTable.life(of: windows, blockedUntil: answer.blockedUntil, at: clock.time)
-        AccountTable.count(request, room: room, first: windows.first, options: options, in: &answer)
+        count(request, room: room, first: windows.first, options: options, in: &answer)
         let isRefused: Bool = answer.admitted < request.count
-        if !isRefused, answer.blockedUntil == 0, !windows.isEmpty, !options.contains(.extends),
+        // Borrowed tokens would leave it open whether a refusal must block the key.
+        let mayLend: Bool = blockFor == nil || !knowsCalls
+        if mayLend, !isRefused, answer.blockedUntil == 0, !windows.isEmpty, !options.contains(.extends),
             answer.life >= AccountTable.minimumLife
         {
             answer.lent = min(request.want, max(0, room - max(0, answer.counted)) / AccountTable.lendingDivisor)
@@ -93,9 +98,10 @@ extension AccountTable {
             }
         }
         ruling.answer.windows = windows.compactMap(AccountTable.figures)
-        AccountTable.record(request, in: windows, at: clock, drift: drift, ruling: &ruling)
-        // While allowances are out, a refusal may be wrong, and must not lock the key out.
+        record(request, in: windows, at: clock, drift: drift, ruling: &ruling)
+        // While allowances are out, a refusal may be wrong. It blocks nobody, nor does a cost that can never pass.
         if let blockFor, isRefused, ruling.answer.refusal == .quota, !answer.mayFall,
+            !knowsCalls || windows.allSatisfy({ request.cost <= max($0.terms.tokens ?? .max, $0.limit ?? 0) }),
             request.mayOpen || windows.contains(where: { $0.stored != nil })
         {
             ruling.block = Block(until: clock.time + blockFor, limit: LimitNumber(request.limits))
@@ -111,12 +117,12 @@ extension AccountTable {
     func tier(
         of account: BucketID, in policy: AccountPolicy, requested: PlanID
     ) -> (tier: AccountPolicy.Tier, isStored: Bool) {
-        let stored: Int? = plans[account].flatMap(policy.index)
+        let stored: Int? = storedPlan(of: account).flatMap(policy.index)
         return (policy.tiers[stored ?? policy.index(of: requested) ?? 0], stored != nil)
     }
 
     /// Decides how many of the requests pass, and how many tokens count.
-    private static func count(
+    private func count(
         _ request: AccountRequest, room: Int64, first: Window?, options: CallerWindow.Options,
         in answer: inout AccountAnswer
     ) {
@@ -144,7 +150,9 @@ extension AccountTable {
             let admitted: Int64 = Int64(answer.admitted) * request.cost
             // Once a window is used up, counting refusals would cost a log entry each, and change no decision.
             let countsAll: Bool = options.contains(.countsRefused) && request.mayDrain && room > 0
-            answer.counted = countsAll ? max(all, admitted) : admitted
+            // Entries of log format 11 counted a whole group.
+            let refused: Int64 = knowsCalls ? (room > admitted ? request.cost : 0) : all
+            answer.counted = countsAll ? max(min(all, admitted + refused), admitted) : admitted
         }
     }
 
@@ -175,7 +183,7 @@ extension AccountTable {
     }
 
     /// Notes the counters that the answer changes.
-    private static func record(
+    private func record(
         _ request: AccountRequest, in windows: [Window], at clock: ClusterClock, drift: DriftBound, ruling: inout Ruling
     ) {
         let answer: AccountAnswer = ruling.answer
@@ -188,8 +196,9 @@ extension AccountTable {
             counter.used = max(0, (Amount(counter.used) + answer.counted + answer.lent).value)
             if answer.lent > 0 { counter.lentUntil = max(counter.lentUntil, clock.steady + drift.longest(answer.life)) }
             guard counter != window.stored else { continue }
+            let isKept: Bool = counter.end == window.stored?.end && window.stored?.isReset == false
             ruling.counters.append(
-                (window.terms.id, counter.end == window.stored?.end ? counter : window.terms.stored(counter)))
+                (window.terms.id, isKept ? counter : window.terms.stored(counter, keepsEnds: knowsCalls)))
         }
     }
 }

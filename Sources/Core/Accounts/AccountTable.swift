@@ -15,7 +15,13 @@ package struct AccountTable: ~Copyable {
     package internal(set) var clock: ClusterClock = ClusterClock()
     var counters: ShardedTable<Counter> = ShardedTable()
     var blocks: ShardedTable<Block> = ShardedTable()
-    var plans: ShardedTable<PlanID> = ShardedTable()
+    var plans: ShardedTable<StoredPlan> = ShardedTable()
+    package internal(set) var reservations = ReservationTable<Reserved>()
+    /// The last times that an operator has set the clock, and the number of all, modulo 256.
+    var clockSteps: [ClockStep] = []
+    var era: UInt8 = 0
+    /// False while the log has format 11, whose entries keep their meaning.
+    package var knowsCalls: Bool = true
     var history: KeyHistory = KeyHistory()
     /// The most recent one comes last.
     var proposers: [Proposer] = []
@@ -38,6 +44,16 @@ package struct AccountTable: ~Copyable {
         }
     }
 
+    /// Frees the stored plans of rules that no rollback can bring back.
+    package mutating func forgetPlans(ofRules names: Set<String>) {
+        guard knowsCalls, !names.isEmpty else { return }
+        let (rules, known) = (Set(names.map { hash(ofRule: $0) }), plans)
+        known.forEach { id, stored in if rules.contains(stored.rule) { plans.set(id, to: nil) } }
+    }
+
+    /// The plan that is stored for a key. Its rule may no longer have it.
+    package func storedPlan(of account: BucketID) -> PlanID? { plans[account]?.plan }
+
     func hash(ofRule name: String) -> UInt64 {
         let bytes: [UInt8] = Array(name.utf8)
         return hash.seed(ofRule: bytes.span.bytes)
@@ -48,15 +64,33 @@ package struct AccountTable: ~Copyable {
     /// Applies a batch, and returns the outcome of each operation; nil if the batch does not count.
     package mutating func apply(_ batch: AccountBatch, at index: LogIndex, drift: DriftBound) -> [AccountOutcome]? {
         let before: Int64 = clock.time
-        clock.advance(by: batch.clock)
+        if knowsCalls { clock.advance(by: batch.clock) } else { clock.follow(batch.clock) }
+        _ = reservations.takeExpired(at: clock.steady)
         // About 250,000 values a second, and more than new keys can add.
         sweep(4 * batch.operations.count + Int(min(1 << 18, (clock.time - before) >> 12)))
-        guard accept(batch, at: index) else { return nil }
-        return batch.operations.map { operation in
+        // A snapshot of format 11 would lack what a batch of format 12 does.
+        guard batch.deadline.map({ knowsCalls && clock.steady <= $0 }) ?? true, accept(batch, at: index) else {
+            return nil
+        }
+        var outcomes: [AccountOutcome] = []
+        outcomes.reserveCapacity(batch.operations.count)
+        while outcomes.count < batch.operations.count {
             // Each operation has a time of its own, so a time tells whether tokens were counted before a reset.
             clock.time += 1
-            return apply(operation, at: index, drift: drift)
+            let call: UInt32 = batch.operations[outcomes.count].call
+            if call == 0 {
+                outcomes.append(apply(batch.operations[outcomes.count], at: index, drift: drift))
+            } else {
+                outcomes += apply(
+                    together: batch.operations[outcomes.count...].prefix { $0.call == call }, drift: drift)
+            }
         }
+        return outcomes
+    }
+
+    mutating func store(_ ruling: Ruling, about account: BucketID) {
+        for (id, counter) in ruling.counters { store(counter, as: id) }
+        if let block = ruling.block { store(block, as: account) }
     }
 
     /// Whether a batch is newer than all of its node that have counted. Tokens would come back twice otherwise.
@@ -81,10 +115,19 @@ package struct AccountTable: ~Copyable {
         switch operation {
         case .request(let request):
             let ruling: Ruling = ruling(on: request, at: clock, drift: drift)
-            for (id, counter) in ruling.counters { store(counter, as: id) }
-            if let block = ruling.block { store(block, as: request.account) }
+            store(ruling, about: request.account)
             return .answer(ruling.answer)
-        case .putBack(let returned): putBack(returned)
+        case .putBack(let returned):
+            // The clock was set back since, so nobody knows their window.
+            if knowsCalls, returned.time > clock.time { break }
+            for terms in allCounters(of: returned.account, by: returned.limits) {
+                putBack(returned.tokens, countedAt: returned.time, to: terms.id, terms)
+            }
+        case .reserve: return apply(together: [operation], drift: drift)[0]
+        case .end(let id, let actual): return .ended(end(reservation: id, actual: actual))
+        case .drains(let account, let interval, let unit):
+            reservations.update(of: account) { $0.drain(account, interval: interval, unit: unit) }
+        case .setClock: setClockToWall()
         case .lockOut(let account, let rule):
             guard let time = policies[rule]?.blockFor, blockedUntil(account, at: clock) == nil else { break }
             store(Block(until: clock.time + time, limit: LimitNumber(.rule(rule, plan: .none))), as: account)
@@ -94,26 +137,23 @@ package struct AccountTable: ~Copyable {
     }
 
     /// Takes tokens off the window in which they were counted, if that is the latest one or the one before.
-    private mutating func putBack(_ returned: AccountReturn) {
-        for terms in allCounters(of: returned.account, by: returned.limits) {
-            guard var counter = counter(terms.id, at: clock) else { continue }
-            if returned.time >= counter.start {
-                counter.used = max(0, counter.used - returned.tokens)
-            } else {
-                let end: Int64 = terms.end(ofWindowAt: returned.time)
-                let isPrevious: Bool =
-                    terms.isFixed
-                    ? terms.end(ofWindowAt: end) == counter.end : terms.end(ofWindowAt: end) > counter.start
-                if isPrevious { counter.previousUsed = max(0, counter.previousUsed - returned.tokens) }
-            }
-            store(counter, as: terms.id)
+    mutating func putBack(_ tokens: Int64, countedAt time: Int64, to id: BucketID, _ terms: CounterTerms?) {
+        guard var counter = counter(id, at: clock) else { return }
+        if time >= counter.start {
+            counter.used = max(0, counter.used - tokens)
+        } else if let terms {
+            let end: Int64 = terms.end(ofWindowAt: time)
+            let isPrevious: Bool =
+                terms.isFixed ? terms.end(ofWindowAt: end) == counter.end : terms.end(ofWindowAt: end) > counter.start
+            if isPrevious { counter.previousUsed = max(0, counter.previousUsed - tokens) }
         }
+        store(counter, as: id)
     }
 
     /// The counters of a key under any plan.
     func allCounters(of account: BucketID, by limits: AccountLimits) -> [CounterTerms] {
         switch limits {
-        case .window(let window): [CounterTerms(window, of: account)]
+        case .window(let window): [CounterTerms(window, of: account, clock: clock)]
         case .windowInRule(let rule, let window): [CounterTerms(window, of: account, rule: rule, policies[rule])]
         case .rule(let rule, let plan):
             policies[rule].map { policy in

@@ -14,6 +14,14 @@ struct Counter: Hashable, Sendable, BitwiseCopyable {
     /// When its usage is of no more interest, in units of 2^31 ns.
     var keptUntil: UInt32 = 0
     var limit: LimitNumber
+    /// The length of a window that is short, because the last one followed another calendar; 0 for any other.
+    var minutes: UInt32 = 0
+    /// How much longer than usual such a window would have been if it were whole.
+    var extraMinutes: Int16 = 0
+    /// The number of ``ClockStep``s that it has seen, modulo 256.
+    var era: UInt8 = 0
+    /// Whether it only keeps ``previousUsed`` after a reset. No window is open then.
+    var isReset: Bool = false
 
     /// Whether it can no longer change any decision. Then it does not matter whether a replica still has it.
     func isOver(at clock: ClusterClock) -> Bool { clock.time >> 31 > Int64(keptUntil) && clock.steady >= lentUntil }
@@ -23,6 +31,13 @@ struct Counter: Hashable, Sendable, BitwiseCopyable {
 struct Block: Hashable, Sendable, BitwiseCopyable {
     var until: Int64
     var limit: LimitNumber
+}
+
+/// The plan that is stored for a key.
+struct StoredPlan: Hashable, Sendable, BitwiseCopyable {
+    var plan: PlanID
+    /// The hash of its rule; 0 if it was stored before log format 12.
+    var rule: UInt64
 }
 
 /// The limit whose part of the memory a key uses: a rule, or one of 4,096 groups of the numbers that callers bring.

@@ -12,9 +12,12 @@ package struct WallClocks: Sendable {
         var since: ClockTime
     }
 
-    private var offsets: [NodeID: Offset] = [:]
+    /// The wall clocks as they are, and as they would be without their leaps.
+    private var shown: [NodeID: Offset] = [:]
+    private var believed: [NodeID: Offset] = [:]
     /// No batch in this node's log was stamped after this.
     private var stampedBefore: ClockTime
+    private var hasStampedLast: Bool = false
 
     /// A reading counts for one or two such periods, in nanoseconds.
     private static let period: Int64 = 1_000_000_000
@@ -22,7 +25,12 @@ package struct WallClocks: Sendable {
     package init(now: ClockTime) { stampedBefore = now }
 
     /// Takes a node's wall clock as it was at `now`, or before.
-    package mutating func heard(_ wall: Int64, from node: NodeID, now: ClockTime) {
+    package mutating func heard(_ wall: Int64, leap: Int64 = 0, from node: NodeID, now: ClockTime) {
+        WallClocks.note(wall, of: node, in: &shown, now: now)
+        WallClocks.note((Amount(wall) - leap).value, of: node, in: &believed, now: now)
+    }
+
+    private static func note(_ wall: Int64, of node: NodeID, in offsets: inout [NodeID: Offset], now: ClockTime) {
         let offset: Int64 = min(max(0, wall), Period.latestTime) - now.ns
         guard var known = offsets[node], now - known.since < 2 * WallClocks.period else {
             offsets = offsets.filter { now - $0.value.since < 2 * WallClocks.period }
@@ -37,14 +45,31 @@ package struct WallClocks: Sendable {
     }
 
     /// Notes that entries have come from a leader, which may have stamped them just now.
-    package mutating func receivedEntries(now: ClockTime) { stampedBefore = now }
+    package mutating func receivedEntries(now: ClockTime) { (stampedBefore, hasStampedLast) = (now, false) }
+
+    /// This process's clock may have stopped or jumped.
+    package mutating func distrustClock(now: ClockTime) { (shown, believed, stampedBefore) = ([:], [:], now) }
 
     /// The reading for the next entry of the log; nil if a majority of the voters has not been heard lately.
     package mutating func stamp(voters: [NodeID], drift: DriftBound, now: ClockTime) -> ClockReading? {
-        let known: [Int64] = voters.compactMap { offsets[$0] }.filter { now - $0.since < 2 * WallClocks.period }
-            .map { max($0.current, $0.previous) }
-        guard let agreed = known.sorted(by: >).dropFirst(voters.count / 2).first else { return nil }
-        defer { stampedBefore = now }
-        return ClockReading(wall: agreed + now.ns, passed: max(0, drift.shortest(max(0, now - stampedBefore))))
+        guard let reading = reading(voters: voters, drift: drift, now: now) else { return nil }
+        (stampedBefore, hasStampedLast) = (now, true)
+        return reading
+    }
+
+    /// What a stamp would say now.
+    package func reading(voters: [NodeID], drift: DriftBound, now: ClockTime) -> ClockReading? {
+        func majority(of offsets: [NodeID: Offset]) -> Int64? {
+            var known: [Int64] = voters.compactMap { voter in
+                offsets[voter].flatMap { now - $0.since < 2 * WallClocks.period ? max($0.current, $0.previous) : nil }
+            }
+            known.sort(by: >)
+            return known.dropFirst(voters.count / 2).first
+        }
+        guard let agreed = majority(of: shown) else { return nil }
+        var reading = ClockReading(wall: agreed + now.ns, passed: max(0, drift.shortest(max(0, now - stampedBefore))))
+        let leap: Int64 = agreed - (majority(of: believed) ?? agreed)
+        (reading.leap, reading.isFirst) = (leap > ClusterClock.longestLeap ? leap : 0, !hasStampedLast)
+        return reading
     }
 }

@@ -106,7 +106,7 @@ struct AccountBatcherTests {
         clocks.heard(newYear - day, from: voters[2], now: now)
         clocks.receivedEntries(now: now + second / 2)
         let reading = clocks.stamp(voters: voters, drift: .standard, now: now + second)
-        #expect(reading == ClockReading(wall: newYear + second, passed: DriftBound.standard.shortest(second / 2)))
+        #expect(reading?.wall == newYear + second && reading?.passed == DriftBound.standard.shortest(second / 2))
         #expect(clocks.stamp(voters: voters, drift: .standard, now: now + 3 * second) == nil)
     }
 

@@ -11,7 +11,7 @@ struct AccountAllowanceTests {
         answer.windows = [
             AccountAnswer.Window(limit: 100, used: 0, previousUsed: 0, end: 1 << 40, length: 1, unit: nil)
         ]
-        let view = AccountView(of: account, rate: nil, plan: nil, answer: answer, heardAt: ClockTime(ns: 0))
+        let view = AccountView(of: account, rate: nil, tier: nil, answer: answer, heardAt: ClockTime(ns: 0))
         var allowances = AccountAllowances()
         allowances.byAccount[account.id] = .init(view: view, until: ClockTime(ns: 50), tokens: 5, spent: 0)
         var admitted: [Bool] = []

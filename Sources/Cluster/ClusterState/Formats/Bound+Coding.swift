@@ -13,18 +13,19 @@ extension ByteWriter {
         guard format >= .keys, !bounds.isEmpty else { return }
         guard bounds.contains(where: { $0.tag != bounds[0].tag }) else {
             write(UInt32(1))
-            return write(bounds[0].tag)
+            return write(bounds[0].tag, as: format)
         }
         var tags = LimitTags()
         let indexes = bounds.map { tags.add($0.tag) }
-        write(each: (0...indexes.max()!).map { tags[$0] }) { $0.write($1) }
+        write(each: (0...indexes.max()!).map { tags[$0] }) { $0.write($1, as: format) }
         for index in indexes { write(index) }
     }
 
-    private mutating func write(_ tag: LimitTag) {
+    private mutating func write(_ tag: LimitTag, as format: Format) {
         write(tag.limit)
         write(tag.emissionInterval)
         write(tag.unit)
+        if format >= .calls { write(tag.plan) }
     }
 
     package mutating func write(_ stamps: [Stamp]) {
@@ -45,12 +46,12 @@ extension ByteReader {
         guard format >= .keys, !bounds.isEmpty else { return bounds }
         let count: Int = try readCount(limit: bounds.count, bytesEach: 24)
         if count == 1 {
-            let tag: LimitTag = try readTag()
+            let tag: LimitTag = try readTag(format)
             for i in bounds.indices { bounds[i].tag = tag }
             return bounds
         }
         var tags: [LimitTag] = []
-        for _ in 0..<count { tags.append(try readTag()) }
+        for _ in 0..<count { tags.append(try readTag(format)) }
         var used = 0
         for i in bounds.indices {
             let index = Int(try read(UInt32.self))
@@ -66,8 +67,9 @@ extension ByteReader {
         return bounds
     }
 
-    private mutating func readTag() throws(DecodingFailure) -> LimitTag {
-        let tag: LimitTag = LimitTag(limit: try read(), emissionInterval: try read(), unit: try read())
+    private mutating func readTag(_ format: Format) throws(DecodingFailure) -> LimitTag {
+        var tag = LimitTag(limit: try read(), emissionInterval: try read(), unit: try read())
+        if format >= .calls { tag.plan = try read() }
         guard tag.emissionInterval > 0, tag.unit > 0 else {
             throw DecodingFailure("a bound's limit has no rate, before offset \(consumed)")
         }

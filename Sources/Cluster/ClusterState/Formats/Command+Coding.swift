@@ -14,7 +14,8 @@ extension Command {
         case .genesis, .rulesOfFormat3, .assign, .covers, .release: .fixedMembers
         case .members, .upgrade: .members
         case .slots: .slots
-        case .budget, .outage, .accounts: .keys
+        case .budget, .outage: .keys
+        case .accounts(let batch): batch.deadline == nil ? .keys : .calls
         }
     }
 

@@ -26,6 +26,8 @@ public enum Format: UInt8, CaseIterable, Comparable, Sendable {
     /// has a budget for keys, and learns how long an outage lasted. It has the keys' accounts: quotas, plans and
     /// blocks.
     case keys = 11
+    /// The log counts all quotas of a call at once, before a deadline, and has the reservations. The end of an open
+    /// window never moves. The cluster's clock ignores leaps, and can be set. A bound names its key's plan.
     /// Rules can say how a reverse proxy's visitors are counted: `addressFrom`, `ipv6Prefix` and `methods`.
     case calls = 12
 

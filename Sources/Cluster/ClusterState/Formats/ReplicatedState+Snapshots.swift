@@ -25,6 +25,7 @@ extension ReplicatedState {
             throw DecodingFailure(format: number, of: "snapshots", known: Format.newest.snapshotNumber)
         }
         self.format = format
+        accounts.knowsCalls = format >= .calls
         if format >= .members {
             members = ClusterMembers(
                 try reader.readEach(limit: ClusterMembers.maximumCount, bytesEach: 10) {

@@ -33,8 +33,9 @@ extension Holder {
         let isSameWindow: Bool = accounts.open[id]!.loan?.view.answer.windows.map(\.end) == answer.windows.map(\.end)
         let old: AccountAllowances.Allowance? = store.withTable(for: id) { table in
             let rest: Int64 = isSameWindow ? table.accounts.byAccount[id]?.tokens ?? 0 : 0
-            let new = AccountAllowances.Allowance(
+            var new = AccountAllowances.Allowance(
                 view: view, until: until, tokens: answer.lent, spent: answer.counted - rest)
+            if answer.lent == 0, asked.requests.isEmpty { new.rateFullAt = table.accounts.byAccount[id]?.rateFullAt }
             return table.accounts.byAccount.updateValue(new, forKey: id)
         }
         let usedAt: ClockTime = asked.requests.isEmpty ? accounts.open[id]!.loan?.usedAt ?? now : now
@@ -76,7 +77,7 @@ extension Holder {
         }
     }
 
-    /// Deals with the requests that their rates have refused since the last call.
+    /// Returns the tokens of calls that have not passed.
     mutating func sendUnused(store: some AllowanceStore, now: ClockTime) {
         for (view, tokens) in accounts.unused.takeAll() {
             let returned = store.withTable(for: view.account.id) { table in
@@ -84,10 +85,6 @@ extension Holder {
                 return table.accounts.returned.takeAll()
             }
             sendReturned(returned, now: now)
-        }
-        for account in accounts.lockedOut.takeAll() {
-            forgetLoan(of: account.id, store: store, now: now)
-            accounts.send(.lockOut(account.id, rule: account.ruleHash), OpenAccounts.Asked(since: now))
         }
     }
 

@@ -5,41 +5,41 @@ package import LimiterCore
 // Requests to accounts that the table could not decide, on their way to the log and back (design, section 10).
 
 extension Holder {
-    /// Takes a request whose account decides first.
-    mutating func submitToAccount(_ request: PendingRequest, sink: Int, now: ClockTime) {
-        counters.requests += 1
-        let waiting: Waiting = waiting(request, sink: sink, now: now)
-        guard let id = directory?.account(of: request.bucket, key: request.key).id else {
-            return decide(waiting, .unavailable(.starting, limit: request.bucket.burst))
-        }
-        guard waitingCount < Holder.maximumWaiting else {
-            return decide(waiting, .unavailable(.overloaded, limit: request.bucket.burst))
-        }
-        guard request.cost <= Quota.maximumTokens else {
-            return decide(waiting, Decision(outcome: .limited, limit: request.bucket.burst))
-        }
-        guard now - (accounts.unansweredSince ?? now) <= isolationAfter else { return decideAlone(waiting, now: now) }
-        accounts.begin(id, key: request.key, now: now)
+    /// Puts a request into its account's queue.
+    mutating func submitToAccount(_ waiting: Waiting, now: ClockTime) {
+        guard let id = openAccount(for: waiting, now: now) else { return }
         accounts.open[id]!.queue.append(waiting)
-        accounts.open[id]!.demand.add(requests: 1, tokens: 0, now: now)
-        accounts.waitingCount += 1
         if accounts.due.last != id { accounts.due.append(id) }
     }
 
-    /// Whether ``serveAccounts(store:now:)`` has something to do.
-    package var hasAccountWork: Bool {
-        !accounts.due.isEmpty || !accounts.unused.isEmpty || !accounts.lockedOut.isEmpty
+    /// Returns a request's account. If the log cannot be asked, it decides the request and returns nil.
+    mutating func openAccount(for waiting: Waiting, now: ClockTime) -> BucketID? {
+        let request: PendingRequest = waiting.request
+        if let id = directory?.account(of: request.bucket, key: request.key).id, reachesLog(now: now) {
+            accounts.begin(id, key: request.key, now: now)
+            if waiting.step?.kind != .count { accounts.open[id]!.demand.add(requests: 1, tokens: 0, now: now) }
+            accounts.waitingCount += 1
+            return id
+        }
+        if directory == nil { fail(waiting, .starting, now: now) } else { decideAlone(waiting, now: now) }
+        return nil
     }
 
-    /// Does what has become due for accounts. Then ``takeAccountOperations()`` may have new operations.
+    func reachesLog(now: ClockTime) -> Bool { now - (accounts.unansweredSince ?? now) <= isolationAfter }
+
+    /// Whether ``serveAccounts(store:now:)`` has something to do.
+    package var hasAccountWork: Bool { !accounts.due.isEmpty || !accounts.unused.isEmpty || !calls.ready.isEmpty }
+
+    /// Does what has become due for calls and accounts. Then ``takeAccountOperations()`` may have new operations.
     package mutating func serveAccounts(store: some AllowanceStore, now: ClockTime) {
-        guard hasAccountWork else { return }
-        sendUnused(store: store, now: now)
-        for id in accounts.due.takeAll() {
-            serve(id, store: store, now: now)
-            accounts.closeIfIdle(id)
+        while hasAccountWork {
+            for call in calls.ready.takeAll() { advance(call, store: store, now: now) }
+            sendUnused(store: store, now: now)
+            for id in accounts.due.takeAll() {
+                serve(id, store: store, now: now)
+                accounts.closeIfIdle(id)
+            }
         }
-        sendUnused(store: store, now: now)
     }
 
     /// The operations for the log, with the number of the first one. Each must get one answer.
@@ -62,28 +62,40 @@ extension Holder {
             return
         }
         guard !queue.isEmpty else { return }
-        // The log must have all that is left here, or it might refuse requests that fit.
-        endLoan(of: id, store: store, now: now)
-        sendReturned(store.withTable(for: id) { $0.accounts.returned.takeAll() }, now: now)
+        returnAll(of: id, store: store, now: now)
         while let first = queue.first {
             let isGrouped: Bool =
                 first.request.purpose == .take && first.request.cost > 0 && !first.request.bucket.saturates
-            let count: Int = isGrouped ? queue.prefix { $0.request.isLike(first.request) }.count : 1
+            let count: Int =
+                isGrouped ? queue.prefix { $0.isRead == first.isRead && $0.request.isLike(first.request) }.count : 1
             ask(id, about: first.request.bucket, Array(queue.prefix(count)), borrows: count == queue.count, now: now)
             queue.removeFirst(count)
         }
+    }
+
+    /// The log must have all that is left here, or it might refuse requests that fit.
+    mutating func returnAll(of id: BucketID, store: some AllowanceStore, now: ClockTime) {
+        endLoan(of: id, store: store, now: now)
+        sendReturned(store.withTable(for: id) { $0.accounts.returned.takeAll() }, now: now)
     }
 
     /// Decides a request from its account's allowance. Returns false if that cannot.
     private mutating func serve(_ waiting: Waiting, from store: some AllowanceStore, now: ClockTime) -> Bool {
         let request: PendingRequest = waiting.request
         guard request.purpose == .take, request.cost > 0, request.bucket.isAccount else { return false }
-        switch store.withTable(for: request.bucket.id, { $0.accounts.take(request.cost, of: request.bucket, now: now) })
-        {
+        let finding: AccountAllowances.Finding = store.withTable(for: request.bucket.id) {
+            $0.accounts.take(request.cost, of: request.bucket, takes: !waiting.isRead, now: now)
+        }
+        switch finding {
         case .taken(let view, let spent):
-            proceed(waiting, AccountStep(request, view, spent: spent, .taken(request.cost, isLent: true), at: now))
+            take(
+                AccountResult(view: view, spent: spent - request.cost, tokens: request.cost, isLent: true),
+                for: waiting, now: now)
         case .refused(let view, let spent):
-            proceed(waiting, AccountStep(request, view, spent: spent, .refused(counted: 0, isNoted: true), at: now))
+            take(AccountResult(view: view, spent: spent, isRefused: true, isLent: true), for: waiting, now: now)
+        case .short(let view, let spent) where waiting.isRead && view.remaining(after: spent) >= request.cost:
+            accounts.open[request.bucket.id]!.loan?.usedAt = now
+            take(AccountResult(view: view, spent: spent), for: waiting, now: now)
         case .short, .unknown: return false
         }
         return true
@@ -91,17 +103,16 @@ extension Holder {
 
     /// Sends a group of equal requests to the log; with none, it only renews the allowance.
     mutating func ask(
-        _ id: BucketID, about bucket: RequestedBucket, _ requests: [Waiting], borrows: Bool, now: ClockTime
+        _ id: BucketID, about bucket: RequestedBucket, _ requests: [Waiting], borrows: Bool, call: UInt32 = 0,
+        now: ClockTime
     ) {
-        var limits: AccountLimits = bucket.accountLimits
-        if case .rule(let rule, .none) = limits, let policy = directory?.policy(of: bucket) {
-            limits = .rule(rule, plan: policy.plan(ofAddress: accounts.open[id]!.key))
-        }
+        let limits: AccountLimits = limits(of: bucket, key: accounts.open[id]!.key)
         let first: PendingRequest? = requests.first?.request
         var request: AccountRequest = AccountRequest(
             account: id, limits: limits, purpose: first?.purpose ?? .take, cost: first?.cost ?? 0,
             count: UInt32(requests.count))
-        request.mayDrain = first?.isDemand ?? true
+        (request.mayDrain, request.call) = (first?.isDemand ?? true, call)
+        if requests.first?.isRead == true { (request.purpose, request.cost) = (.take, 0) }
         // A look has numbers of its own, and a reset must leave the key unused.
         let mayBorrow: Bool = first.map { $0.cost > 0 && $0.purpose != .giveBack } ?? true
         if borrows, mayBorrow, hasRoomForLoan(of: id, bucket) { request.want = accounts.open[id]!.demand.want }
@@ -112,13 +123,23 @@ extension Holder {
             OpenAccounts.Asked(account: bucket, requests: requests, concernsLoan: request.want > 0, since: now))
     }
 
+    /// The limits that a request asks for, with the plan of its address.
+    func limits(of bucket: RequestedBucket, key: [UInt8]) -> AccountLimits {
+        let limits: AccountLimits = bucket.accountLimits
+        guard case .rule(let rule, .none) = limits, let policy = directory?.policy(of: bucket) else { return limits }
+        return .rule(rule, plan: policy.plan(ofAddress: key))
+    }
+
     /// Takes the answer to an operation. Those to operations that were given up are ignored, which only loses tokens.
     package mutating func receive(
         _ answer: AccountAnswer, to number: UInt64, store: some AllowanceStore, now: ClockTime
     ) {
         guard let asked = accounts.takeAsked(number) else { return }
         accounts.heardAt = now
-        guard let bucket = asked.account, let directory else { return }
+        guard let bucket = asked.account, let directory else {
+            for waiting in asked.requests.dropFirst(asked.timedOut) { takeWord(answer, for: waiting, now: now) }
+            return
+        }
         let key: [UInt8] = asked.requests.first?.request.key ?? accounts.open[bucket.id]!.key
         let account: RequestedBucket = directory.account(of: bucket, key: key)
         accounts.open[account.id]!.operations -= 1
@@ -129,6 +150,10 @@ extension Holder {
             accounts.open[account.id]!.repeated += waiting
             return
         }
+        guard answer.refusal != .withheld else {
+            for request in waiting { takeWord(answer, for: request, now: now) }
+            return
+        }
         accounts.waitingCount -= waiting.count
         let policy: AccountPolicy? = directory.policy(of: account)
         if let cause = answer.refusal.failure ?? (policy == nil && !account.isOfCaller ? .starting : nil) {
@@ -137,10 +162,20 @@ extension Holder {
         }
         let view: AccountView = AccountView(
             of: account, rate: directory.rate(of: bucket, key: key, plan: answer.plan),
-            plan: policy.flatMap { policy in policy.index(of: answer.plan).flatMap { policy.tiers[$0].name } },
+            tier: policy.flatMap { policy in policy.index(of: answer.plan).map { policy.tiers[$0] } },
             answer: answer, heardAt: now)
         decide(asked, by: view, now: now)
         if bucket.isAccount { beginLoan(view, asked, store: store, now: now) }
+    }
+
+    /// Takes an answer that describes no account: about a reservation, or that a count was withheld.
+    private mutating func takeWord(_ answer: AccountAnswer, for waiting: Waiting, now: ClockTime) {
+        accounts.waitingCount -= 1
+        if answer.admitted > 0 { return decide(waiting, Decision(outcome: .allowed, limit: 0)) }
+        guard answer.refusal == .withheld, let step = waiting.step else {
+            return fail(waiting, answer.refusal.failure ?? .timeout, now: now)
+        }
+        calls.answered(step)
     }
 
     private mutating func fail(_ waiting: Waiting, _ cause: Decision.Cause, now: ClockTime) {
@@ -158,9 +193,9 @@ extension Holder {
             let before: Int64 = spent
             spent += tokens
             if k >= asked.timedOut {
-                let result: AccountStep.Result =
-                    isAdmitted ? .taken(tokens, isLent: false) : .refused(counted: tokens, isNoted: false)
-                proceed(waiting, AccountStep(request, view, spent: isAdmitted ? spent : before, result, at: now))
+                take(
+                    AccountResult(view: view, spent: before, tokens: tokens, isRefused: !isAdmitted), for: waiting,
+                    now: now)
             } else if isAdmitted, tokens > 0, request.purpose == .take, request.bucket.onIsolation == .deny {
                 // Its caller was told that nobody could decide.
                 accounts.unused.append((view, tokens))
@@ -180,7 +215,7 @@ extension AccountAnswer.Refusal {
     /// Why nobody could decide; nil if this is a decision.
     fileprivate var failure: Decision.Cause? {
         switch self {
-        case .quota, .blocked, .noRoom, .notYet: nil
+        case .quota, .blocked, .noRoom, .notYet, .withheld: nil
         case .noRule: .starting
         case .timeout: .timeout
         case .overloaded: .overloaded

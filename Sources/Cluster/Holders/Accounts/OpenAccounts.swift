@@ -52,10 +52,8 @@ struct OpenAccounts {
     var oldestNumber: UInt64 = 1
     /// When an answer last came.
     var heardAt: ClockTime = ClockTime(ns: .min)
-    /// Tokens of requests that their rate has refused, or that have timed out.
+    /// Tokens that were counted for calls that have not passed.
     var unused: [(view: AccountView, tokens: Int64)] = []
-    /// Keys that are locked out, because their rate has refused a request.
-    var lockedOut: [RequestedBucket] = []
     var waitingCount: Int = 0
     var loanCount: Int = 0
     var nextReview: ClockTime = ClockTime(ns: .min)

@@ -10,7 +10,7 @@ import LimiterCore
 //     tolerance Int64
 //     as the flags say: unit, reserve, used, refused, want, weight (UInt32), predecessors (UInt8 count),
 //     waiting (UInt16 count), settlement: epoch, axis, spans (UInt8 count),
-//     the key's id (16 bytes), its rule and version
+//     the key's id (16 bytes), its rule and version, its plan, refunds
 //     name: rule (UInt8 count), version UInt64, key (UInt16 count); from clients
 //
 // So a bucket that only reports its usage takes 43 bytes, and one request for an unknown bucket takes 65. Between
@@ -91,7 +91,8 @@ extension ReportItem {
         static let key = Flags(rawValue: 1 << 12)
         /// The key belongs to a rule.
         static let rule = Flags(rawValue: 1 << 13)
-        static let all = Flags(rawValue: 1 << 14 - 1)
+        static let plan = Flags(rawValue: 1 << 14)
+        static let refunds = Flags(rawValue: 1 << 15)
 
         init(rawValue: UInt16) { self.rawValue = rawValue }
 
@@ -110,6 +111,8 @@ extension ReportItem {
             if item.settlement != nil { insert(.settled) }
             if item.reportsSpent { insert(.reportsSpent) }
             if let key = item.key { formUnion(key.rule == 0 ? .key : [.key, .rule]) }
+            if contains(.rule), item.key?.plan != 0 { insert(.plan) }
+            if !item.refunds.isEmpty { insert(.refunds) }
         }
     }
 
@@ -128,6 +131,8 @@ extension ReportItem {
     private static let charges: UInt32 = 1 << 28
     /// Its requests give tokens back.
     private static let givesBack: UInt32 = 1 << 27
+    /// Its request makes a reservation, whose id comes last.
+    private static let reserves: UInt32 = 1 << 26
     fileprivate static let settledBytes = 24
 
     fileprivate func encode(into writer: inout ByteWriter) {
@@ -158,12 +163,16 @@ extension ReportItem {
             writer.write(UInt16(waiting.count))
             for group in waiting {
                 writer.write(group.firstTicket)
-                writer.write(
-                    group.count | (group.gathers ? Self.gathers : 0) | (group.priority == .critical ? Self.critical : 0)
-                        | (group.closed == 0 ? 0 : Self.closed) | Self.bits(of: group.purpose))
+                var bits: UInt32 = group.count | Self.bits(of: group.purpose)
+                if group.gathers { bits |= Self.gathers }
+                if group.priority == .critical { bits |= Self.critical }
+                if group.closed != 0 { bits |= Self.closed }
+                if group.reservation != 0 { bits |= Self.reserves }
+                writer.write(bits)
                 writer.write(group.time)
                 writer.write(group.maximumWait)
                 if group.closed != 0 { writer.write(group.closed) }
+                if group.reservation != 0 { writer.write(group.reservation) }
             }
         }
         if let settlement {
@@ -184,6 +193,8 @@ extension ReportItem {
             writer.write(key.rule)
             writer.write(key.version)
         }
+        if let key, flags.contains(.plan) { writer.write(key.plan) }
+        if flags.contains(.refunds) { writer.write(each: refunds) { $1.encode(into: &$0) } }
         if let name {
             precondition(
                 name.rule.count <= Rule.maximumNameLength && name.key.count <= Rule.maximumKeyBytes,
@@ -212,7 +223,7 @@ extension ReportItem {
     fileprivate init(from reader: inout ByteReader) throws(DecodingFailure) {
         let range = try reader.readRange()
         let flags = Flags(rawValue: try reader.read())
-        guard Flags.all.isSuperset(of: flags), flags.contains(.key) || !flags.contains(.rule) else {
+        guard flags.contains(.rule) || !flags.contains(.plan), flags.contains(.key) || !flags.contains(.rule) else {
             throw DecodingFailure("unknown flags of a bucket in a report, at offset \(reader.consumed)")
         }
         let id = try reader.readBucketID()
@@ -235,6 +246,13 @@ extension ReportItem {
         if flags.contains(.rule) {
             key!.rule = try reader.read(UInt64.self, otherThan: 0)
             key!.version = try reader.read()
+        }
+        if flags.contains(.plan) { key!.plan = try reader.read(UInt32.self, otherThan: 0) }
+        if flags.contains(.refunds) {
+            refunds = try reader.readEach(limit: Report.maximumItems, bytesEach: 51) {
+                (reader: inout ByteReader) throws(DecodingFailure) -> Refund in try Refund(from: &reader)
+            }
+            guard !refunds.isEmpty else { throw DecodingFailure("no refunds, at offset \(reader.consumed)") }
         }
         if flags.contains(.named) { name = try Self.decodeName(from: &reader) }
     }
@@ -262,12 +280,13 @@ extension ReportItem {
         for _ in 0..<count {
             let (ticket, count) = (try reader.read(UInt64.self), try reader.read(UInt32.self))
             var group = WaitingGroup(
-                firstTicket: ticket, count: count & ~(gathers | critical | closed | charges | givesBack),
+                firstTicket: ticket, count: count & ~(gathers | critical | closed | charges | givesBack | reserves),
                 purpose: purpose(of: count),
                 time: try reader.read(), maximumWait: try reader.read(),
                 priority: count & critical != 0 ? .critical : .normal)
             group.gathers = count & gathers != 0
             group.closed = count & closed != 0 ? try reader.read(Int64.self, otherThan: 0) : 0
+            group.reservation = count & reserves != 0 ? try reader.read(UInt64.self, otherThan: 0) : 0
             groups.append(group)
         }
         return groups

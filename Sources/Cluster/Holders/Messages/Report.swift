@@ -17,6 +17,8 @@ public struct WaitingGroup: Hashable, Sendable, BitwiseCopyable {
     /// The part of the bucket that they cannot use, in nanoseconds of virtual time. A node sets this for a client that
     /// has had more than its share while other clients are unsatisfied.
     public var closed: Int64 = 0
+    /// The id of the reservation that a single request makes; 0 for none. From nodes only, and from log format 12 on.
+    package var reservation: UInt64 = 0
 
     public init(
         firstTicket: UInt64, count: UInt32, purpose: Purpose = .take, time: Int64, maximumWait: Int64,
@@ -109,6 +111,8 @@ public struct ReportItem: Hashable, Sendable {
     public var waiting: [WaitingGroup]
     /// Reservations that have ended; nil if there are none.
     public var settlement: Settlement?
+    /// They concern any keys of its range. From nodes only, and from log format 12 on.
+    package var refunds: [Refund] = []
     /// The bucket's name; from clients only.
     public var name: ItemName?
 

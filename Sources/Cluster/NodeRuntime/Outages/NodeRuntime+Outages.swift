@@ -1,3 +1,4 @@
+import Accounts
 import ClusterState
 import Basics
 import LimiterCore
@@ -27,6 +28,7 @@ extension NodeRuntime {
 
     /// Takes what the last process on this disk has stored. Call it before the first event.
     public mutating func resume(from saved: SavedAxes, at now: MachineTime, refills: OutageRefill) {
+        if now.boot != 0, now.boot == saved.time.boot { leapWatch.read(saved.time.wall, now: saved.time.clock) }
         guard saved.cluster == cluster, let (time, isCertain) = saved.outage(until: now, refills: refills) else {
             return
         }

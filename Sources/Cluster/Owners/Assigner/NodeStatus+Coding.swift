@@ -20,6 +20,7 @@ extension NodeStatus {
             writer.write(isMeasuring)
         }
         if let wallClock { writer.write(wallClock) }
+        if wallClock != nil, wallLeap > 0 { writer.write(varying: wallLeap) }
         return writer.bytes
     }
 
@@ -38,6 +39,7 @@ extension NodeStatus {
             if reader.remaining > 0 { misses = try reader.read() }
             if reader.remaining > 0 { (maximumKeys, isMeasuring) = (try reader.read(), try reader.readBool()) }
             if reader.remaining > 0 { wallClock = try reader.read(Int64.self) }
+            if reader.remaining > 0 { wallLeap = try reader.readVarying() }
             try reader.finish()
         } catch {
             return nil

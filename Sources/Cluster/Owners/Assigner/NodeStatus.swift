@@ -21,6 +21,8 @@ public struct NodeStatus: Hashable, Sendable {
     public var isMeasuring = false
     /// Its wall clock when it answered, in nanoseconds since 1970; nil if it does not say.
     public var wallClock: Int64?
+    /// How far that clock has leapt ahead of its monotonic one, if that is too far to follow.
+    public var wallLeap: Int64 = 0
 
     public init(
         incarnation: UInt64, applied: LogIndex, served: UInt64, isDraining: Bool, newestFormat: Format = .newest,

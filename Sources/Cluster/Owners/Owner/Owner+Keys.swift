@@ -1,3 +1,4 @@
+import Accounts
 public import ClusterState
 import Holders
 public import LimiterCore
@@ -11,14 +12,32 @@ extension Owner {
 
     /// Takes the rules in force, after the entry that changed them.
     public mutating func follow(_ directory: RuleDirectory) {
-        rules = RulesInForce(directory)
+        rules = RulesInForce(directory, after: rules)
         unsearched = served
+        if unsearched == 0 { rules.forgetNewPlans() }
+    }
+
+    /// Lets a key's usage drain at the rate of the plan that it has from now on.
+    package mutating func follow(
+        _ plan: PlanID, of id: BucketID, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime
+    ) {
+        guard isServing(range), !tenures[range].isLegacy else { return }
+        tenures[range].putRateInForce(
+            of: id, plan: plan, by: rules, log: state[range], axis: tenures[range].axis(at: now))
+        noteConversions(in: range)
+    }
+
+    private mutating func noteConversions(in range: RangeID) {
+        if !tenures[range].pendingBounds.isEmpty { deferredRanges |= range.bit }
+        conversions += tenures[range].conversions.takeAll()
     }
 
     /// Whether the holder and this owner agree on the key's rule. Otherwise one of them lags behind the log, and the
     /// holder asks again in a moment. A key's record has one rate, so two versions must not take turns.
     func isCurrent(_ named: NamedBucket, in range: RangeID, state: borrowing ReplicatedState) -> Bool {
-        tenures[range].isLegacy || named.key.map { rules.isCurrent($0, applied: state.applied) } ?? false
+        guard !tenures[range].isLegacy else { return true }
+        guard let key = named.key, key.plan == 0 || state.format >= .calls else { return false }
+        return rules.isCurrent(key, applied: state.applied)
     }
 
     /// Opens a bucket; nil if its holder has not named the key.
@@ -31,7 +50,9 @@ extension Owner {
         let opening = tenures[range].open(
             named, id: id, to: intent, budget: state.maximumKeys / RangeID.count, log: state[range],
             axis: axis)
-        if tenures[range].proposedBounds > proposed { deferredRanges |= range.bit }
+        if tenures[range].proposedBounds > proposed || !tenures[range].conversions.isEmpty {
+            noteConversions(in: range)
+        }
         return opening
     }
 
@@ -61,11 +82,12 @@ extension Owner {
                 cells -= tenures[range].findOutdated(in: range, by: rules, log: state[range])
             }
             if !tenures[range].outdated.isEmpty { converting |= range.bit }
+            if unsearched & served == 0 { rules.forgetNewPlans() }
         }
         for range in RangeMask(converting & served) where steps > 0 {
             let axis = tenures[range].axis(at: now)
-            steps -= tenures[range].convertOutdated(steps, by: rules, log: state[range], axis: axis)
-            if !tenures[range].pendingBounds.isEmpty { deferredRanges |= range.bit }
+            steps -= tenures[range].convertOutdated(steps, by: rules, state.accounts, log: state[range], axis: axis)
+            noteConversions(in: range)
             if tenures[range].outdated.isEmpty { converting &= ~range.bit }
         }
     }

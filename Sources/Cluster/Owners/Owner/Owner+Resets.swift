@@ -15,6 +15,8 @@ extension Tenure {
         (bucket.record.carriedOver, bucket.record.mayFall) = (AxisTime(ns: 0), true)
         passSlack(of: &bucket, log: log)
         returned.forget(bucket.id)
+        reserved.forget(bucket.id)
+        inherited[bucket.id] = nil
         unwatch(bucket.id)
         let legacy: [BucketID] = ([named.id] + named.predecessors.map(\.id)).filter { log.bounds.bound($0) > axis }
         for id in legacy {

@@ -25,6 +25,7 @@ extension Owner {
         items.reserveCapacity(report.items.count)
         for i in report.items.indices {
             prefetch(report.items[i].key?.id ?? report.items[i].id, in: report.items[i].range, state: state)
+            for refund in report.items[i].refunds { take(refund, in: report.items[i].range, state: state, now: now) }
         }
         for var item in report.items {
             guard tenures[item.range].phase == .serving else {
@@ -54,6 +55,14 @@ extension Owner {
             }
         }
         return conversations.answer(report, readings: readings, items: items)
+    }
+
+    private mutating func take(_ refund: Refund, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime) {
+        guard isServing(range), !tenures[range].isLegacy else { return }
+        let axis: AxisTime = tenures[range].axis(at: now)
+        guard let (time, terms) = tenures[range].take(refund, log: state[range], axis: axis), time > 0 else { return }
+        let group = WaitingGroup(firstTicket: 0, count: 1, purpose: .giveBack, time: time, maximumWait: 0)
+        trace(-time, group, of: NamedBucket(id: refund.bucket, terms: terms), shown: axis, in: range, at: now)
     }
 
     /// Decides what one bucket's waiting requests get, and its holder's allowance.
@@ -274,7 +283,7 @@ extension Owner {
         switch tenures[range].lend(item.want, of: &bucket, in: turn, log: state[range], axis: axis) {
         case .allowance(let allowance):
             count { $0.allowances += 1 }
-            if item.reportsSpent { bucket.record.hearsOfSpending = true }
+            if !bucket.record.hearsOfSpending { bucket.record.loans = item.reportsSpent ? .reported : .something }
             requestNextBound(&bucket, in: range, state: state, axis: axis)
             if isTracing {
                 lentAllowances.append(

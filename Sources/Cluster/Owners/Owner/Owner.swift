@@ -50,6 +50,8 @@ public struct Owner: ~Copyable {
     package var returnedTo: [BucketID] = []
     /// The keys that were reset, noted together with ``admissions``.
     package var resets: [BucketID] = []
+    /// The keys that have got another rate. The log must hear of those that have reservations.
+    package var conversions: [(id: BucketID, rate: LimitTag)] = []
     /// The last limit that had no room for a new key.
     package var limitWithoutRoom: BudgetedLimit?
     public private(set) var counters = Counters()
@@ -275,6 +277,7 @@ public struct Owner: ~Copyable {
         let axis = anchors.axis(of: range, stamp: state.stamp(of: range), at: now, drift: drift)
         tenures[range] = Tenure(
             epoch: epoch, isLegacy: state[range].isLegacy, parameters: parameters, axis: axis, now: now)
+        tenures[range].doubtEarlierTenures(log: state[range])
         lastEpochs[range.index] = epoch
         served |= range.bit
         unsearched |= range.bit

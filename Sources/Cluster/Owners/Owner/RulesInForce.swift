@@ -3,22 +3,33 @@ import LimiterCore
 
 /// The rules as an owner needs them. It knows keys only by their identities.
 struct RulesInForce: Sendable {
+    private struct Rates {
+        var version: UInt64
+        /// By ``PlanID/number``. The terms are nil if the plan has no rate.
+        var plans: [UInt32: (terms: BucketTerms?, isUnlimited: Bool)] = [:]
+        /// Whether a plan has a rate of its own.
+        var differ: Bool
+        /// Whether the last change has added a plan, which keys may have stored before.
+        var hasNewPlan: Bool = false
+    }
+
     /// By ``LimitTag/limit``.
-    private var rules: [UInt64: (version: UInt64, terms: BucketTerms)] = [:]
-    /// The rules whose plans have rates of their own. An owner does not know a key's plan, so such keys are converted
-    /// only at their next use.
-    private var withPlans: Set<UInt64> = []
+    private var rules: [UInt64: Rates] = [:]
     private var overrides: [BucketID: BucketTerms] = [:]
     private var overridden = [[BucketID]](repeating: [], count: RangeID.count)
 
     init() {}
 
-    init(_ directory: RuleDirectory) {
+    init(_ directory: RuleDirectory, after earlier: RulesInForce) {
         for (index, (versioned, hash)) in zip(directory.rules, directory.ruleHashes).enumerated() {
-            rules[LimitTag.limit(ofRule: hash)] = (versioned.version, directory.terms(ofRule: index))
-            if versioned.rule.plans.contains(where: { $0.limit != nil }) {
-                withPlans.insert(LimitTag.limit(ofRule: hash))
+            var rates = Rates(version: versioned.version, differ: versioned.rule.plans.contains { $0.limit != nil })
+            let known: Rates? = earlier.rules[LimitTag.limit(ofRule: hash)]
+            for (place, tier) in directory.policies[index].tiers.enumerated() {
+                let terms: BucketTerms? = tier.limit.map { _ in directory.terms(ofRule: index, tier: place) }
+                rates.plans[tier.id.number] = (terms, tier.isUnlimited)
+                if place > 0, known?.plans[tier.id.number] == nil { rates.hasNewPlan = true }
             }
+            rules[LimitTag.limit(ofRule: hash)] = rates
             for override in versioned.rule.overrides {
                 let key = Array(override.key.utf8)
                 let bucket = directory.rate(ofRule: index, tier: 0, key: key)
@@ -36,14 +47,28 @@ struct RulesInForce: Sendable {
             || rules[LimitTag.limit(ofRule: key.rule)].map { $0.version == key.version } ?? (key.version <= applied)
     }
 
-    /// Whether keys with this tag may have another rate now.
+    /// Whether keys with this tag may have another rate or plan now.
     func mayBeOutdated(_ tag: LimitTag) -> Bool {
-        guard !withPlans.contains(tag.limit) else { return false }
-        return rules[tag.limit].map { !LimitTag(rule: tag.limit, terms: $0.terms).hasSameRate(as: tag) } ?? false
+        guard let rates = rules[tag.limit] else { return false }
+        return rates.hasNewPlan || rate(of: .none, writtenIn: tag, plan: nil)?.tag ?? tag != tag
     }
+
+    /// Notes that all ranges were searched for the keys of new plans.
+    mutating func forgetNewPlans() { for at in rules.values.indices { rules.values[at].hasNewPlan = false } }
 
     func overriddenKeys(in range: RangeID) -> [BucketID] { overridden[range.index] }
 
-    /// The terms of a key; nil if there is no such rule.
-    func terms(of key: BucketID, limit: UInt64) -> BucketTerms? { rules[limit].map { overrides[key] ?? $0.terms } }
+    /// The rate in force for a key: that of `plan` if the rule has it, or else that of the key's last request. Nil if
+    /// there is none, so that its usage drains as before.
+    func rate(of key: BucketID, writtenIn old: LimitTag, plan: PlanID?) -> (tag: LimitTag, terms: BucketTerms)? {
+        guard let rates = rules[old.limit] else { return nil }
+        let known: UInt32? = [plan?.number ?? 0, old.plan].first { rates.plans[$0] != nil }
+        // Before log format 12, bounds did not name their plans. Such keys are converted at their next use.
+        guard known != nil || old.plan != 0 || !rates.differ || overrides[key] != nil else { return nil }
+        let number: UInt32 = known ?? PlanID.none.number
+        guard let tier = rates.plans[number], !tier.isUnlimited, let terms = overrides[key] ?? tier.terms else {
+            return nil
+        }
+        return (LimitTag(rule: old.limit, plan: old.plan == 0 ? 0 : number, terms: terms), terms)
+    }
 }

@@ -23,11 +23,20 @@ struct BucketRecord: BitwiseCopyable, Sendable {
     var mayFall = false
     /// How many more allowance requests to refuse, because a caller has given tokens back.
     var lendingPause: UInt8 = 0
-    /// Whether it has lent to a holder that settles what it spends.
-    var hearsOfSpending = false
+    var loans: Lent = .nothing
     /// Whether the last seconds of the ``tat`` may be tokens that nobody has used: allowances that expire, or the
     /// cost of a crash.
     var isEstimate = false
+
+    /// What it has lent under its rate.
+    enum Lent: UInt8 {
+        case nothing, something
+        /// Something to a holder that settles what it spends.
+        case reported
+    }
+
+    var hasLent: Bool { loans != .nothing }
+    var hearsOfSpending: Bool { loans == .reported }
 }
 
 /// A bucket as a holder asks for it.

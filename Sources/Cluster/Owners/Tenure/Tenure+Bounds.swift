@@ -125,7 +125,7 @@ extension Tenure {
         firstBounds.removeFirst(firstBounds.prefix { $0 < applied }.count)
     }
 
-    private mutating func append(_ bound: AxisTime, of id: BucketID, _ record: inout BucketRecord) {
+    mutating func append(_ bound: AxisTime, of id: BucketID, _ record: inout BucketRecord) {
         if !isLegacy, record.proposed == .never { firstBounds.append(proposedBounds) }
         record.proposed = bound
         if pendingBounds.isEmpty { pendingBounds.reserveCapacity(8) }

@@ -60,11 +60,12 @@ extension Tenure {
             returned.spend(min(free, time), of: bucket.id, upTo: limit, at: axis)
             if time > free { bucket.tat = start + (time - free) }
             // A new spent span begins here, but the record has room for only one.
-            let keepsSpent = bucket.record.mayFall || bucket.record.hearsOfSpending
+            let keepsSpent = group.reservation != 0 || bucket.record.mayFall || bucket.record.hearsOfSpending
             if keepsSpent, !group.gathers, time > free, start != bucket.record.spentEnd {
                 fileSpent(of: &bucket, axis: axis)
             }
             bucket.note(group, from: start, axis: axis)
+            if group.reservation != 0 { reserve(time, of: &bucket, as: group.reservation, axis: axis) }
             wasUsed = true
         }
         return GroupRuling(

@@ -1,3 +1,4 @@
+import Accounts
 import ClusterState
 import Holders
 import LimiterCore
@@ -12,13 +13,26 @@ extension Tenure {
     /// The `tat` that a bucket's usage has at the rate of `tag`, to which the bucket's terms belong. It leaves out the
     /// last `time` nanoseconds of the usage.
     ///
-    /// A second of a fast rate may be years of a slow one. So what may never have been used, and cannot come back, can
-    /// empty the bucket, but cannot take it into debt.
+    /// A second of a fast rate may be years of a slow one. So what a crash may have cost takes no longer than before.
+    /// Other time that may never have been used, and cannot come back, can empty the bucket but not take it into debt.
     func convertedTat(of bucket: OwnedBucket, to tag: LimitTag, without time: Int64 = 0, axis: AxisTime) -> AxisTime {
         let (old, all) = (tags[bucket.record.tag], max(0, shownTat(of: bucket, axis: axis) - axis))
         let used: Int64 = all - time
-        let certain: Int64 = bucket.record.isEstimate ? min(used, all - Tenure.uncertainty) : used
-        return axis + max(old.convert(certain, to: tag), min(old.convert(used, to: tag), bucket.terms.tolerance))
+        let own: Int64 = axis < crashedUntil ? ownSpentTime(of: bucket, axis: axis) : 0
+        let known: Int64 = max(all - Tenure.uncertainty, own)
+        let certain: Int64 = bucket.record.isEstimate ? min(used, known) : used
+        let (least, most) = (old.convert(certain, to: tag), old.convert(used, to: tag))
+        if axis < crashedUntil, !bucket.record.hasLent { return axis + min(most, least + (used - certain)) }
+        return axis + max(least, min(most, bucket.terms.tolerance))
+    }
+
+    /// Notes that a key has another plan with the same rate.
+    mutating func rename(_ bucket: inout OwnedBucket, to tag: LimitTag, axis: AxisTime) {
+        let old: UInt32 = bucket.record.tag
+        bucket.record.tag = tags.add(tag)
+        tags.remove(old)
+        if bucket.record.proposed > axis { append(bucket.record.proposed, of: bucket.id, &bucket.record) }
+        buckets[buckets.find(bucket.id)!] = bucket.record
     }
 
     /// Puts another rate in force. The log's bound is in the old rate's virtual time, so it is replaced.
@@ -29,7 +43,17 @@ extension Tenure {
             end: convertedTat(of: bucket, to: tag, axis: axis))
         var new = BucketRecord(tat: lent.end, loweredAt: old.loweredAt)
         (new.carriedOver, new.mayFall) = (old.carriedOver, true)
-        if !old.isEstimate { (new.spentStart, new.spentEnd) = (axis, lent.start) }
+        let spent: AxisTime = axis + tags[old.tag].convert(spentTime(of: bucket, axis: axis), to: tag)
+        (new.spentStart, new.spentEnd) = (axis, old.isEstimate ? min(spent, lent.start) : lent.start)
+        new.isEstimate = old.isEstimate && axis < crashedUntil && !old.hasLent
+        if inherited[bucket.id] != nil {
+            inherited[bucket.id] = new.spentEnd - tags[old.tag].convert(ownSpentTime(of: bucket, axis: axis), to: tag)
+        } else if new.isEstimate {
+            // What a crash has cost drains first.
+            (new.spentStart, new.spentEnd) = (lent.start - (new.spentEnd - axis), lent.start)
+        }
+        reserved.convert(of: bucket.id, from: tags[old.tag], to: tag, axis: axis)
+        conversions.append((bucket.id, tag))
         awaitLoans(of: bucket.id, lentAt: tags[old.tag], in: lent, axis: axis)
         new.tag = tags.add(tag)
         tags.remove(old.tag)
@@ -55,19 +79,26 @@ extension Tenure {
     /// Converts up to `steps` of the ``outdated`` keys, so that they drain at the rate in force before anybody asks for
     /// them. Returns the steps that it has taken.
     mutating func convertOutdated(
-        _ steps: Int, by rules: RulesInForce, log: borrowing RangeState, axis: AxisTime
+        _ steps: Int, by rules: RulesInForce, _ accounts: borrowing AccountTable, log: borrowing RangeState,
+        axis: AxisTime
     ) -> Int {
         var taken = 0
         while taken < steps, hasRoomForBounds, let id = outdated.popLast() {
             taken += 1
-            guard let record = record(of: id, log: log, axis: axis) else { continue }
-            let old = tags[record.tag]
-            guard let terms = rules.terms(of: id, limit: old.limit) else { continue }
-            let tag = LimitTag(rule: old.limit, terms: terms)
-            guard !tag.hasSameRate(as: old) else { continue }
-            var bucket = OwnedBucket(id: id, terms: terms, record: record, bound: log.bounds.bound(id))
-            convert(&bucket, to: tag, log: log, axis: axis)
+            putRateInForce(of: id, plan: accounts.storedPlan(of: id), by: rules, log: log, axis: axis)
         }
         return taken
+    }
+
+    /// Writes a live key's usage down in the rate that it has now.
+    mutating func putRateInForce(
+        of id: BucketID, plan: PlanID?, by rules: RulesInForce, log: borrowing RangeState, axis: AxisTime
+    ) {
+        guard let record = record(of: id, log: log, axis: axis),
+            let (tag, terms) = rules.rate(of: id, writtenIn: tags[record.tag], plan: plan), tag != tags[record.tag]
+        else { return }
+        var bucket = OwnedBucket(id: id, terms: terms, record: record, bound: log.bounds.bound(id))
+        guard !tag.hasSameRate(as: tags[record.tag]) else { return rename(&bucket, to: tag, axis: axis) }
+        convert(&bucket, to: tag, log: log, axis: axis)
     }
 }

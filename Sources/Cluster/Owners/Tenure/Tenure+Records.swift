@@ -33,7 +33,7 @@ extension Tenure {
     mutating func open(
         _ named: NamedBucket, id: BucketID, to intent: Intent, budget: Int, log: borrowing RangeState, axis: AxisTime
     ) -> Opening {
-        let tag = LimitTag(rule: named.key?.rule ?? 0, terms: named.terms)
+        let tag = LimitTag(rule: named.key?.rule ?? 0, plan: named.key?.plan ?? 0, terms: named.terms)
         let known = record(of: id, log: log, axis: axis)
         // Where a key starts depends on its limit. Anybody can look with numbers that the key has never had.
         if known == nil, intent == .look, !isLegacy, tag.isOfCaller { return .absent(tat: start(of: named, log: log)) }
@@ -48,6 +48,8 @@ extension Tenure {
                 return .otherRate(tat: convertedTat(of: bucket, to: tag, axis: axis))
             }
             convert(&bucket, to: tag, log: log, axis: axis)
+        } else if tag.plan != 0, !isLegacy, intent == .change, tags[record.tag].plan != tag.plan {
+            rename(&bucket, to: tag, axis: axis)
         }
         passSlack(of: &bucket, log: log)
         if log.bounds.tags.hasUntagged { passLegacyBound(of: named, &bucket, log: log) }
@@ -109,6 +111,7 @@ extension Tenure {
         _ = buckets.insert(id, record)
         addedRecords += 1
         if logged.isNoted { revived.append(id) }
+        if !logged.isNoted, axis < inheritsAt { inherited[id] = record.tat }
         return record
     }
 

@@ -19,14 +19,26 @@ extension Tenure {
             let part = ReturnedSpans.Part(start: span.start, free: span.start + span.used, end: span.end)
             returned.add(part, to: &bucket, at: axis)
         }
+        if !bucket.record.hasLent { keepSpent(of: bucket.id, in: &bucket.record, axis: axis) }
     }
 
     /// Whether less than `time` is known to be spent, while holders may be about to report more.
     func awaitsSpending(_ time: Int64, of bucket: OwnedBucket, axis: AxisTime) -> Bool {
-        guard bucket.record.hearsOfSpending else { return false }
+        bucket.record.hearsOfSpending
+            && spentTime(of: bucket, axis: axis) < min(time, shownTat(of: bucket, axis: axis) - axis)
+    }
+
+    /// How much of a bucket's usage is known to be spent, so that no holder has it.
+    func spentTime(of bucket: OwnedBucket, axis: AxisTime) -> Int64 {
         var spent: Int64 = max(0, bucket.record.spentEnd - max(bucket.record.spentStart, axis))
         for part in returned.parts(of: bucket.id, at: axis) { spent += max(0, part.free - max(part.start, axis)) }
-        return spent < min(time, shownTat(of: bucket, axis: axis) - axis)
+        return spent
+    }
+
+    /// The same without the usage from earlier tenures, while that may include allowances.
+    func ownSpentTime(of bucket: OwnedBucket, axis: AxisTime) -> Int64 {
+        let end: AxisTime = axis < inheritsAt ? inherited[bucket.id] ?? axis : axis
+        return max(0, spentTime(of: bucket, axis: axis) - max(0, end - axis))
     }
 
     /// Forgets returned time and receipts that the axis has passed, once a second.
@@ -35,15 +47,24 @@ extension Tenure {
         nextExpiry = axis + 1_000_000_000
         returned.expire(at: axis)
         receipts.expire(at: axis)
+        reserved.expire(at: axis)
+        if axis >= inheritsAt { inherited = [:] }
     }
 
     /// Takes back unused tokens and returns the amount. The caller does not say which spans they came from. So the
     /// owner takes back only time that it knows is spent and that the axis has not passed.
     mutating func takeBack(_ time: Int64, to bucket: inout OwnedBucket, axis: AxisTime) -> Int64 {
+        bucket.record.lendingPause = Tenure.lendingPause
+        let freed: Int64 = free(min(time, ownSpentTime(of: bucket, axis: axis)), of: &bucket, axis: axis)
+        reserved.advance(of: bucket.id, by: freed)
+        return freed
+    }
+
+    /// Frees spent time, the latest first, and returns how much.
+    mutating func free(_ time: Int64, of bucket: inout OwnedBucket, axis: AxisTime) -> Int64 {
         let end = bucket.record.spentEnd
         let start = max(end - time, bucket.record.spentStart, axis)
         bucket.record.mayFall = true
-        bucket.record.lendingPause = Tenure.lendingPause
         guard start < end else { return returned.free(time, of: &bucket, at: axis) }
         bucket.record.spentEnd = start
         returned.add(ReturnedSpans.Part(start: start, free: start, end: end), to: &bucket, at: axis)
@@ -131,7 +152,7 @@ extension OwnedBucket {
             return
         }
         // Requests that wait use their tokens later, so these do not come back.
-        guard tat > start, tat <= terms.emptyTat(at: axis) else { return }
+        guard tat > start, group.purpose == .charge || tat <= terms.emptyTat(at: axis) else { return }
         if start == record.spentEnd {
             record.spentEnd = tat
         } else if tat - start >= record.spentEnd - max(record.spentStart, axis) {

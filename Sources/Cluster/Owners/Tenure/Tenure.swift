@@ -58,6 +58,14 @@ struct Tenure: ~Copyable {
     var shares = FairShare()
     var returned = ReturnedSpans()
     var receipts = Receipts()
+    var reserved = ReservedTokens()
+    /// Until this axis time, a key's usage may include what a crash has cost.
+    var crashedUntil: AxisTime = .never
+    /// From this axis time on, nobody can spend an allowance of an earlier tenure.
+    var inheritsAt: AxisTime = .never
+    /// Until then: where the usage from earlier tenures ends, for each live key that was asked for.
+    var inherited: [BucketID: AxisTime] = [:]
+    var conversions: [(id: BucketID, rate: LimitTag)] = []
     /// When expired returned time and receipts are dropped next.
     var nextExpiry = AxisTime.never
     var activities = KeyedTable<Activity>(capacity: .max)

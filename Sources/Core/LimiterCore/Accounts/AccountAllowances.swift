@@ -12,6 +12,8 @@ package struct AccountAllowances: Sendable {
         /// The tokens that were admitted and the requests that were refused since the holder last looked.
         package var admitted: Int64 = 0
         package var refused: Int64 = 0
+        /// When the key's rate will be full, as last heard with a refusal.
+        package var rateFullAt: ClockTime?
 
         package init(view: AccountView, until: ClockTime, tokens: Int64, spent: Int64) {
             (self.view, self.until, self.tokens, self.spent) = (view, until, tokens, spent)

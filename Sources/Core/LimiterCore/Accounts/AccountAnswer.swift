@@ -16,6 +16,8 @@ public struct AccountAnswer: Hashable, Sendable {
         case timeout
         case overloaded
         case notUpgraded
+        /// Another operation of the same call has not passed, or must wait. Nothing was counted.
+        case withheld
     }
 
     /// One quota before the requests. Its ``end`` is that after them, since they may have opened the window.

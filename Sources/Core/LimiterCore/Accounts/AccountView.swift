@@ -5,13 +5,15 @@ package final class AccountView: Sendable {
     /// The token bucket that a request must pass too; nil if the key's plan has no rate.
     package let rate: RequestedBucket?
     package let answer: AccountAnswer
-    private let plan: String?
+    /// The key's plan; nil for a window that a caller has brought.
+    private let tier: AccountPolicy.Tier?
     private let heardAt: ClockTime
 
     package init(
-        of account: RequestedBucket, rate: RequestedBucket?, plan: String?, answer: AccountAnswer, heardAt: ClockTime
+        of account: RequestedBucket, rate: RequestedBucket?, tier: AccountPolicy.Tier?, answer: AccountAnswer,
+        heardAt: ClockTime
     ) {
-        (self.account, self.rate, self.plan, self.answer, self.heardAt) = (account, rate, plan, answer, heardAt)
+        (self.account, self.rate, self.tier, self.answer, self.heardAt) = (account, rate, tier, answer, heardAt)
     }
 
     /// Whether its requests take tokens from any quota.
@@ -20,6 +22,19 @@ package final class AccountView: Sendable {
     /// The tokens that the nearest quota has left, after `spent` more than the answer says.
     package func remaining(after spent: Int64) -> Int64 {
         answer.windows.reduce(Quota.maximumTokens) { min($0, max(0, (Amount($1.limit) - $1.used - spent).value)) }
+    }
+
+    /// Whether the tokens of a refused request count too.
+    package var countsRefused: Bool {
+        account.windowOptions.contains(.countsRefused) || tier?.quotas.contains(where: \.countsRefused) == true
+    }
+
+    /// Whether no window of some quota can ever have `cost` tokens. A short window is followed by whole ones.
+    package func neverAdmits(_ cost: Int64) -> Bool { answer.windows.indices.contains { cost > largestCost(in: $0) } }
+
+    private func largestCost(in window: Int) -> Int64 {
+        guard let quotas = tier?.quotas, window < quotas.count else { return answer.windows[window].limit }
+        return max(answer.windows[window].limit, quotas[window].tokens)
     }
 
     /// The decision about a request that the account has admitted. `rate` is the token bucket's, which may refuse it.
@@ -53,20 +68,18 @@ package final class AccountView: Sendable {
             after: after, tokens: 0, rate: rate?.isAllowed == true ? rate : nil, listsLimits: listsLimits, now: now)
         (decision.outcome, decision.retryAfter, decision.dueIn) = (.limited, 0, 0)
         // The request must wait for the last of the windows that have too little left.
-        for window in answer.windows where standing(of: window, after: spent, now: now).remaining < cost {
+        for (i, window) in answer.windows.enumerated()
+        where standing(of: window, after: spent, now: now).remaining < cost {
             let short: LimitStanding = standing(of: window, after: after, now: now)
-            guard decision.retryAfter >= 0, cost > short.limit || short.resetAfter >= decision.retryAfter else {
+            guard decision.retryAfter >= 0, cost > largestCost(in: i) || short.resetAfter >= decision.retryAfter else {
                 continue
             }
             (decision.limit, decision.remaining, decision.resetAfter) = (short.limit, short.remaining, short.resetAfter)
-            decision.retryAfter = cost > short.limit ? -1 : short.resetAfter
+            decision.retryAfter = cost > largestCost(in: i) ? -1 : short.resetAfter
         }
         if answer.mayFall { decision.retryAfter = min(decision.retryAfter, AccountAnswer.maximumLife) }
         if answer.refusal == .noRoom { (decision.hasNoRoom, decision.retryAfter) = (true, AccountView.roomPause) }
-        if answer.blockedUntil > 0, decision.retryAfter >= 0 {
-            decision.retryAfter = max(decision.retryAfter, time(until: answer.blockedUntil, now: now))
-            decision.resetAfter = max(decision.resetAfter, decision.retryAfter)
-        }
+        if answer.blockedUntil > 0 { decision.wait(atLeast: time(until: answer.blockedUntil, now: now)) }
         if decision.hasNoRoom || answer.blockedUntil > 0 { decision.remaining = 0 }
         return decision
     }
@@ -95,7 +108,7 @@ package final class AccountView: Sendable {
         }
         for window in answer.windows { limits.append(standing(of: window, after: spent, now: now)) }
         return AccountDetails(
-            plan: (plan, answer.isPlanStored), limits: limits,
+            plan: (tier?.name, answer.isPlanStored), limits: limits,
             blockedUntil: answer.blockedUntil > 0 ? answer.blockedUntil : nil, tokens: tokens, view: self)
     }
 }

@@ -1,5 +1,4 @@
-// Requests to accounts that a holder decides by itself. A request takes its quotas' tokens first, and then asks the
-// rate's bucket. If that does not admit it, the tokens go back.
+// Requests to accounts that are decided on the caller's thread, from the allowances of the quotas and of the rate.
 
 extension AllowanceStore {
     /// Decides a request from the account's allowance and the rate's; nil if the holder has to ask.
@@ -32,7 +31,10 @@ extension AllowanceStore {
 
     /// Takes tokens out of the account's allowance and the rate's, to be spent or put back.
     func hold(account: RequestedBucket, key: [UInt8], cost: Int64, drift: DriftBound, now: ClockTime) -> HeldTokens? {
-        guard case .taken(let view, let spent) = take(cost, of: account, now: now) else { return nil }
+        let finding: AccountAllowances.Finding = withTable(for: account.id) {
+            $0.accounts.take(cost, of: account, now: now)
+        }
+        guard case .taken(let view, let spent) = finding else { return nil }
         var held: HeldTokens = HeldTokens(bucket: account, key: key, cost: cost, since: now, takenAt: now)
         if let rate = view.rate(for: account) {
             guard let ofRate = hold(rate, key: key, cost: cost, drift: drift, now: now)?.held else {
@@ -75,6 +77,12 @@ extension AllowanceStore {
                 account.windowOptions.contains(.isBounded) && !account.listsLimits
                 && view.answer.windows.allSatisfy { $0.used <= $0.limit - spent }
             decision = view.refusal(of: cost, after: spent, counted: 0, rate: nil, listsLimits: !isPlain, now: now)
+            guard let rate = view.rate(for: account) else { break }
+            // The rate may need a longer wait.
+            guard let full = withTable(for: account.id, { $0.accounts.byAccount[account.id]?.rateFullAt }),
+                let wait = rate.wait(for: cost, resetAfter: max(0, full - now))
+            else { return nil }
+            decision.wait(atLeast: wait)
         case .short(let view, let spent):
             guard view.answer.allowsRefusals, let rate = view.rate(for: account), rate.maximumWait == 0,
                 let decided = knownRefusal(of: cost, by: rate, drift: drift, now: now)

@@ -16,6 +16,8 @@ package final class AccountPolicy: Sendable {
     package let periods: [Period]
     /// Nil for a shadow rule, whose lock-outs would act as soon as it is enforced.
     package let blockFor: Int64?
+    /// Whether any key can have a rate.
+    package let hasRates: Bool
     /// The narrowest ranges come first.
     private let addresses: [(range: AddressRange, plan: PlanID)]
 
@@ -27,6 +29,7 @@ package final class AccountPolicy: Sendable {
                 quotas: plan.isUnlimited ? [] : plan.quotas ?? own.quotas, isUnlimited: plan.isUnlimited)
         }
         (tiers, periods, blockFor) = ([own] + others, rule.periods, rule.shadow ? nil : rule.blockFor)
+        hasRates = tiers.contains { $0.limit != nil } || !rule.overrides.isEmpty
         addresses = rule.plans.flatMap { plan in plan.addresses.map { (range: $0, plan: PlanID(name: plan.name)) } }
             .sorted { $0.range.length > $1.range.length }
     }
@@ -43,6 +46,11 @@ package final class AccountPolicy: Sendable {
         guard !addresses.isEmpty else { return .none }
         return address.flatMap { address in addresses.first { $0.range.contains(address: address) }?.plan }
             ?? .outsideRanges
+    }
+
+    /// The same as ``plan(ofAddress:)``, for the entries of log format 11.
+    package func formerPlan(ofAddress key: [UInt8]) -> PlanID {
+        AddressRange(key).flatMap { address in addresses.first { $0.range.isPrefix(of: address) }?.plan } ?? .none
     }
 
     /// The plan of a key that is an address in one of the plans' ranges.

@@ -31,6 +31,11 @@ public struct AddressRange: Hashable, Sendable, CustomStringConvertible {
         (address ^ base).leadingZeroBitCount >= length && (length >= 96 || address >> 32 != 0xFFFF)
     }
 
+    /// Whether `other` begins with the same bits. By this, an IPv6 range had IPv4 addresses before log format 12.
+    func isPrefix(of other: AddressRange) -> Bool {
+        other.length >= length && (other.base ^ base).leadingZeroBitCount >= length
+    }
+
     private var first: UInt128 { network.prefix << (128 - length) }
 
     /// The same for all spellings of a range.

@@ -12,6 +12,9 @@ public struct PlanID: Hashable, Sendable, BitwiseCopyable {
 
     package init(rawValue: UInt64) { self.rawValue = rawValue }
 
+    /// A short form for owners. It is never 0.
+    package var number: UInt32 { UInt32(truncatingIfNeeded: rawValue ^ rawValue >> 32) | 1 << 31 }
+
     /// The plan with this name.
     public init(name: String) {
         // Requests name plans, so this must not allocate.

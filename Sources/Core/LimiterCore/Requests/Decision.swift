@@ -71,6 +71,12 @@ public struct Decision: Equatable, Sendable {
         }
     }
 
+    /// Lets a refusal wait at least so long, unless it can never pass.
+    package mutating func wait(atLeast time: Int64) {
+        guard retryAfter >= 0, time > retryAfter else { return }
+        (retryAfter, resetAfter) = (time, max(resetAfter, time))
+    }
+
     /// A request that nobody could decide, with the reason.
     public static func unavailable(_ cause: Cause, limit: Int64) -> Decision {
         var decision = Decision(outcome: .unavailable, limit: limit)

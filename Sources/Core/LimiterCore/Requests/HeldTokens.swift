@@ -1,7 +1,7 @@
 /// Tokens that were taken for a request and may still be put back: one of several permits, or a reservation.
 ///
 /// Settle them once. If that never happens, they count as used, which is safe.
-struct HeldTokens: Sendable {
+package struct HeldTokens: Sendable {
     var bucket: RequestedBucket
     /// The key's own bytes.
     var key: [UInt8]
@@ -18,7 +18,7 @@ struct HeldTokens: Sendable {
 
     /// Spends `used` of them, and puts the rest back into the allowances. With `returns`, or if there is no room, the
     /// next report takes them to the owner, so that any node can use them.
-    func settle(
+    package func settle(
         used: Int64, returns: Bool = false, on store: some AllowanceStore, drift: DriftBound, now: ClockTime
     ) {
         precondition(used >= 0 && used <= cost, "\(used) of \(cost) tokens")
@@ -27,6 +27,9 @@ struct HeldTokens: Sendable {
             store.withTable(for: view.account.id) { $0.accounts.putBack(account.tokens - used, of: view) }
         }
         if let rate { settle(used: used, of: rate, returns: returns, on: store, scaled: drift.longest(now.ns)) }
+        if used > 0, takenAt != nil {
+            store.withTable(for: bucket.id) { $0.decisions.noteAllowed(bucket.ruleIndex, bucket.ruleHash) }
+        }
         if bucket.isWatched, used > 0, let decision {
             store.tell(
                 WatchedRequest(bucket, key: key, cost: used, purpose: purpose, decision: decision, arrived: now))
@@ -55,6 +58,13 @@ struct HeldTokens: Sendable {
     var canGoBack: Bool { span != nil || decision?.account?.view?.hasQuotas == true }
 }
 
+extension HeldTokens {
+    /// A span of a token bucket that was gathered for a request.
+    package init(_ span: HeldSpan, of rate: RequestedBucket, for request: PendingRequest, since: ClockTime) {
+        self.init(bucket: rate, key: request.key, cost: request.cost, since: since, span: span)
+    }
+}
+
 extension AllowanceStore {
     /// Takes `cost` tokens out of an allowance, to be spent or put back; nil if no allowance has enough. Also returns
     /// what is known of the bucket.
@@ -68,7 +78,6 @@ extension AllowanceStore {
         let scaled = drift.longest(now.ns)
         return withTable(for: bucket.id) { table in
             guard let (span, decision) = table.hold(cost, taking: time, of: bucket, scaled: scaled) else { return nil }
-            table.decisions.noteAllowed(bucket.ruleIndex, bucket.ruleHash)
             return (
                 HeldTokens(
                     bucket: bucket, key: key, cost: cost, since: now, span: span, takenAt: now, decision: decision),
@@ -89,7 +98,9 @@ extension AllowanceStore {
     }
 
     /// The same for a token bucket, without counting the decision.
-    func knownRefusal(of cost: Int64, by bucket: RequestedBucket, drift: DriftBound, now: ClockTime) -> Decision? {
+    package func knownRefusal(of cost: Int64, by bucket: RequestedBucket, drift: DriftBound, now: ClockTime)
+        -> Decision?
+    {
         guard let time = bucket.time(of: cost) else { return nil }
         let scaled: Int64 = drift.longest(now.ns)
         return withTable(for: bucket.id) { $0.refusal(bucket.id, time: time, tolerance: bucket.room, scaled: scaled) }

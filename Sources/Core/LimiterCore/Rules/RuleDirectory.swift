@@ -284,7 +284,9 @@ public final class RuleDirectory: Sendable {
     }
 
     /// The terms of a rule's keys that have no override.
-    package func terms(ofRule index: Int) -> BucketTerms { templates[index].terms }
+    package func terms(ofRule index: Int, tier: Int) -> BucketTerms {
+        templates[template(ofRule: index, tier: tier)].terms
+    }
 
     /// The request's bucket under the trial rule; nil if its rule has no trial.
     func trial(of request: borrowing WatchedRequest) -> RequestedBucket? {

@@ -68,7 +68,7 @@ extension AllowanceTable {
         precondition(
             unit > 0 && minimum > 0 && maximum >= minimum,
             "a span of \(minimum) to \(maximum) ns in units of \(unit) ns")
-        guard let at = table.find(id) else { return nil }
+        guard let at = table.find(id), scaled < freshUntil else { return nil }
         if tag == nil || tag == table[at].tag {
             let x = max(table[at].start, table[at].base &+ scaled)
             let length = min(maximum, table[at].end &- x) / unit &* unit

@@ -23,19 +23,23 @@ extension AllowanceTable {
         table[at].heard = AllowanceTable.moment(scaled)
     }
 
+    /// Stops refusing by a bucket's known `tat`, because tokens are on their way back.
+    package mutating func doubtRefusals(of id: BucketID, scaled: Int64) {
+        guard let at = table.find(id) else { return }
+        table[at].heard = AllowanceTable.moment(scaled + Int64(254 - AllowanceTable.lifetime) << 27)
+    }
+
     /// Records tokens that go back to their owner with the next report.
     mutating func settle(_ reservation: SettledReservation) {
         guard reservation.span.generation == generation, settled.count < AllowanceTable.maximumSettled else { return }
         settled.append(reservation)
     }
 
-    /// Records a span that was used up, if it may lie above the rest of a long allowance. The owner can close the gap
-    /// that the rest leaves only if it knows that.
+    /// Records a span that was used up, if it may lie above tokens that come back. The owner can close the gap that
+    /// those leave only if it knows that.
     mutating func settle(spent: SettledReservation, scaled: Int64) {
         let span = spent.span
-        guard span.end.ns - (span.base &+ scaled) > HeldSpan.longLife, table.find(spent.bucket.id) != nil else {
-            return
-        }
+        guard span.end.ns - (span.base &+ scaled) > HeldSpan.longLife else { return }
         // The requests for a busy key take one span after the other.
         for i in settled.indices.suffix(4) where settled[i].bucket.id == spent.bucket.id && !settled[i].isStored {
             let last = settled[i].span

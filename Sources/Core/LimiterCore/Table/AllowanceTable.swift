@@ -91,6 +91,8 @@ public struct AllowanceTable: ~Copyable, Sendable {
     var forgotten: [BucketID: ClockTime] = [:]
     /// How many times everything was discarded.
     var generation: UInt32 = 0
+    /// The drift-adjusted clock until which it decides. A process that was paused must first return what is overdue.
+    private(set) var freshUntil: Int64 = .max
     /// Buckets with something to report, each listed once. The ring is as large as the table, so that all get their
     /// turn although reports have a limited size.
     private var dirty: [BucketID]
@@ -127,6 +129,12 @@ public struct AllowanceTable: ~Copyable, Sendable {
     /// Whether there is anything to report.
     public var hasUsage: Bool { dirtyCount > 0 }
 
+    /// How long a table decides without its holder, in nanoseconds.
+    package static let freshTime: Int64 = 1_000_000_000
+
+    /// Says that the holder has returned all overdue allowances.
+    package mutating func refresh(scaled: Int64) { freshUntil = scaled + AllowanceTable.freshTime }
+
     // MARK: Deciding
 
     /// Decides a request for `time` nanoseconds of virtual time (`tokens` tokens) at the holder's drift-adjusted clock
@@ -137,7 +145,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
     public mutating func decide(
         _ id: BucketID, time: Int64, tokens: Int64, tolerance: Int64, scaled: Int64
     ) -> Finding {
-        guard let at = table.find(id) else { return .unknown }
+        guard let at = table.find(id), scaled < freshUntil else { return .unknown }
         let axis = table[at].base &+ scaled
         let x = max(table[at].start, axis)
         if x &+ time <= table[at].end, time > 0 {

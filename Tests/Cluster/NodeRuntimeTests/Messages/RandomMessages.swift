@@ -135,11 +135,12 @@ extension SplitMix64 {
 
     mutating func group() -> WaitingGroup {
         var group = WaitingGroup(
-            firstTicket: number(), count: number(UInt32.self) & 0x07ff_ffff, purpose: pick(Purpose.allCases),
+            firstTicket: number(), count: number(UInt32.self) & 0x03ff_ffff, purpose: pick(Purpose.allCases),
             time: number(), maximumWait: number())
         group.gathers = chance(oneIn: 2)
         group.priority = chance(oneIn: 2) ? .critical : .normal
         group.closed = chance(oneIn: 2) ? 0 : number()
+        group.reservation = chance(oneIn: 2) ? 0 : number()
         return group
     }
 

@@ -1,0 +1,19 @@
+import LimiterCore
+
+/// What an account has said about one request.
+struct AccountResult {
+    var view: AccountView
+    /// The tokens that were counted between the view's answer and this request.
+    var spent: Int64
+    /// The tokens that were counted for it; fewer than 0 if it has given some back.
+    var tokens: Int64 = 0
+    var isRefused: Bool = false
+    /// Whether an allowance has decided, and so has counted the request for the list of busy keys.
+    var isLent: Bool = false
+
+    /// The decision about a request for `cost` tokens, together with its rate's.
+    func decision(about cost: Int64, rate: Decision?, now: ClockTime) -> Decision {
+        guard !isRefused else { return view.refusal(of: cost, after: spent, counted: tokens, rate: rate, now: now) }
+        return view.decision(after: (Amount(spent) + tokens).value, tokens: tokens, rate: rate, now: now)
+    }
+}

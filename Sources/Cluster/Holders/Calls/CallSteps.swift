@@ -1,0 +1,207 @@
+import LimiterCore
+
+/// The order in which a call meets its limits (design, section 10):
+///
+/// 1. Read each account: its plan, its block and its quotas.
+/// 2. Take each rate.
+/// 3. Count all quotas and keep the reservation, together or not at all.
+///
+/// So the log decides last, and only a rate ever gets tokens back. The holder carries out the actions of
+/// ``next(isKnownShort:now:)``, passes their answers in, and asks again when it has them all.
+struct CallSteps {
+    /// The numbers are those of permits.
+    enum Action: Equatable {
+        case read(Int)
+        /// Takes the rate's tokens.
+        case take(Int)
+        /// Looks at the rate.
+        case look(Int)
+        case count([Int], reserves: Bool)
+        /// Returns all that a permit has got. Like the next two, it has no answer.
+        case giveBack(Int)
+        /// Lets the log refuse a request too, because its quota counts refusals.
+        case drain(Int)
+        case block(Int)
+        /// Waits until other calls have returned what they hold.
+        case pause
+        case finish
+    }
+
+    /// What it waits for.
+    private enum Phase { case start, reads, rates, counts, pauseBeforeCount, looks, pauseBeforeCheck, check }
+
+    private var phase: Phase = .start
+    private(set) var permits: [PermitProgress]
+    /// Whether the log has yet to keep its reservation.
+    private var needsReservation: Bool
+    /// What was decided about the call as a whole: by the log about its reservation, or after too many attempts.
+    private(set) var verdict: Decision?
+    /// When its rates were last asked.
+    private(set) var askedAt = ClockTime(ns: 0)
+    private var attempts: Int = 0
+    private var hasCountedRequired: Bool = false
+
+    /// A call that keeps finding its tokens held by others is refused, and told to retry at once.
+    private static let maximumAttempts: Int = 4
+
+    init(_ permits: [PermitProgress], reserves: Bool) { (self.permits, needsReservation) = (permits, reserves) }
+
+    /// A call for one permit that its account has decided already.
+    init(_ permits: [PermitProgress], counted result: AccountResult) {
+        self.init(permits, reserves: false)
+        counted(0, result)
+        phase = .reads
+    }
+
+    /// The permits that keep the call from passing.
+    var refusing: [Int] {
+        let hasAlternative: Bool = permits.contains { $0.need == .alternative && $0.outcome != .limited }
+        return permits.indices.filter { i in
+            switch permits[i].outcome {
+            case .allowed: false
+            case .unavailable: true
+            case .limited: permits[i].need == .required || permits[i].need == .alternative && !hasAlternative
+            }
+        }
+    }
+
+    // MARK: Answers
+
+    mutating func read(_ i: Int, _ result: AccountResult) { permits[i].read(result) }
+
+    mutating func counted(_ i: Int, _ result: AccountResult) {
+        (permits[i].account, permits[i].isCounted) = (result, true)
+    }
+
+    /// The log could not be asked about an account.
+    mutating func decidedAlone(_ i: Int, _ decision: Decision) {
+        (permits[i].alone, permits[i].isCounted) = (decision, true)
+    }
+
+    mutating func reserved(_ decision: Decision) { (verdict, needsReservation) = (decision, false) }
+
+    mutating func took(_ i: Int, _ decision: Decision, span: HeldSpan?, at axis: AxisTime, isDoubtful: Bool) {
+        guard decision.outcome != .unavailable, !decision.isIsolated else {
+            permits[i].alone = decision
+            return
+        }
+        (permits[i].rate, permits[i].isDoubtful) = (decision, isDoubtful)
+        if decision.isAllowed, permits[i].request.cost > 0 { permits[i].taken = (span, axis) }
+    }
+
+    mutating func note(_ admission: AdmissionID?, of i: Int) { permits[i].admission = admission }
+
+    mutating func looked(_ i: Int, _ look: Decision, isDoubtful: Bool, at time: ClockTime) {
+        guard look.isAllowed, !look.isIsolated else { return }
+        let judged: Decision = permits[i].judged(by: look)
+        if phase == .check, let refusal = permits[i].rate {
+            // Only tokens that have come back clear a refusal. The refill of the pause does not.
+            guard judged.isAllowed, look.resetAfter < refusal.resetAfter - 2 * (time - askedAt) else { return }
+        }
+        // A rate that has admitted the request was not over its limit.
+        (permits[i].rate, permits[i].isDoubtful) = (permits[i].rate?.isAllowed == true ? look : judged, isDoubtful)
+    }
+
+    // MARK: Actions
+
+    /// What to do next. `isKnownShort` says whether the holder has heard that a bucket lacks so many tokens.
+    mutating func next(isKnownShort: (RequestedBucket, Int64) -> Bool, now: ClockTime) -> [Action] {
+        switch phase {
+        case .start:
+            (phase, attempts) = (.reads, attempts + 1)
+            return all(where: \.hasAccount).map(Action.read)
+        case .reads:
+            askedAt = now
+            // A flood on one permit must not keep the tokens of the others held.
+            let isShort: Bool =
+                permits.count > 1 && attempts == 1
+                && permits.contains {
+                    $0.need == .required && $0.bucket != nil && isKnownShort($0.bucket!, $0.request.cost)
+                }
+            guard refusing.isEmpty, !isShort else { return refuse() }
+            phase = .rates
+            return all { $0.bucket != nil && $0.outcome == .allowed }.map(Action.take)
+        case .rates, .counts, .pauseBeforeCount:
+            return refusing.isEmpty && verdict?.isAllowed != false ? count() : refuse()
+        case .looks where !suspects.isEmpty:
+            phase = .pauseBeforeCheck
+            return [.pause]
+        case .pauseBeforeCheck:
+            phase = .check
+            return suspects.map(Action.look)
+        case .looks, .check: return refusing.isEmpty ? tryAgain() : finish()
+        }
+    }
+
+    private func all(where matches: (PermitProgress) -> Bool) -> [Int] {
+        permits.indices.filter { matches(permits[$0]) }
+    }
+
+    private mutating func count() -> [Action] {
+        let due: [Int] = all(where: \.needsCount)
+        // The call may pass without these, so each counts by itself.
+        let apart: [Int] = due.filter { permits[$0].need != .required }
+        if permits.contains(where: { $0.alone != nil }) { needsReservation = false }
+        guard !due.isEmpty || needsReservation else {
+            return all { $0.outcome != .allowed && $0.taken != nil }.map(Action.giveBack) + finish()
+        }
+        // The log has withheld them all, because a window cannot open yet.
+        if hasCountedRequired, phase == .counts {
+            phase = .pauseBeforeCount
+            return [.pause]
+        }
+        (phase, hasCountedRequired) = (.counts, apart.isEmpty)
+        return apart.isEmpty ? [.count(due, reserves: needsReservation)] : apart.map { .count([$0], reserves: false) }
+    }
+
+    /// Returns what the call holds, and looks at its rates: for their waits, and so that the tokens are back before its
+    /// caller can ask again.
+    private mutating func refuse() -> [Action] {
+        phase = .looks
+        let returns: [Action] = all { $0.taken != nil || $0.isCounted }.map(Action.giveBack)
+        guard verdict == nil, permits.allSatisfy({ $0.alone == nil }) else { return returns + finish() }
+        return returns + all { $0.bucket != nil && $0.rate?.outcome != .limited }.map(Action.look)
+    }
+
+    /// Notes that a permit's tokens are on their way back.
+    mutating func gaveBack(_ i: Int) {
+        permits[i].taken = nil
+        if permits[i].account?.isRefused == false { permits[i].account!.tokens = 0 }
+    }
+
+    /// Refusals that would block a key or lengthen the wait, and that tokens held by other calls may have caused.
+    private var suspects: [Int] {
+        let count: Int = refusing.count
+        return all { $0.isOverRate && $0.account?.isRefused != true && ($0.deservesBlock || count > 1) }
+    }
+
+    private mutating func tryAgain() -> [Action] {
+        guard attempts < CallSteps.maximumAttempts else {
+            var refusal: Decision = permits[0].decision(now: askedAt)
+            (refusal.outcome, refusal.retryAfter) = (.limited, OpenCalls.pause)
+            verdict = refusal
+            return [.finish]
+        }
+        permits = permits.map { PermitProgress(request: $0.request, need: $0.need, blockFor: $0.blockFor) }
+        (phase, hasCountedRequired) = (.start, false)
+        return []
+    }
+
+    private mutating func finish() -> [Action] {
+        var actions: [Action] = []
+        let isValid: Bool = !permits.contains { $0.need == .required && $0.neverPasses }
+        for (i, permit) in permits.enumerated() {
+            permits[i].isBlocking = isValid && permit.deservesBlock
+            if permit.isOverQuota, !permit.isCounted, permit.request.isDemand, let account = permit.account,
+                account.view.countsRefused, account.view.remaining(after: account.spent) > 0,
+                isValid || account.view.neverAdmits(permit.request.cost)
+            {
+                permits[i].account!.tokens = permit.request.cost
+                actions.append(.drain(i))
+            } else if permits[i].isBlocking {
+                actions.append(.block(i))
+            }
+        }
+        return actions + [.finish]
+    }
+}

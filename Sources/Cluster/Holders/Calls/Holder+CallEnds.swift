@@ -1,0 +1,93 @@
+import Accounts
+import Basics
+import LimiterCore
+
+// The end of a call: what it has taken is spent or goes back, and its caller is told.
+
+extension Holder {
+    mutating func finish(_ call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime) {
+        let (permits, refusing, request) = (call.steps.permits, call.steps.refusing, call.waiting.request)
+        var failure: Decision? = call.steps.verdict.flatMap { $0.isAllowed || !refusing.isEmpty ? nil : $0 }
+        let isAdmitted: Bool = refusing.isEmpty && failure == nil
+        if isAdmitted, call.reservation != nil {
+            let isInLog: Bool = call.steps.verdict?.isIsolated == false
+            if !isInLog, !keepReservation(of: call, store: store, now: now) {
+                failure = .unavailable(.overloaded, limit: request.bucket.burst)
+            }
+        } else if isAdmitted, !request.gathers {
+            for permit in permits where permit.taken?.span != nil {
+                settle(permit, used: permit.request.cost, as: 0, since: call.steps.askedAt, store: store, now: now)
+            }
+        }
+        for permit in permits { noteAccount(of: permit, store: store, now: now) }
+        guard request.joint != nil else {
+            let span: HeldSpan? = request.gathers ? permits[0].taken?.span : nil
+            decide(call.waiting, failure ?? permits[0].decision(now: now), span: span)
+            if isAdmitted { decided[decided.count - 1].admission = permits[0].admission }
+            return
+        }
+        let decisions: [Decision] = permits.indices.map { i in
+            // Reserved tokens are reported when they are used, and a refusal if it has made the difference.
+            let tells: Bool = isAdmitted ? call.reservation == nil : refusing == [i]
+            return note(failure ?? permits[i].decision(now: now), about: permits[i].request, tells: tells, arrived: now)
+        }
+        let joint = JointAnswer(decisions, refusing: refusing)
+        var decision: Decision = decisions[joint.deciding]
+        if isAdmitted, failure == nil { decision.outcome = .allowed }
+        answer(call, decision, joint)
+        decided[decided.count - 1].admissions = permits.map(\.admission)
+    }
+
+    mutating func answer(_ call: OpenCalls.Call, _ decision: Decision, _ joint: JointAnswer) {
+        decided.append(
+            Decided(
+                sink: call.waiting.sink, number: call.waiting.request.number, decision: decision, joint: joint,
+                arrived: call.waiting.deadline + -requestTimeout))
+    }
+
+    /// Spends `used` of the tokens that a permit has got, and returns the rest.
+    mutating func settle(
+        _ permit: PermitProgress, used: Int64, as reservation: UInt64, since: ClockTime, store: some AllowanceStore,
+        now: ClockTime
+    ) {
+        let request: PendingRequest = permit.request
+        guard request.purpose == .take || request.purpose == .charge else { return }
+        if let account = permit.account, !account.isRefused, used < account.tokens {
+            accounts.unused.append((account.view, account.tokens - used))
+        }
+        if let span = permit.taken?.span, let bucket = permit.bucket {
+            HeldTokens(span, of: bucket, for: request, since: since)
+                .settle(used: used, returns: true, on: store, drift: drift, now: now)
+        } else if knowsCalls, permit.taken != nil {
+            refund(part(for: permit), used: used, as: reservation, for: nil, store: store, now: now)
+        }
+    }
+
+    private mutating func noteAccount(of permit: PermitProgress, store: some AllowanceStore, now: ClockTime) {
+        guard let account = permit.account else { return }
+        noteTraffic(of: account, permit.request, now: now)
+        guard account.isRefused, let rate = permit.rate else { return }
+        let id: BucketID = account.view.account.id
+        store.withTable(for: id) {
+            $0.accounts.byAccount[id]?.rateFullAt = now + min(rate.resetAfter, Limit.maximumTolerance)
+        }
+    }
+
+    /// Counts a decision of the log, for the size of allowances and for the list of busy keys.
+    mutating func noteTraffic(of result: AccountResult, _ request: PendingRequest, now: ClockTime) {
+        guard !result.isLent else { return }
+        if result.isRefused { return noteTraffic(of: result.view, key: request.key, admitted: 0, refused: 1, now: now) }
+        guard request.purpose != .giveBack, result.tokens > 0 else { return }
+        if request.isDemand { accounts.noteAdmitted(result.tokens, of: result.view.account.id, now: now) }
+        noteTraffic(of: result.view, key: request.key, admitted: result.tokens, refused: 0, now: now)
+    }
+
+    /// A rate's bucket counts its own admissions.
+    mutating func noteTraffic(of view: AccountView, key: [UInt8], admitted: Int64, refused: Int64, now: ClockTime) {
+        let admitted: Int64 = view.rate == nil ? admitted : 0
+        guard admitted > 0 || refused > 0 else { return }
+        let bucket: RequestedBucket = view.rate ?? view.account
+        keys.ask(bucket, key: KeyBytes(key), asked: 0, now: now)
+        keys.update(bucket.id) { $0.traffic.count(admitted: admitted, refused: refused) }
+    }
+}

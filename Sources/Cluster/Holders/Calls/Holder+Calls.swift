@@ -1,0 +1,198 @@
+import Accounts
+import Basics
+import LimiterCore
+
+// Carries out the steps of calls, and tells their callers. ``CallSteps`` has the order.
+
+extension Holder {
+    /// Takes a call that more than one token bucket decides.
+    mutating func begin(_ request: PendingRequest, sink: Int, now: ClockTime) {
+        counters.requests += UInt64(request.joint?.permits.count ?? 1)
+        let waiting: Waiting = waiting(request, sink: sink, now: now)
+        let isOverloaded: Bool = waitingCount >= Holder.maximumWaiting
+        if request.joint == nil {
+            if isOverloaded { return decide(waiting, .unavailable(.overloaded, limit: request.bucket.burst)) }
+            guard request.cost <= Quota.maximumTokens else {
+                return decide(waiting, Decision(outcome: .limited, limit: request.bucket.burst))
+            }
+            // Without a rate, the count is the only step.
+            guard !request.bucket.isAccount || directory?.policy(of: request.bucket)?.hasRates == true else {
+                return submitToAccount(waiting, now: now)
+            }
+        }
+        let reserves: Bool = if case .reserve? = request.joint?.kind { true } else { false }
+        let call = OpenCalls.Call(waiting, CallSteps(permits(of: request), reserves: reserves && knowsCalls))
+        guard isOverloaded else { return calls.ready.append(call) }
+        let failure: Decision = .unavailable(.overloaded, limit: request.bucket.burst)
+        let decisions: [Decision] = call.steps.permits.map {
+            note(failure, about: $0.request, tells: false, arrived: now)
+        }
+        answer(call, failure, JointAnswer(decisions: decisions))
+    }
+
+    private func permits(of request: PendingRequest) -> [PermitProgress] {
+        func progress(_ request: PendingRequest, _ need: JointCall.Need) -> PermitProgress {
+            PermitProgress(request: request, need: need, blockFor: directory?.policy(of: request.bucket)?.blockFor)
+        }
+        guard let joint = request.joint else { return [progress(request, .required)] }
+        return joint.permits.map { permit in
+            let cost: Int64 = min(max(0, permit.cost), Quota.maximumTokens)
+            var own = PendingRequest(bucket: permit.bucket, key: permit.key, cost: cost, number: 0)
+            // Most of a reservation usually comes back, so it earns its holder no allowance.
+            (own.isDemand, own.mayBeBlocked) = (
+                joint.kind == .acquire, request.mayBeBlocked && permit.bucket.ruleHash != 0
+            )
+            return progress(own, permit.bucket.isShadow ? .optional : permit.need)
+        }
+    }
+
+    /// Lets paused calls go on, and ends the reservations that have expired here.
+    mutating func reviewCalls(store: some AllowanceStore, now: ClockTime) {
+        let due: Int = calls.paused.prefix { $0.until <= now }.count
+        calls.ready += calls.paused.prefix(due).map(\.call)
+        calls.paused.removeFirst(due)
+        expireReservations(store: store, now: now)
+    }
+
+    // MARK: Actions
+
+    /// Carries out a call's next steps, until it must wait for an answer.
+    mutating func advance(_ call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime) {
+        if case .end(let id, let actual)? = call.waiting.request.joint?.kind {
+            return end(reservation: id, actual: max(0, actual), for: call, store: store, now: now)
+        }
+        // An answer that comes at once must not make the call ready.
+        call.awaited += 1
+        while call.awaited == 1 {
+            let actions: [CallSteps.Action] = call.steps.next(
+                isKnownShort: { [drift] in store.knownRefusal(of: $1, by: $0, drift: drift, now: now) != nil }, now: now
+            )
+            for action in actions { carryOut(action, for: call, store: store, now: now) }
+            if actions.last == .finish || actions.last == .pause { break }
+        }
+        call.awaited -= 1
+    }
+
+    private mutating func carryOut(
+        _ action: CallSteps.Action, for call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime
+    ) {
+        switch action {
+        case .read(let i): submitToAccount(step(.read, i, of: call, now: now), now: now)
+        case .take(let i): askRate(.take, i, of: call, now: now)
+        case .look(let i): askRate(.look, i, of: call, now: now)
+        case .count(let permits, let reserves): count(permits, reserves: reserves, of: call, store: store, now: now)
+        case .giveBack(let i):
+            settle(
+                call.steps.permits[i], used: 0, as: call.reservation?.id ?? 0, since: call.steps.askedAt, store: store,
+                now: now)
+            call.steps.gaveBack(i)
+        case .drain(let i):
+            var drain: Waiting = waiting(call.steps.permits[i].request, sink: call.waiting.sink, now: now)
+            drain.step = OpenCalls.Step(.count, of: nil, now: now)
+            submitToAccount(drain, now: now)
+        case .block(let i):
+            let account: RequestedBucket = call.steps.permits[i].account!.view.account
+            forgetLoan(of: account.id, store: store, now: now)
+            accounts.send(.lockOut(account.id, rule: account.ruleHash), OpenAccounts.Asked(since: now))
+        case .pause: calls.paused.append((call, now + OpenCalls.pause))
+        case .finish: finish(call, store: store, now: now)
+        }
+    }
+
+    /// A permit's request as a step of its call.
+    private func step(_ kind: OpenCalls.Step.Kind, _ i: Int, of call: OpenCalls.Call, now: ClockTime) -> Waiting {
+        var waiting: Waiting = call.waiting
+        (waiting.request, waiting.step) = (
+            call.steps.permits[i].request, OpenCalls.Step(kind, of: call, permit: i, now: now)
+        )
+        return waiting
+    }
+
+    private mutating func askRate(_ kind: OpenCalls.Step.Kind, _ i: Int, of call: OpenCalls.Call, now: ClockTime) {
+        let permit: PermitProgress = call.steps.permits[i]
+        var onward: Waiting = step(kind, i, of: call, now: now)
+        // A part that is closed to a client was measured in the rate that the client knows.
+        (onward.request.bucket, onward.request.closed) = (permit.bucket!, 0)
+        if kind == .look {
+            (onward.request.cost, onward.request.purpose, onward.request.gathers) = (0, .take, false)
+        } else if permit.request.purpose == .charge {
+            onward.request.maximumWait = onward.request.bucket.terms.maximumDebt
+        } else if permit.takes, knowsCalls, let id = call.reservation?.id {
+            onward.step!.reservation = id
+        } else if permit.takes, permit.request.maximumWait == 0 {
+            // A span comes back whole. A refund loses what has drained, but needs no settlement if the call passes.
+            if call.waiting.request.joint != nil || permit.needsCount && !knowsCalls { onward.request.gathers = true }
+        }
+        if accept(onward.request, { onward }, now: now) != nil { route(onward, now: now) }
+    }
+
+    private mutating func count(
+        _ permits: [Int], reserves: Bool, of call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime
+    ) {
+        let steps: [Waiting] = permits.map { step(.count, $0, of: call, now: now) }
+        if now >= call.waiting.deadline, !steps.isEmpty {
+            for waiting in steps { decideAlone(waiting, cause: .timeout, now: now) }
+        } else if !reserves,
+            !knowsCalls || steps.count == 1 || steps.allSatisfy({ isLent($0.request, store, now: now) })
+        {
+            for waiting in steps { submitToAccount(waiting, now: now) }
+        } else {
+            let ids: [BucketID?] = steps.map { openAccount(for: $0, now: now) }
+            for case let id? in ids { returnAll(of: id, store: store, now: now) }
+            calls.lastNumber = max(1, calls.lastNumber &+ 1)
+            for case (let id?, let waiting) in zip(ids, steps) {
+                ask(id, about: waiting.request.bucket, [waiting], borrows: false, call: calls.lastNumber, now: now)
+            }
+            if reserves { send(.reserve(reserved(by: call), call: calls.lastNumber), for: call, now: now) }
+        }
+    }
+
+    /// Whether an allowance has the tokens of a request to an account.
+    private func isLent(_ request: PendingRequest, _ store: some AllowanceStore, now: ClockTime) -> Bool {
+        store.withTable(for: request.bucket.id) { table in
+            table.accounts.byAccount[request.bucket.id].map { now < $0.until && $0.tokens >= request.cost } ?? false
+        }
+    }
+
+    // MARK: Answers
+
+    /// Takes what an account has said about a request.
+    mutating func take(_ result: AccountResult, for waiting: Waiting, now: ClockTime) {
+        guard let step = waiting.step else {
+            guard result.view.rate == nil else {
+                // The rule has got a rate since the request came.
+                let call = OpenCalls.Call(waiting, CallSteps(permits(of: waiting.request), counted: result))
+                return calls.ready.append(call)
+            }
+            noteTraffic(of: result, waiting.request, now: now)
+            return decide(waiting, result.decision(about: waiting.request.cost, rate: nil, now: now))
+        }
+        if step.kind == .read {
+            step.call?.steps.read(step.permit, result)
+        } else {
+            step.call?.steps.counted(step.permit, result)
+        }
+        calls.answered(step)
+    }
+
+    /// Takes the decision about any other step.
+    mutating func take(_ decision: Decision, span: HeldSpan?, for step: OpenCalls.Step) {
+        guard let call = step.call else { return }
+        let i: Int = step.permit
+        switch step.kind {
+        case .read, .count: call.steps.decidedAlone(i, decision)
+        case .take:
+            let isDoubtful: Bool = doubts(decision, in: call.steps.permits[i].request.bucket.range, askedAt: step.since)
+            call.steps.took(i, decision, span: span, at: step.axis, isDoubtful: isDoubtful)
+            call.steps.note(step.admission, of: i)
+        case .look:
+            let permit: PermitProgress = call.steps.permits[i]
+            let isDoubtful: Bool = doubts(
+                permit.judged(by: decision), in: permit.request.bucket.range, askedAt: step.since)
+            call.steps.looked(i, decision, isDoubtful: isDoubtful, at: step.since)
+        case .reservation: call.steps.reserved(decision)
+        case .refund: break
+        }
+        calls.answered(step)
+    }
+}

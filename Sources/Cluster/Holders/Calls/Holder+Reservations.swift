@@ -1,0 +1,154 @@
+package import Accounts
+import Basics
+package import LimiterCore
+
+// A reservation is in the log, so any node can end it. The log returns its rest to the quotas, and the node that has
+// ended it tells the owners of its rates.
+
+extension Holder {
+    func reserved(by call: OpenCalls.Call) -> Reserved {
+        let (id, life, caller) = call.reservation!
+        return Reserved(
+            id: id, life: life, caller: caller, cost: call.steps.permits.map(\.request.cost).max() ?? 0,
+            parts: call.steps.permits.filter { $0.takes && $0.outcome == .allowed }.map { part(for: $0) })
+    }
+
+    func part(for permit: PermitProgress) -> Reserved.Part {
+        let (bucket, key, cost) = (permit.request.bucket, permit.request.key, permit.request.cost)
+        var part = Reserved.Part(
+            account: directory?.account(of: bucket, key: key).id ?? bucket.id, rule: bucket.ruleHash, cost: cost)
+        if let view = permit.account?.view, view.hasQuotas {
+            (part.limits, part.time) = (limits(of: bucket, key: key), permit.isCounted ? view.answer.time : 0)
+        }
+        if let taken = permit.taken, let rate = permit.bucket {
+            part.rate = Reserved.Rate(
+                bucket: rate.id, range: rate.range, takenAt: taken.at, drainTime: rate.terms.time(ofCharge: cost) ?? 0)
+        }
+        if bucket.isWatched, key.count <= Reserved.Part.maximumKeyBytes { part.watchedKey = key }
+        return part
+    }
+
+    /// Sends an operation on a reservation to the log.
+    mutating func send(_ operation: AccountOperation, for call: OpenCalls.Call, now: ClockTime) {
+        var waiting: Waiting = call.waiting
+        waiting.step = OpenCalls.Step(.reservation, of: call, now: now)
+        // The rates have admitted it. Only this node could end it, which is enough if no rule says `deny`.
+        let isStrict: Bool =
+            call.reservation == nil || call.steps.permits.contains { $0.request.bucket.onIsolation == .deny }
+        waiting.request.bucket.onIsolation = isStrict ? .deny : .allow
+        guard reachesLog(now: now) else { return decideAlone(waiting, now: now) }
+        accounts.waitingCount += 1
+        accounts.send(operation, OpenAccounts.Asked(requests: [waiting], since: now))
+    }
+
+    /// Carries out the next step of a call that ends a reservation.
+    mutating func end(
+        reservation id: UInt64, actual: Int64, for call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime
+    ) {
+        if let failure = call.steps.verdict { return answer(call, failure, JointAnswer()) }
+        expireReservations(store: store, now: now)
+        if call.end == nil, let local = calls.reservations.take(id)?.value {
+            call.end = JointAnswer.End(actual, of: local.permits.map(\.request.cost).max() ?? 0)
+            settle(local, actual: actual, store: store, now: now)
+        }
+        guard call.end != nil || !knowsCalls else {
+            return send(.end(reservation: id, actual: actual), for: call, now: now)
+        }
+        answer(call, Decision(outcome: .allowed, limit: 0), JointAnswer(end: call.end ?? .notOpen))
+    }
+
+    /// Takes the log's word that a reservation has ended. Its rates get their rest even if its caller no longer waits.
+    package mutating func receive(
+        _ ended: EndedReservation?, to number: UInt64, store: some AllowanceStore, now: ClockTime
+    ) {
+        guard let asked = accounts.takeAsked(number) else { return }
+        accounts.heardAt = now
+        let step: OpenCalls.Step? = asked.requests.dropFirst(asked.timedOut).first?.step
+        step?.call?.end = ended.map { JointAnswer.End($0.actual, of: $0.reserved.cost) } ?? .notOpen
+        if let ended {
+            for part in ended.reserved.parts {
+                let used: Int64 = min(ended.actual, part.cost)
+                refund(part, used: used, as: ended.reserved.id, for: step?.call, store: store, now: now)
+                tell(used, of: part, now: now)
+            }
+        }
+        guard let step else { return }
+        accounts.waitingCount -= 1
+        calls.answered(step)
+    }
+
+    /// Stops refusing by what this holder has heard before a reservation's rest came back.
+    package mutating func expectRest(of ended: EndedReservation, store: some AllowanceStore, now: ClockTime) {
+        for part in ended.reserved.parts where ended.actual < part.cost {
+            if accounts.open[part.account]?.loan?.view.answer.lent == 0 {
+                forgetLoan(of: part.account, store: store, now: now)
+            }
+            guard let id = part.rate?.bucket else { continue }
+            store.withTable(for: id) { $0.doubtRefusals(of: id, scaled: drift.longest(now.ns)) }
+        }
+    }
+
+    /// Tells a key's owner how many of the tokens were used.
+    mutating func refund(
+        _ part: Reserved.Part, used: Int64, as reservation: UInt64, for call: OpenCalls.Call?,
+        store: some AllowanceStore, now: ClockTime
+    ) {
+        guard let rate = part.rate else { return }
+        settleSpent(of: rate.bucket, store: store, now: now)
+        // It travels with a look that names no rule, since the rule may have changed or gone.
+        let terms = BucketTerms(emissionInterval: 1, tolerance: 1, unit: 1, isExact: false)
+        let look = PendingRequest(
+            bucket: RequestedBucket(id: part.account, range: rate.range, terms: terms), key: [], cost: 0, number: 0)
+        var waiting: Waiting = waiting(look, sink: 0, now: now)
+        waiting.step = OpenCalls.Step(.refund, of: call, now: now)
+        waiting.step!.refund = Refund(
+            key: part.account, bucket: rate.bucket, reservation: reservation, cost: part.cost, unused: part.cost - used,
+            takenAt: rate.takenAt, drainTime: rate.drainTime)
+        route(waiting, now: now)
+    }
+
+    private mutating func tell(_ used: Int64, of part: Reserved.Part, now: ClockTime) {
+        guard used > 0, !part.watchedKey.isEmpty, let directory,
+            let place = directory.ruleHashes.firstIndex(of: part.rule)
+        else { return }
+        let (name, key) = (Array(directory.rules[place].rule.name.utf8), part.watchedKey)
+        guard var bucket = directory.bucket(rule: name.span.bytes, key: key.span.bytes) else { return }
+        if bucket.isAccount, case .rule(_, let plan)? = part.limits { bucket.plan = plan }
+        let decision = Decision(outcome: .allowed, limit: bucket.burst)
+        watched.append(WatchedRequest(bucket, key: key, cost: used, decision: decision, arrived: now))
+    }
+
+    // MARK: Without the log
+
+    /// Keeps a call's tokens here. If too many reservations are open, it returns them, and false.
+    mutating func keepReservation(of call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime) -> Bool {
+        let (id, life, caller) = call.reservation!
+        let local = LocalReservation(id: id, permits: call.steps.permits, since: call.steps.askedAt)
+        let entry = ReservationTable.Entry(
+            local, keys: local.permits.map(\.request.bucket.id), rule: local.permits[0].request.bucket.ruleHash,
+            address: caller, deadline: now.ns + life)
+        if calls.reservations.add(entry, as: id) { return true }
+        settle(local, actual: 0, store: store, now: now)
+        return false
+    }
+
+    mutating func expireReservations(store: some AllowanceStore, now: ClockTime) {
+        for local in calls.reservations.takeExpired(at: now.ns) { settle(local, actual: .max, store: store, now: now) }
+    }
+
+    private mutating func settle(_ local: LocalReservation, actual: Int64, store: some AllowanceStore, now: ClockTime) {
+        for permit in local.permits {
+            var request: PendingRequest = permit.request
+            request.cost = min(actual, request.cost)
+            settle(permit, used: request.cost, as: local.id, since: local.since, store: store, now: now)
+            guard request.bucket.isWatched, request.cost > 0 else { continue }
+            watched.append(WatchedRequest(request, permit.decision(now: now), arrived: now))
+        }
+    }
+}
+
+extension JointAnswer.End {
+    fileprivate init(_ actual: Int64, of reserved: Int64) {
+        self = actual > reserved ? .exceeded(reserved: reserved) : .returned(reserved - actual)
+    }
+}

@@ -1,0 +1,101 @@
+import LimiterCore
+
+/// How far one permit of a call has come.
+struct PermitProgress {
+    let request: PendingRequest
+    let need: JointCall.Need
+    /// How long its rule blocks a key that is over its limit; nil if it blocks nobody.
+    let blockFor: Int64?
+    /// What its account has said last; nil if it has none.
+    var account: AccountResult?
+    var isCounted: Bool = false
+    /// What its rate has said last.
+    var rate: Decision?
+    /// Set while it has the tokens of its rate.
+    var taken: (span: HeldSpan?, at: AxisTime)?
+    var admission: AdmissionID?
+    /// Whether a crash may have caused its rate's refusal.
+    var isDoubtful: Bool = false
+    /// The decision that was made without the cluster: an error, or that of `onIsolation`.
+    var alone: Decision?
+    var isBlocking: Bool = false
+
+    var hasAccount: Bool { request.bucket.isAccount || request.mayBeBlocked }
+    /// Whether it asks for tokens, and so can be over a limit.
+    var takes: Bool { request.purpose == .take && request.cost > 0 }
+    /// Whether its quotas have yet to count it.
+    var needsCount: Bool {
+        !isCounted && outcome == .allowed && account?.view.hasQuotas == true
+            && (request.cost > 0 || request.purpose == .reset)
+    }
+
+    /// The token bucket that it must pass; nil if its plan has no rate, or is not known.
+    var bucket: RequestedBucket? { hasAccount ? account?.view.rate(for: request.bucket) : request.bucket }
+
+    var outcome: Decision.Outcome {
+        account?.isRefused == true || rate?.outcome == .limited || neverPasses ? .limited : alone?.outcome ?? .allowed
+    }
+
+    /// Whether it costs more than one of its limits can ever admit.
+    var neverPasses: Bool {
+        guard takes, taken == nil else { return false }
+        return bucket.map { $0.time(of: request.cost) == nil } == true
+            || account?.isRefused == true && account!.view.neverAdmits(request.cost)
+    }
+
+    /// Whether its caller is certainly over a quota.
+    var isOverQuota: Bool {
+        guard takes, let account, account.isRefused else { return false }
+        return account.view.answer.blockedUntil == 0 && account.view.answer.refusal == .quota
+    }
+
+    /// Whether its caller is over the rate, unless other calls still hold tokens.
+    var isOverRate: Bool {
+        guard takes, let rate, rate.outcome == .limited else { return false }
+        return rate.retryAfter >= 0 && !rate.hasNoRoom
+    }
+
+    /// Whether its refusal blocks its key.
+    var deservesBlock: Bool {
+        guard blockFor != nil, let answer = account?.view.answer, answer.blockedUntil == 0 else { return false }
+        // The log blocks those that it refuses.
+        return isOverQuota && !answer.mayFall && !isCounted || isOverRate && !isDoubtful
+    }
+
+    /// Takes its account as it is, and sees whether the request would fit.
+    mutating func read(_ result: AccountResult) {
+        account = result
+        guard takes, result.view.answer.blockedUntil > 0 || result.view.remaining(after: result.spent) < request.cost
+        else { return }
+        account!.isRefused = true
+    }
+
+    /// What its rate would decide, by a look at it.
+    func judged(by look: Decision) -> Decision {
+        guard takes, let bucket, let wait = bucket.wait(for: request.cost, resetAfter: look.resetAfter),
+            wait > (bucket.mayWait ? request.maximumWait : 0)
+        else { return look }
+        var refusal: Decision = look
+        (refusal.outcome, refusal.retryAfter) = (.limited, wait)
+        return refusal
+    }
+
+    /// What its caller is told. A refusal has the longest wait of all the key's limits and its block.
+    func decision(now: ClockTime) -> Decision {
+        if let alone, alone.outcome == outcome { return alone }
+        var shown: Decision? = rate
+        if account?.isRefused == true { shown?.outcome = .allowed }
+        var decision: Decision =
+            account?.decision(about: request.cost, rate: shown, now: now) ?? rate
+            ?? Decision(outcome: .allowed, limit: request.bucket.burst)
+        if let rate, rate.outcome == .limited { decision.wait(atLeast: rate.retryAfter) }
+        if neverPasses {
+            if decision.isAllowed, let bucket {
+                (decision.limit, decision.remaining) = (bucket.burst, rate?.remaining ?? 0)
+            }
+            (decision.outcome, decision.retryAfter) = (.limited, -1)
+        }
+        if isBlocking, let blockFor, let account { decision.block(for: blockFor, from: account.view.answer.time) }
+        return decision
+    }
+}

@@ -1,0 +1,37 @@
+import Basics
+package import LimiterCore
+
+/// Tokens that a key's owner has admitted, and that were not used: the rest of a reservation, or those of a call that
+/// the log has refused afterwards.
+package struct Refund: Hashable, Sendable {
+    /// The identities of the key, and of the bucket that they were taken from.
+    package var key: BucketID
+    package var bucket: BucketID
+    /// 0 if they were not reserved.
+    package var reservation: UInt64
+    package var cost: Int64
+    package var unused: Int64
+    package var takenAt: AxisTime
+    /// How long the whole cost takes to drain at least, in nanoseconds. If it is 0, the owner takes back only a
+    /// reservation that it knows, which is safe to repeat.
+    package var drainTime: Int64
+}
+
+extension Refund {
+    func encode(into writer: inout ByteWriter) {
+        writer.write(key)
+        writer.write(bucket)
+        writer.write(reservation)
+        writer.write(varying: cost)
+        writer.write(varying: unused)
+        writer.write(takenAt.ns)
+        writer.write(varying: drainTime)
+    }
+
+    init(from reader: inout ByteReader) throws(DecodingFailure) {
+        self.init(
+            key: try reader.readBucketID(), bucket: try reader.readBucketID(), reservation: try reader.read(),
+            cost: try reader.readVarying(), unused: try reader.readVarying(), takenAt: AxisTime(ns: try reader.read()),
+            drainTime: try reader.readVarying())
+    }
+}

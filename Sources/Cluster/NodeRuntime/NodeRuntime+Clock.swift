@@ -1,0 +1,78 @@
+import Accounts
+import Basics
+import ClusterState
+public import LimiterCore
+import Owners
+import Raft
+
+// The cluster's clock: the readings that a leader stamps batches with, and their deadlines (design, section 10).
+
+extension NodeRuntime {
+    /// Says what this machine's wall clock shows at `now`, in nanoseconds since 1970. Call it with each tick.
+    public mutating func setWallClock(_ wall: Int64, now: ClockTime) {
+        ownWallClock = (min(max(0, wall), Period.latestTime), now)
+        // The cluster has followed, so it was no leap after all.
+        if leapWatch.leap > 0, ownWallClock!.wall - state.accounts.clock.time < ClusterClock.longestLeap {
+            leapWatch = LeapWatch()
+        }
+        leapWatch.read(wall, now: now)
+        wallClocks.heard(wall, leap: leapWatch.leap, from: configuration.node, now: now)
+    }
+
+    func wallClock(at now: ClockTime) -> Int64? { ownWallClock.map { $0.wall + (now - $0.readAt) } }
+
+    /// How far the cluster's clock is ahead of a majority's wall clocks, in nanoseconds; negative if it is behind.
+    public var clockOffset: Int64 { state.accounts.clock.offset }
+
+    /// Proposes to set the cluster's clock to the wall clocks. The ``Completion`` will have the returned number.
+    public mutating func setClockToWall(now: ClockTime) -> UInt64 {
+        guard state.format >= .calls else {
+            return refuse("not all nodes run this version yet, and the older ones cannot set the clock: upgrade them")
+        }
+        defer { nextChange += 1 }
+        changes.append((nextChange, ticks + NodeRuntime.changeTimeout))
+        submit(.setClock, for: .change(nextChange), now: now)
+        return nextChange
+    }
+
+    /// Gives a batch the time at which this leader appends it. Returns false if it is in the log already, or if the
+    /// leader has not heard enough wall clocks yet.
+    mutating func stamp(_ batch: inout AccountBatch, now: ClockTime) -> Bool {
+        guard pendingIndex(of: .accounts(batch)) == nil,
+            let reading = wallClocks.stamp(voters: raft.voters, drift: state.parameters.drift, now: now)
+        else { return false }
+        batch.clock = reading
+        return true
+    }
+
+    /// The deadline of a batch that leaves now. Only under one leader does steady time keep up with real time. So the
+    /// deadline may have passed already. Then the batch still moves the clock, and its next copy counts.
+    func deadline(now: ClockTime) -> Int64 {
+        let drift: DriftBound = state.parameters.drift
+        let passed: Int64 = lastBatch.term == raft.term ? drift.shortest(drift.shortest(max(2, now - lastBatch.at))) : 0
+        return min(Period.latestTime, (Amount(state.accounts.clock.steady) + passed + AccountBatcher.travelTime).value)
+    }
+
+    /// Notes an applied batch, which may not have counted.
+    mutating func noteBatch(_ batch: AccountBatch, term: Term, now: ClockTime) {
+        lastBatch = (now, term)
+        guard batch.proposer == owner.tenant, let deadline = batch.deadline, deadline < state.accounts.clock.steady
+        else {
+            return
+        }
+        accountBatcher.repeatBatch(batch.number)
+    }
+
+    /// Lets a leader move the clock each second while reservations age by it, or while the wall clocks cannot tell the
+    /// next leader how much time has passed.
+    mutating func keepClockRunning(now: ClockTime) {
+        var clock: ClusterClock = state.accounts.clock
+        guard state.format >= .calls, now - lastBatch.at >= 1_000_000_000, ticks % 8 == 0,
+            let reading = wallClocks.reading(voters: raft.voters, drift: state.parameters.drift, now: now)
+        else { return }
+        clock.advance(by: reading)
+        if clock.isOff || state.accounts.clock.isOff || state.accounts.reservations.count > 0 {
+            accountBatcher.needsBatch = true
+        }
+    }
+}

@@ -1,0 +1,70 @@
+import ClusterState
+import LimiterCore
+
+/// When the tokens of a tenure's open reservations will have drained. A key's tokens drain in the order in which they
+/// were taken.
+struct ReservedTokens {
+    private struct Entry {
+        var id: UInt64
+        /// When they would have drained if nothing were ahead of them.
+        var soonest: AxisTime
+        var end: AxisTime
+        /// When the reservation has certainly ended.
+        var expiry: AxisTime
+    }
+
+    /// By the key's identity, oldest first.
+    private var entries: [BucketID: [Entry]] = [:]
+    private var count: Int = 0
+
+    /// Further reservations of a range count as if nothing were ahead of them.
+    static let maximumCount: Int = 16_384
+
+    /// Notes tokens that take `time` to drain, at the end of `usage`.
+    mutating func add(_ id: UInt64, time: Int64, of key: BucketID, usage: Int64, axis: AxisTime) {
+        guard count < ReservedTokens.maximumCount else { return }
+        entries[key, default: []].append(
+            Entry(id: id, soonest: axis + time, end: axis + max(time, usage), expiry: axis + JointCall.maximumLife))
+        count += 1
+    }
+
+    /// Ends a reservation, and returns how much of its last `unused` time has not drained. Nil if it is not known.
+    mutating func end(_ id: UInt64, unused: Int64, of key: BucketID, axis: AxisTime) -> Int64? {
+        guard let at = entries[key]?.firstIndex(where: { $0.id == id }) else { return nil }
+        let time: Int64 = max(0, min(unused, entries[key]!.remove(at: at).end - axis))
+        count -= 1
+        advance(of: key, by: time, from: at)
+        if entries[key]!.isEmpty { entries[key] = nil }
+        return time
+    }
+
+    /// Notes that tokens ahead of a key's reservations have come back.
+    mutating func advance(of key: BucketID, by time: Int64, from first: Int = 0) {
+        update(key, from: first) { $0.end = max($0.soonest, $0.end - time) }
+    }
+
+    mutating func convert(of key: BucketID, from old: LimitTag, to new: LimitTag, axis: AxisTime) {
+        update(key, from: 0) { entry in
+            entry.soonest = axis + old.convert(entry.soonest - axis, to: new)
+            entry.end = axis + old.convert(entry.end - axis, to: new)
+        }
+    }
+
+    /// Notes that a key was reset, so that its reservations bring nothing back.
+    mutating func forget(_ key: BucketID) { update(key, from: 0) { ($0.soonest, $0.end) = (.never, .never) } }
+
+    mutating func expire(at axis: AxisTime) {
+        guard count > 0 else { return }
+        // Drained ones stay while there is room, because the log hears late of a faster rate.
+        let isCrowded: Bool = count > ReservedTokens.maximumCount / 16
+        entries = entries.mapValues { $0.filter { $0.expiry > axis && (!isCrowded || $0.end > axis) } }
+            .filter { !$0.value.isEmpty }
+        count = entries.values.reduce(0) { $0 + $1.count }
+    }
+
+    private mutating func update(_ key: BucketID, from first: Int, _ body: (inout Entry) -> Void) {
+        guard count > 0, var list = entries.removeValue(forKey: key) else { return }
+        for i in first..<list.count { body(&list[i]) }
+        entries[key] = list
+    }
+}

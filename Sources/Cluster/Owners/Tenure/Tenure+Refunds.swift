@@ -1,0 +1,53 @@
+import ClusterState
+import Holders
+import LimiterCore
+
+// Reserved tokens are spent like any others, and come back as a number (docs/internals/proof.md, "Tokens that come
+// back"). So they leave no gaps, and survive changes of the rate and of the owner.
+
+extension Tenure {
+    /// Works out how long the allowances of earlier tenures can still be spent. Only a crash raises the floor.
+    mutating func doubtEarlierTenures(log: borrowing RangeState) {
+        crashedUntil = log.floor + parameters.grace + Loans.longestLife
+        // A release has waited for the allowances of all holders that run.
+        inheritsAt = max(crashedUntil, axis(at: since) + HeldSpan.longLife)
+    }
+
+    /// Notes that the tokens that were just admitted are reserved.
+    mutating func reserve(_ time: Int64, of bucket: inout OwnedBucket, as id: UInt64, axis: AxisTime) {
+        bucket.record.mayFall = true
+        reserved.add(id, time: time, of: bucket.id, usage: spentTime(of: bucket, axis: axis), axis: axis)
+    }
+
+    /// Takes back the unused tokens that have not drained. Returns their time, and the rate in which that is written.
+    mutating func take(_ refund: Refund, log: borrowing RangeState, axis: AxisTime) -> (Int64, BucketTerms)? {
+        guard let record = record(of: refund.key, log: log, axis: axis) else {
+            _ = reserved.end(refund.reservation, unused: 0, of: refund.key, axis: axis)
+            return nil
+        }
+        let tag: LimitTag = tags[record.tag]
+        let terms = BucketTerms(
+            emissionInterval: tag.emissionInterval, tolerance: Limit.maximumTolerance, unit: tag.unit, isExact: false)
+        var bucket = OwnedBucket(id: refund.key, terms: terms, record: record, bound: log.bounds.bound(refund.key))
+        func time(of tokens: Int64) -> Int64 { (Amount(tokens / tag.unit) * tag.emissionInterval).value }
+        let unused: Int64 = time(of: refund.unused)
+        let freed: Int64
+        if let known = reserved.end(refund.reservation, unused: unused, of: refund.key, axis: axis) {
+            freed = free(known, of: &bucket, axis: axis)
+        } else {
+            // Nobody knows what was ahead of them, so they count as the first to drain.
+            let drainTime: Int64 = min(refund.drainTime, time(of: refund.cost))
+            let age: Int64 = max(0, axis - refund.takenAt)
+            let left: Int64 = Amount(time(of: refund.cost)).share(max(0, drainTime - age), of: max(1, drainTime))
+            // An earlier tenure's allowance would move down, and may be spent after the axis has passed its new place.
+            let own: Int64 = ownSpentTime(of: bucket, axis: axis)
+            let safe: Int64 = max(own, min(unused, left) - max(0, inheritsAt - axis))
+            freed = free(min(unused, left, safe), of: &bucket, axis: axis)
+            if freed > own, let end = inherited[bucket.id] { inherited[bucket.id] = end - (freed - own) }
+            reserved.advance(of: refund.key, by: freed)
+        }
+        keepSpent(of: bucket.id, in: &bucket.record, axis: axis)
+        update(bucket, axis: axis)
+        return (freed, terms)
+    }
+}

@@ -1,0 +1,66 @@
+import LimiterCore
+
+// An operator sets the cluster's clock to the wall clocks. What lasts for a duration keeps the time that it has left,
+// and windows of the calendar keep their dates.
+
+/// One such step of the cluster's clock.
+struct ClockStep: Hashable, Sendable {
+    var by: Int64
+    /// The time after it.
+    var to: Int64
+
+    /// Counters name the steps that they have seen in one byte.
+    static let maximumCount: Int = 255
+    /// A smaller offset ends by itself within ten seconds.
+    static let smallest: Int64 = 1_000_000_000
+}
+
+extension AccountTable {
+    /// A counter does not know its period. So all move here, and ``datedAgain(_:by:)`` corrects those of the calendar.
+    mutating func setClockToWall() {
+        let (old, step): (ClusterClock, Int64) = (clock, -clock.offset)
+        guard abs(step) >= ClockStep.smallest else { return }
+        let (oldCounters, oldBlocks) = (counters, blocks)
+        oldCounters.forEach { id, known in
+            var counter: Counter = known
+            (counter.start, counter.end) = (known.start.moved(by: step), known.end.moved(by: step))
+            let kept = UInt32(min(Int64(UInt32.max), max(0, Int64(known.keptUntil) + step >> 31 + 1)))
+            counter.keptUntil = known.limit.isOfCaller ? kept : max(kept, known.keptUntil)
+            store(known.isOver(at: old) ? nil : counter, as: id)
+        }
+        oldBlocks.forEach { id, block in
+            store(block.until > old.time ? Block(until: block.until.moved(by: step), limit: block.limit) : nil, as: id)
+        }
+        reservations.updateAll { reserved in
+            for i in reserved.parts.indices { reserved.parts[i].time = reserved.parts[i].time.moved(by: step) }
+        }
+        (clock.time, clock.offset) = (min(Period.latestTime, clock.time.moved(by: step)), 0)
+        clockSteps = (clockSteps + [ClockStep(by: step, to: clock.time)]).suffix(ClockStep.maximumCount)
+        era &+= 1
+    }
+
+    /// A counter after the steps that it has not seen. A window that opened too early joins the right one.
+    func datedAgain(_ known: Counter, by terms: CounterTerms) -> Counter {
+        var counter: Counter = known
+        counter.era = era
+        guard terms.isFixed else { return counter }
+        let steps: ArraySlice<ClockStep> = clockSteps.suffix(Int(era &- known.era))
+        var opened: Int64 = known.start
+        for step in steps.reversed() {
+            (opened, counter.end) = (opened.moved(by: -step.by), counter.end.moved(by: -step.by))
+        }
+        for step in steps where terms.end(ofWindowAt: step.to) <= opened {
+            (counter.used, counter.previousUsed) = ((Amount(counter.used) + counter.previousUsed).value, 0)
+            (opened, counter.end, counter.minutes) = (step.to, terms.end(ofWindowAt: step.to), 0)
+            counter.isReset = false
+        }
+        return counter
+    }
+}
+
+extension Int64 {
+    /// A time of the cluster's clock after a step.
+    func moved(by step: Int64) -> Int64 {
+        Swift.min(Period.latestTime + Period.lengths.upperBound, Swift.max(0, (Amount(self) + step).value))
+    }
+}

@@ -1,0 +1,124 @@
+package import LimiterCore
+
+/// Open reservations by their ids. When it fills up, the greediest callers are refused first.
+package struct ReservationTable<Value: Sendable>: Sendable {
+    /// What one call has reserved.
+    package struct Entry: Sendable {
+        package var value: Value
+        /// The key of each permit.
+        var keys: [BucketID]
+        fileprivate var caller: Caller
+        var deadline: Int64
+        /// Whether it has some of the ``ReservationTable/keptPlaces``.
+        var isKept: Bool = false
+
+        package init(_ value: Value, keys: [BucketID], rule: UInt64, address: UInt64, deadline: Int64) {
+            (self.value, self.keys, self.deadline) = (value, keys, deadline)
+            caller = Caller(address: address, rule: rule)
+        }
+
+        /// An entry without permits takes a place, too.
+        fileprivate var places: Int { max(1, keys.count) }
+    }
+
+    /// Services that share an address usually have rules of their own.
+    fileprivate struct Caller: Hashable {
+        var address: UInt64
+        var rule: UInt64
+    }
+
+    private var open: [UInt64: Entry] = [:]
+    /// The number of places that are taken: in all, and by each key, address and caller.
+    package private(set) var count: Int = 0
+    private var byKey: [BucketID: Set<UInt64>] = [:]
+    private var byAddress: [UInt64: Int] = [:]
+    private var byCaller: [Caller: Int] = [:]
+    private var keptByAddress: [UInt64: Int] = [:]
+    private var deadlines = Deadlines()
+
+    /// The maximum number of open reservations.
+    package let capacity: Int
+    /// The number of places that are kept for callers with fewer than ``fewPlaces``.
+    package var keptPlaces: Int { capacity / 8 }
+    package static var fewPlaces: Int { 32 }
+    /// The maximum number of kept places that one address gets.
+    package static var keptPlacesOfAddress: Int { 64 }
+
+    package init(capacity: Int = 262_144) { self.capacity = capacity }
+
+    /// Returns false if there is no room, or if the id is in use.
+    package mutating func add(_ entry: Entry, as id: UInt64) -> Bool {
+        var entry: Entry = entry
+        entry.isKept = !hasRoom(for: entry, among: capacity - keptPlaces)
+        return (!entry.isKept || hasKeptRoom(for: entry)) && insert(entry, as: id)
+    }
+
+    mutating func insert(_ entry: Entry, as id: UInt64) -> Bool {
+        guard open[id] == nil else { return false }
+        open[id] = entry
+        tally(entry, sign: 1)
+        for key in entry.keys { byKey[key, default: []].insert(id) }
+        deadlines.insert(id, at: ClockTime(ns: entry.deadline))
+        return true
+    }
+
+    /// Removes a reservation; nil if it is not open.
+    package mutating func take(_ id: UInt64) -> Entry? {
+        guard let entry = open.removeValue(forKey: id) else { return nil }
+        tally(entry, sign: -1)
+        for key in entry.keys {
+            byKey[key]?.remove(id)
+            if byKey[key]?.isEmpty == true { byKey[key] = nil }
+        }
+        if deadlines.count > 4 * open.count + 64 {
+            deadlines = Deadlines()
+            // The heap's answers do not depend on the order of insertion.
+            for (id, entry) in open { deadlines.insert(id, at: ClockTime(ns: entry.deadline)) }
+        }
+        return entry
+    }
+
+    /// Removes those whose deadline has come.
+    package mutating func takeExpired(at time: Int64) -> [Value] {
+        var expired: [Value] = []
+        while let id = deadlines.takeDue(at: ClockTime(ns: time)) {
+            if let entry = open[id], entry.deadline <= time { expired.append(take(id)!.value) }
+        }
+        return expired
+    }
+
+    package func hasAny(of key: BucketID) -> Bool { count > 0 && byKey[key] != nil }
+
+    mutating func update(of key: BucketID, _ body: (inout Value) -> Void) {
+        for id in byKey[key] ?? [] { body(&open[id]!.value) }
+    }
+
+    mutating func updateAll(_ body: (inout Value) -> Void) {
+        for id in Array(open.keys) { body(&open[id]!.value) }
+    }
+
+    /// In the order of their ids.
+    var all: [Entry] { open.sorted { $0.key < $1.key }.map(\.value) }
+
+    /// A key must leave as many places as it has. An address may be a gateway with many callers, so it need only leave
+    /// a seventh as many.
+    private func hasRoom(for entry: Entry, among places: Int) -> Bool {
+        let left: Int = places - count - entry.places
+        return 7 * left >= byAddress[entry.caller.address, default: 0]
+            && entry.keys.allSatisfy { left >= byKey[$0]?.count ?? 0 }
+    }
+
+    private func hasKeptRoom(for entry: Entry) -> Bool {
+        byCaller[entry.caller, default: 0] < Self.fewPlaces
+            && keptByAddress[entry.caller.address, default: 0] + entry.places <= Self.keptPlacesOfAddress
+            && hasRoom(for: entry, among: capacity)
+    }
+
+    /// Adds the entry's places to the counts, or subtracts them if `sign` is -1.
+    private mutating func tally(_ entry: Entry, sign: Int) {
+        count += sign * entry.places
+        byAddress.add(sign * entry.places, to: entry.caller.address)
+        byCaller.add(sign * entry.places, to: entry.caller)
+        if entry.isKept { keptByAddress.add(sign * entry.places, to: entry.caller.address) }
+    }
+}

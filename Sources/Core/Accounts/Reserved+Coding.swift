@@ -1,0 +1,55 @@
+import Basics
+import LimiterCore
+
+extension ByteWriter {
+    mutating func write(_ reserved: Reserved) {
+        write(reserved.id)
+        write(varying: reserved.life)
+        write(reserved.caller)
+        write(varying: reserved.cost)
+        write(each: reserved.parts) { writer, part in
+            writer.write(part.account)
+            writer.write(part.rule)
+            writer.write(varying: part.cost)
+            writer.write(part.limits != nil)
+            if let limits = part.limits { writer.write(limits) }
+            writer.write(part.time)
+            writer.write(each: part.counters) { $0.write($1) }
+            writer.write(UInt16(part.watchedKey.count))
+            writer.write(raw: part.watchedKey)
+            writer.write(part.rate != nil)
+            guard let rate = part.rate else { return }
+            writer.write(rate.bucket)
+            writer.write(rate.range.rawValue)
+            writer.write(rate.takenAt.ns)
+            writer.write(varying: rate.drainTime)
+        }
+    }
+}
+
+extension ByteReader {
+    mutating func readReserved() throws(DecodingFailure) -> Reserved {
+        Reserved(
+            id: try read(), life: try readVarying(upTo: JointCall.maximumLife), caller: try read(),
+            cost: try readVarying(),
+            parts: try readEach(limit: JointCall.maximumPermits, bytesEach: 41) {
+                (reader: inout ByteReader) throws(DecodingFailure) -> Reserved.Part in try reader.readPart()
+            })
+    }
+
+    private mutating func readPart() throws(DecodingFailure) -> Reserved.Part {
+        var part = Reserved.Part(account: try readBucketID(), rule: try read(), cost: try readVarying())
+        if try readBool() { part.limits = try readAccountLimits() }
+        part.time = try readTime()
+        part.counters = try readEach(limit: Quota.maximumPeriods, bytesEach: 16) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> BucketID in try reader.readBucketID()
+        }
+        part.watchedKey = Array(try read(rawCount: Int(try read(UInt16.self))))
+        if try readBool() {
+            part.rate = Reserved.Rate(
+                bucket: try readBucketID(), range: try readRange(), takenAt: AxisTime(ns: try read()),
+                drainTime: try readVarying())
+        }
+        return part
+    }
+}

@@ -1,0 +1,79 @@
+package import LimiterCore
+
+/// A reservation as the log has it, so that any node can end it.
+public struct Reserved: Hashable, Sendable {
+    /// The tokens of one permit.
+    package struct Part: Hashable, Sendable {
+        /// The identity of the key, at its owner too.
+        package var account: BucketID
+        /// The hash of its rule; 0 if it has none.
+        package var rule: UInt64
+        package var cost: Int64
+        /// Nil if no quota has counted the tokens.
+        package var limits: AccountLimits?
+        /// When they were counted. The log fills it in if it is 0.
+        package var time: Int64 = 0
+        /// Where they were counted. The log fills it in.
+        var counters: [BucketID] = []
+        package var rate: Rate?
+        /// The key's bytes, if a trial or a recording must hear what was used.
+        package var watchedKey: [UInt8] = []
+
+        /// Longer keys are not watched.
+        package static let maximumKeyBytes: Int = 512
+
+        package init(account: BucketID, rule: UInt64, cost: Int64) {
+            (self.account, self.rule, self.cost) = (account, rule, cost)
+        }
+    }
+
+    /// The token bucket that a part was taken from.
+    package struct Rate: Hashable, Sendable {
+        package var bucket: BucketID
+        package var range: RangeID
+        package var takenAt: AxisTime
+        /// How long the tokens take to drain at the fastest rate that the key has had since, in nanoseconds.
+        package var drainTime: Int64
+
+        package init(bucket: BucketID, range: RangeID, takenAt: AxisTime, drainTime: Int64) {
+            (self.bucket, self.range, self.takenAt, self.drainTime) = (bucket, range, takenAt, drainTime)
+        }
+    }
+
+    package var id: UInt64
+    /// In nanoseconds of steady time.
+    package var life: Int64
+    /// A hash of its caller's address.
+    package var caller: UInt64
+    /// The tokens that its caller has asked of each permit.
+    package var cost: Int64
+    package var parts: [Part]
+
+    package init(id: UInt64, life: Int64, caller: UInt64, cost: Int64, parts: [Part]) {
+        (self.id, self.life, self.caller, self.cost, self.parts) = (id, life, caller, cost, parts)
+    }
+
+    func entry(until deadline: Int64) -> ReservationTable<Reserved>.Entry {
+        .init(self, keys: parts.map(\.account), rule: parts.first?.rule ?? 0, address: caller, deadline: deadline)
+    }
+
+    /// Notes that a key has got another rate.
+    mutating func drain(_ account: BucketID, interval: Int64, unit: Int64) {
+        for i in parts.indices where parts[i].account == account {
+            guard let known = parts[i].rate?.drainTime else { continue }
+            let time: Int64 = (Amount(parts[i].cost / unit) * interval).value
+            parts[i].rate!.drainTime = min(known, time)
+        }
+    }
+
+    /// Notes that a key was reset, which has returned its tokens already.
+    mutating func forget(_ account: BucketID) {
+        for i in parts.indices where parts[i].account == account { (parts[i].rate, parts[i].limits) = (nil, nil) }
+    }
+}
+
+/// A reservation that the log has just ended. Its rates do not have their rest yet.
+public struct EndedReservation: Hashable, Sendable {
+    package var reserved: Reserved
+    package var actual: Int64
+}

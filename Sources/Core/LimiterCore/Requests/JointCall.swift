@@ -1,0 +1,88 @@
+/// The part of a call that goes beyond one request to one key: several permits, a reservation, or its end.
+///
+/// It travels to the runtime as one ``PendingRequest``, and gets one ``JointAnswer`` beside its ``Decision``.
+public final class JointCall: Sendable {
+    /// So many tokens of one key.
+    public struct Permit: Sendable {
+        public var bucket: RequestedBucket
+        /// The key's own bytes.
+        public var key: [UInt8]
+        /// 0 only looks at the key.
+        public var cost: Int64
+        public var need: Need
+
+        public init(bucket: RequestedBucket, key: [UInt8], cost: Int64, need: Need = .required) {
+            (self.bucket, self.key, self.cost, self.need) = (bucket, key, cost, need)
+        }
+    }
+
+    /// What a permit's refusal means for its call. That of a shadow rule means nothing.
+    public enum Need: UInt8, Sendable {
+        case required
+        /// The call is refused if all of its alternatives are.
+        case alternative
+        /// The call passes without these tokens.
+        case optional
+    }
+
+    public enum Kind: Hashable, Sendable {
+        /// Spends the tokens of all permits, or none.
+        case acquire
+        /// Holds them for `life` nanoseconds. `id` is random and not 0. `caller` is a hash of the caller's address, by
+        /// which the greediest callers are refused first.
+        case reserve(id: UInt64, life: Int64, caller: UInt64)
+        /// Ends a reservation of which `actual` tokens were used. It has no permits.
+        case end(id: UInt64, actual: Int64)
+    }
+
+    public let kind: Kind
+    public let permits: [Permit]
+
+    /// The maximum number of permits.
+    public static let maximumPermits: Int = 256
+    /// The longest life of a reservation, in nanoseconds: an hour.
+    public static let maximumLife: Int64 = 3_600_000_000_000
+
+    public init(_ kind: Kind, permits: [Permit] = []) {
+        let isEnd: Bool = if case .end = kind { true } else { false }
+        precondition(
+            permits.isEmpty == isEnd && permits.count <= JointCall.maximumPermits, "\(kind) of \(permits.count) permits"
+        )
+        (self.kind, self.permits) = (kind, permits)
+    }
+}
+
+/// What the answer to a ``JointCall`` says beside its ``Decision``.
+public struct JointAnswer: Equatable, Sendable {
+    /// How a reservation has ended.
+    public enum End: Hashable, Sendable {
+        /// So many tokens were not used.
+        case returned(Int64)
+        /// More was used than these reserved tokens, which all count as used.
+        case exceeded(reserved: Int64)
+        /// It has ended or expired before, or was never made.
+        case notOpen
+    }
+
+    /// The decision about each permit. If the call is refused, those that are allowed have taken nothing, and say so.
+    public var decisions: [Decision]
+    /// The permit whose decision is that of the call.
+    public var deciding: Int
+    /// For the end of a reservation, unless the call's decision is unavailable.
+    public var end: End?
+
+    public init(decisions: [Decision] = [], deciding: Int = 0, end: End? = nil) {
+        (self.decisions, self.deciding, self.end) = (decisions, deciding, end)
+    }
+}
+
+extension PendingRequest {
+    /// The request that carries a joint call.
+    public init(_ joint: JointCall, number: UInt64) {
+        let nothing = BucketTerms(emissionInterval: 1, tolerance: 1, unit: 1, isExact: false)
+        self.init(
+            bucket: joint.permits.first?.bucket ?? RequestedBucket(id: .none, range: RangeID(0), terms: nothing),
+            key: [], cost: 0, number: number)
+        self.joint = joint
+    }
+}
