@@ -131,17 +131,20 @@ let sources: [Target] = [
 ]
 
 let simulations: [Target] = [
+    library("Simulations/LimiterModel", "Basics"),
     library("Simulations/Simulator", "NodeRuntime", "WriteAheadLog"),
     library("Simulations/Studies/StudyTools"),
     library("Simulations/Studies/RingElection"),
     library("Simulations/Studies/Elections", "RingElection", "Simulator", "StudyTools"),
     library("Simulations/Studies/Strategies", "Simulator", "StudyTools"),
     library("Simulations/Tools/Mutants", exclude: ["README.md"]),
+    library("Simulations/Tools/ModelRuns", "LimiterModel", "RuleFiles", "Simulator"),
     library("Simulations/Tools/RunReports", "Simulator"),
     library("Simulations/Tools/TrafficReplay", "RuleFiles", "RunReports", "TerminalOutput"),
     library("Simulations/Tools/WorkloadFiles", "RuleFiles"),
     program(
-        "Simulations/Tools/simulate", "Elections", "Mutants", "Strategies", "TrafficReplay", "WorkloadFiles",
+        "Simulations/Tools/simulate", "Elections", "ModelRuns", "Mutants", "Strategies", "TrafficReplay",
+        "WorkloadFiles",
         argumentParser),
     .target(name: "CTableWalk", path: "Simulations/Lab/CTableWalk"),
     program(
@@ -191,6 +194,7 @@ let testTargets: [Target] = [
     tests("Frontends/FrontendFuzzTests", "HTTPFrontend", "RESPFrontend", "Simulator"),
     tests("Server/MillraceServerTests", "MillraceServer", nioEmbedded),
     tests("Server/CommandTests", "millrace"),
+    tests("Simulations/ModelTests", "ModelRuns"),
     tests("Simulations/SimulatorTests", "RunReports", "WorkloadFiles"),
     tests("Simulations/StudiesTests", "Elections", "Strategies"),
     tests("Simulations/TrafficReplayTests", "TrafficReplay"),

@@ -112,6 +112,8 @@ package final class SimulatedCluster {
     @exclusivity(unchecked) package internal(set) var slotCallers = SlotCallers()
     /// Callers of keys with quotas.
     @exclusivity(unchecked) var quotaCallers = QuotaCallers()
+    /// If it is set, it gets all answers of the nodes.
+    @exclusivity(unchecked) package var scriptAnswers: ScriptAnswers?
     var nextIncarnation: UInt64 = 1
     var loads = 0
     /// How many tenures of each range have begun.
@@ -339,6 +341,7 @@ package final class SimulatedCluster {
 
     /// Carries out the outputs of the process's last event.
     private func carryOut(of i: Int, _ process: SimulatedNode.Process) {
+        scriptAnswers?.take(from: &process.outputs)
         for write in process.outputs.writes { enqueue(write, of: i, process) }
         if let image = process.outputs.image {
             push(

@@ -12,6 +12,7 @@ struct Simulate: AsyncParsableCommand {
             Many:               simulate sweep --seeds 1..1000 --profile all
             A failing one:      simulate shrink --seed 7 --profile all --save failing.json
             Again:              simulate replay failing.json
+            Against the model:  simulate model
             Planted bugs:       simulate mutants
             Recorded traffic:   simulate replay-traffic minute.jsonl --rules new.yaml
             The studies:        simulate elections, simulate strategies
@@ -22,7 +23,7 @@ struct Simulate: AsyncParsableCommand {
             """,
         subcommands: [
             RunCommand.self, SweepCommand.self, ShrinkCommand.self, ReplayCommand.self, ReplayTrafficCommand.self,
-            MutantsCommand.self,
+            MutantsCommand.self, ModelCommand.self,
             HuntCommand.self, ElectionsCommand.self, StrategiesCommand.self,
         ])
 }

@@ -1,0 +1,200 @@
+/// Compares a cluster's answers with the model's.
+///
+/// Quotas, plans and blocks must be equal. A rate may differ by what drains while a call is under way, and by the costs
+/// that docs/operating/failures.md lists.
+package struct Judge {
+    /// How far a key's usage of its rate may be from the model's. It ends when the bucket has been full.
+    private struct Doubt {
+        /// In tokens.
+        var fewer: Double = 0
+        var more: Double = 0
+        /// What crashes have cost, in seconds of whichever rate is in force.
+        var seconds: Double = 0
+    }
+
+    private var model = Model()
+    private var doubts: [Model.Name: Doubt] = [:]
+    /// The fastest rate that each reservation's key has had since.
+    private var fastest: [Int: Double] = [:]
+    private var crashedAt: Double = -.infinity
+    private var restartedAt: Double = -.infinity
+    /// How far a call's time may be from the one that the judge is told, in seconds.
+    private let precision: Double
+
+    /// What a crash may cost a quiet key, and how long it can hold back returned tokens, in seconds of refill.
+    private static let crashCost: Double = 6
+    private static let crashDoubt: Double = 15
+    /// Allowances that end this soon expire unused.
+    private static let shortLife: Double = 2
+
+    package init(precision: Double) { self.precision = precision }
+
+    /// Whether a window, a block or a reservation ends too near to say what a call at this time must get.
+    package func isNearAnEnd(_ time: Double) -> Bool {
+        let margin: Double = 4 * precision
+        let ends: [Double] = model.keys.values.flatMap { $0.windows.values.map(\.end) + [$0.blockedUntil] }
+        // Reservations age by steady time, which stands still while no node leads.
+        return (ends + [(time / 60).rounded() * 60]).contains { abs($0 - time) < margin }
+            || model.reservations.values.contains { (-margin..<30).contains(time - $0.deadline) }
+    }
+
+    /// Notes that nodes were stopped or killed, and serve again at `time`.
+    package mutating func restarted(at time: Double, afterCrash: Bool) {
+        advance(to: time)
+        restartedAt = time
+        for name in doubts.keys { doubts[name]!.seconds += afterCrash ? Judge.crashCost : precision }
+        if afterCrash { crashedAt = time }
+    }
+
+    /// Judges the answers to equal calls that were made at once. Returns what is wrong, or nil.
+    package mutating func check(_ call: Model.Call, _ answers: [Model.Answer], at time: Double) -> String? {
+        advance(to: time)
+        let before: Model = model
+        for name in names(of: call) { doubts[name] = doubt(of: name) }
+        // Calls at once have no order, so the judge takes the one that is easiest to explain.
+        let ordered: [Model.Answer] = answers.sorted { $0.rank < $1.rank }
+        for (number, answer) in ordered.enumerated() {
+            var answer: Model.Answer = answer
+            for other in answers where other.blocked.count == answer.blocked.count {
+                answer.blocked = zip(answer.blocked, other.blocked).map { $0 || $1 }
+            }
+            guard let expected = follow(call, answer, isAlone: answers.count == 1) else { continue }
+            let which: String = answers.count > 1 ? "answer \(number + 1) of \(answers.count)" : "the answer"
+            return "at @\(Int(time)), \(which) is: \(answer)\nthe model says: \(expected)"
+        }
+        addDoubts(after: call, times: answers.count, before: before)
+        return nil
+    }
+
+    /// Goes on with a reading of the model that explains the answer. If there is none, it returns the model's own.
+    private mutating func follow(_ call: Model.Call, _ answer: Model.Answer, isAlone: Bool) -> Model.Answer? {
+        let readings: [(model: Model, answer: Model.Answer)] = readings(of: names(of: call)).map { reading in
+            var model: Model = reading
+            let answer: Model.Answer = model.apply(call, at: model.now)
+            return (model, answer)
+        }
+        let fitting = readings.filter { answer.agrees(with: $0.answer, within: 2 * precision) }
+        let (waits, left) = (readings.map(\.answer.retryAfter), readings.map { $0.answer.state?.rateRemaining ?? 0 })
+        // While a key is busy, borrowed tokens may come back sooner.
+        let shortest: Double = isAlone ? waits.min()! - 2 * precision : -1
+        guard let first = fitting.first, (left.min()!...left.max()!).contains(answer.state?.rateRemaining ?? 0),
+            answer.status != .refused || (shortest...waits.max()! + 2 * precision).contains(answer.retryAfter)
+        else { return readings[0].answer }
+        model = first.model
+        // A shadow rule does not say whether it has taken the tokens.
+        for name in names(of: call) {
+            let used: [Double] = fitting.map { $0.model[name].bucket.used - first.model[name].bucket.used }
+            doubts[name]!.more += used.max()!
+            doubts[name]!.fewer -= used.min()!
+        }
+        return nil
+    }
+
+    /// The model itself, and then with the least and the most that each key may have used.
+    private func readings(of names: [Model.Name]) -> [Model] {
+        var exact: Model = model
+        (exact.extraUsage, exact.sparedKeys) = ({ _, _ in 0 }, [])
+        return names.reduce([exact]) { readings, name in
+            let doubt: Doubt = doubt(of: name)
+            let precision: Double = precision
+            let drained: Double = model[name].bucket.used > 0 ? model[name].bucket.perSecond * precision : 0
+            var choices: [(tokens: Double, seconds: Double, isSpared: Bool)] = [
+                (0, 0, false), (-doubt.fewer - drained, -precision, false), (doubt.more + drained, precision, false),
+            ]
+            // Under a slower rate, usage that looks like the cost of a crash counts as time.
+            let old: Double = model[name].bucket.perSecond
+            let forgiven: Double = model.now < crashedAt + Judge.crashDoubt ? doubt.seconds * old : 0
+            // What a fault may have cost blocks nobody.
+            if doubt.seconds > 0 { choices.append((doubt.more + drained, precision + doubt.seconds, true)) }
+            return choices.flatMap { choice in
+                readings.map { reading in
+                    var new: Model = reading
+                    new.extraUsage = { other, rate in
+                        guard other == name else { return reading.extraUsage(other, rate) }
+                        let less: Double = choice.seconds < 0 && rate.perSecond < old ? forgiven : 0
+                        return choice.tokens + choice.seconds * rate.perSecond - less
+                    }
+                    if choice.isSpared { new.sparedKeys.insert(name) }
+                    return new
+                }
+            }
+        }
+    }
+
+    private func doubt(of name: Model.Name) -> Doubt {
+        var doubt: Doubt = doubts[name] ?? Doubt()
+        doubt.seconds = max(doubt.seconds, crashedAt + Judge.crashCost - model.now)
+        return doubt
+    }
+
+    private func names(of call: Model.Call) -> [Model.Name] {
+        switch call {
+        case .acquire(let permits, _): permits.map(\.name)
+        case .reserve(_, let permit, _), .charge(let permit): [permit.name]
+        case .key(let rule, let key, _, _): [Model.Name(rule: rule, key: key)]
+        case .throttle(let key, _, _): [Model.Name(rule: "", key: key)]
+        case .put, .delete, .commit, .count: []
+        }
+    }
+
+    private mutating func advance(to time: Double) {
+        for (name, doubt) in doubts {
+            let bucket: Model.Bucket = model[name].bucket
+            guard bucket.perSecond > 0 else {
+                doubts[name] = nil
+                continue
+            }
+            // The refill that a full bucket has had no room for.
+            let spilled: Double = max(0, (time - model.now) * bucket.perSecond - bucket.used)
+            doubts[name] = Doubt(
+                fewer: spilled > 0 ? 0 : doubt.fewer, more: max(0, doubt.more - spilled),
+                seconds: max(0, doubt.seconds - max(0, spilled - doubt.more) / bucket.perSecond))
+        }
+        model.advance(to: time)
+    }
+
+    private mutating func addDoubts(after call: Model.Call, times: Int, before: Model) {
+        for name in doubts.keys {
+            let (old, new) = (before[name].bucket, model[name].bucket)
+            guard old.perSecond != new.perSecond, old.used > 0 else { continue }
+            // Nobody knows which part of a crash's cost was real usage.
+            let tokens: Double = precision * (old.perSecond + new.perSecond) + doubts[name]!.seconds * old.perSecond
+            doubts[name]!.fewer += tokens
+            doubts[name]!.more += tokens
+        }
+        for name in names(of: call) where times > 1 {
+            doubts[name]!.more += Judge.shortLife * model[name].bucket.perSecond
+        }
+        for (id, reservation) in model.reservations {
+            fastest[id] = max(fastest[id] ?? 0, model[reservation.permit.name].bucket.perSecond)
+        }
+        guard case .commit(let id, _) = call, let reservation = before.reservations[id] else { return }
+        let name: Model.Name = reservation.permit.name
+        guard var doubt = doubts[name] else { return }
+        // What has drained of it depends on what was ahead of it.
+        doubt.fewer += precision * fastest[id]! + doubt.more
+        doubt.more += precision * fastest[id]!
+        if restartedAt > reservation.takenAt {
+            // A new owner counts it as the first to drain.
+            let kept: Double = max(0, max(restartedAt + Judge.shortLife, crashedAt + Judge.crashDoubt) - model.now)
+            doubt.more += min(Double(reservation.permit.cost), (model.now - reservation.takenAt + kept) * fastest[id]!)
+        }
+        doubts[name] = doubt
+    }
+}
+
+extension Model.Answer {
+    fileprivate var rank: Int { status == .ok ? 0 : 1 }
+
+    /// Whether all is equal that does not depend on a rate's fractions.
+    fileprivate func agrees(with expected: Model.Answer, within seconds: Double) -> Bool {
+        func isNear(_ a: Double?, _ b: Double?) -> Bool { abs((a ?? 0) - (b ?? 0)) <= seconds }
+        guard status == expected.status, zip(blocked, expected.blocked).allSatisfy({ $0 == $1 }) else { return false }
+        guard let state, let other = expected.state else { return state == expected.state }
+        return state.plan == other.plan && isNear(state.blockedUntil, other.blockedUntil)
+            && (state.rateRemaining == nil) == (other.rateRemaining == nil)
+            && state.quotas.elementsEqual(other.quotas) {
+                ($0.limit, $0.used, $0.previousUsed) == ($1.limit, $1.used, $1.previousUsed) && isNear($0.end, $1.end)
+            }
+    }
+}

@@ -1,0 +1,117 @@
+// Rules and calls as users type them.
+
+extension Double {
+    /// Whole seconds as a duration.
+    package var text: String {
+        let (seconds, units): (Int, [(Int, String)]) = (Int(self), [(86_400, "d"), (3_600, "h"), (60, "m"), (1, "s")])
+        return units.first { seconds % $0.0 == 0 }.map { "\(seconds / $0.0)\($0.1)" }!
+    }
+}
+
+private func mapping(_ fields: [String?]) -> String { "{" + fields.compactMap(\.self).joined(separator: ", ") + "}" }
+
+extension Model.Rate {
+    fileprivate var fields: String {
+        "rate: \(tokens)/\(Double(seconds).text)" + (burst == tokens ? "" : ", burst: \(burst)")
+    }
+}
+
+extension [Model.Quota] {
+    fileprivate var field: String { "quota: [" + map(\.text).joined(separator: ", ") + "]" }
+}
+
+extension Model.Quota {
+    fileprivate var text: String {
+        var fields: [String?] = ["tokens: \(tokens)"]
+        switch period {
+        case .duration(let seconds): fields += ["per: \(seconds.text)"]
+        case .aligned(let seconds): fields += ["per: \(seconds.text)", "aligned: true"]
+        case .calendar(let unit, let zone, let day):
+            let days: [String] = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"]
+            fields += ["per: \(unit)", zone == "UTC" ? nil : "timeZone: \(zone)"]
+            if day > 1 { fields.append("startDay: " + (unit == .week ? days[day - 1] : "\(day)")) }
+        }
+        return mapping(fields + [countsRefused ? "countsRefused: true" : nil])
+    }
+}
+
+extension Model.Plan {
+    fileprivate var text: String {
+        mapping([
+            rate?.fields, quotas?.field, isUnlimited ? "unlimited: true" : nil,
+            network.map { "addresses: [\($0).0.0.0/8]" },
+        ])
+    }
+}
+
+extension Model.Rule {
+    /// A rules file with this rule.
+    package var file: String {
+        var fields: [String?] = ["name: \(name)", rate?.fields, quotas.isEmpty && rate != nil ? nil : quotas.field]
+        if !plans.isEmpty {
+            fields.append("plans: " + mapping(plans.keys.sorted().map { "\($0): \(plans[$0]!.text)" }))
+        }
+        if !overrides.isEmpty {
+            fields.append("overrides: " + mapping(overrides.keys.sorted().map { "\($0): {\(overrides[$0]!.fields)}" }))
+        }
+        fields += [blockFor.map { "blockFor: \($0.text)" }, delay.map { "onLimit: {delay: \($0.text)}" }]
+        fields += [
+            isShadow ? "shadow: true" : nil, criticalPercent > 0 ? "reserveForCritical: \(criticalPercent)%" : nil,
+        ]
+        return "rules: [" + mapping(fields + otherFields) + "]"
+    }
+}
+
+extension Model.Permit {
+    /// Its fields in the body of an HTTP request.
+    package var fields: String {
+        #""rule":"\#(rule)","key":"\#(key)","cost":\#(cost)"# + (plan.map { #","plan":"\#($0)""# } ?? "")
+    }
+}
+
+extension Model.Call: CustomStringConvertible {
+    package var description: String {
+        switch self {
+        case .put(let rule): return "echo '\(rule.file)' | millrace rules apply -f -"
+        case .delete(let rule): return "DELETE /v1/rules/\(rule)"
+        case .acquire(let permits, let isCritical):
+            let list: String = permits.map { "{\($0.fields)}" }.joined(separator: ",")
+            let fields: String = permits.count == 1 ? permits[0].fields : #""permits":[\#(list)]"#
+            return "POST /v1/acquire {\(fields)\(isCritical ? #","priority":"critical""# : "")}"
+        case .reserve(let id, let permit, let life):
+            return #"ID\#(id) = POST /v1/reserve {\#(permit.fields),"ttlMs":\#(Int(life * 1_000))}"#
+        case .commit(let id, let actual): return #"POST /v1/reserve/ID\#(id)/commit {"actual":\#(actual)}"#
+        case .charge(let permit): return "POST /v1/charge {\(permit.fields)}"
+        case .throttle(let key, let rate, let cost):
+            return "CL.THROTTLE \(key) \(rate.burst - 1) \(rate.tokens) \(rate.seconds) \(cost)"
+        case .count(let key, let tokens, let seconds, let cost):
+            return "INCREX \(key) BYINT \(cost) UBOUND \(tokens) EX \(Int(seconds)) ENX"
+        case .key(let rule, let key, let plan, let change):
+            let (path, query) = ("/v1/rules/\(rule)/keys/\(key)", plan.map { "?plan=\($0)" } ?? "")
+            func json(_ text: String?) -> String { text.map { "\"\($0)\"" } ?? "null" }
+            return switch change {
+            case .look: "GET \(path)\(query)"
+            case .reset: "POST \(path)/reset\(query)"
+            case .plan(let name): #"PUT \#(path)\#(query) {"plan":\#(json(name))}"#
+            case .block(let seconds): #"PUT \#(path)\#(query) {"blockFor":\#(json(seconds?.text))}"#
+            case .grant(let tokens): #"POST \#(path)/grant\#(query) {"tokens":\#(tokens)}"#
+            }
+        }
+    }
+}
+
+extension Model.Answer: CustomStringConvertible {
+    package var description: String {
+        var parts: [String] = ["\(status)"]
+        if status == .refused { parts.append("retry in \((retryAfter * 100).rounded() / 100) s") }
+        parts += blocked.indices.filter { blocked[$0] }.map { "permit \($0 + 1) is blocked" }
+        if let plan = state?.plan { parts.append("plan \(plan)") }
+        if let end = state?.blockedUntil { parts.append("blocked until @\(Int(end))") }
+        if let tokens = state?.rateRemaining { parts.append("\(tokens) left of the rate") }
+        for quota in state?.quotas ?? [] {
+            let end: String = quota.end.map { " until @\(Int($0))" } ?? ""
+            parts.append("\(quota.used) of \(quota.limit) used\(end) (\(quota.previousUsed) before)")
+        }
+        return parts.joined(separator: ", ")
+    }
+}

@@ -1,0 +1,171 @@
+import Basics
+
+/// Draws scripts. Each field of a rule and each call is drawn by itself, so features meet that nobody has thought of
+/// combining. There are few keys, so that they do meet.
+package struct ScriptGenerator {
+    private var random: SplitMix64
+    /// Whether time cannot be skipped, and wall clocks cannot be moved.
+    private let isInRealTime: Bool
+    private var rules: [String: Model.Rule] = [:]
+    private var reservations: [(id: Int, cost: Int)] = []
+    private var lastReservation: Int = 0
+    /// Most of a script's quotas have this unit, so that their calendars meet.
+    private var unit: Model.Unit = .month
+
+    package init(seed: UInt64, isInRealTime: Bool = false) {
+        (random, self.isInRealTime) = (SplitMix64(seed: seed), isInRealTime)
+        unit = pick([.month, .month, .day, .week, .hour])
+    }
+
+    package mutating func script(steps: Int) -> [ScriptStep] {
+        // A script leaves some kinds of steps out, so that the others come close together.
+        let kinds: [Kind] = Kind.allCases.flatMap {
+            Array(repeating: $0, count: $0 == .acquire || chance(65) ? $0.weight : 0)
+        }
+        let first: [ScriptStep] = ["r", "s"].map { .call(.put(rule($0))) }
+        let looks: [ScriptStep] = ["r", "s"].map { .call(.key(rule: $0, key: "k", .look)) }
+        return first + (0..<steps).map { _ in step(pick(kinds)) } + looks
+    }
+
+    private enum Kind: CaseIterable {
+        case acquire, permits, burst, reservation, charge, look, plan, change, rule, callersLimit
+        case shortWait, longWait, restart, crash, clocks
+
+        var weight: Int {
+            switch self {
+            case .acquire, .reservation, .look: 10
+            case .permits, .plan, .change, .rule, .callersLimit, .shortWait, .longWait: 5
+            case .burst, .charge: 3
+            case .restart, .crash, .clocks: 1
+            }
+        }
+    }
+
+    private mutating func step(_ kind: Kind) -> ScriptStep {
+        let (node, asked) = (pick([0, 1, 2]), permit(pick(["r", "r", "r", "s"])))
+        func call(_ call: Model.Call) -> ScriptStep { .call(call, node: node) }
+        func make(_ change: Model.Change) -> ScriptStep {
+            call(.key(rule: asked.rule, key: asked.key, plan: asked.plan, change))
+        }
+        switch kind {
+        case .acquire: return call(.acquire([asked], isCritical: chance(20)))
+        case .permits: return call(.acquire([permit("r"), permit("s")], isCritical: chance(20)))
+        case .burst:
+            return .call(
+                .acquire(chance(60) ? [asked] : [permit("r"), permit("s")]), node: node, times: pick([3, 12, 30]))
+        case .reservation: return call(reservation(of: asked))
+        case .charge: return call(.charge(asked))
+        case .look:
+            return chance(85)
+                ? make(.look) : call(.acquire([Model.Permit(asked.rule, asked.key, cost: 0, plan: asked.plan)]))
+        case .plan: return make(.plan(pick(["a", "b", nil])))
+        case .change:
+            return make(pick([.reset, .grant(asked.cost), .grant(50), .block(seconds: 20), .block(seconds: nil)]))
+        case .rule: return call(chance(7) ? .delete(rule: asked.rule) : .put(rule(asked.rule)))
+        case .callersLimit where chance(60):
+            return call(.throttle(key: "bucket", rate(), cost: chance(20) ? -asked.cost : asked.cost))
+        case .callersLimit:
+            return call(.count(key: "counter", tokens: tokens(), seconds: pick([20, 3_600]), cost: asked.cost))
+        case .restart: return .restart(pick([[node], [0, 1, 2]]))
+        case .crash: return .crash(pick([[node], [0, 1, 2]]))
+        case _ where isInRealTime: return make(.look)
+        case .shortWait: return .wait(seconds: pick([2, 6, 40, 400]))
+        case .longWait:
+            return .wait(seconds: Model.Period.calendar(unit).window(at: 0).length * pick([1, 3, 6, 11]) / 10)
+        case .clocks: return .wrongClocks(days: pick([365, 3, -1]))
+        }
+    }
+
+    private mutating func reservation(of permit: Model.Permit) -> Model.Call {
+        guard !reservations.isEmpty, chance(55) else {
+            lastReservation += 1
+            reservations.append((lastReservation, permit.cost))
+            return .reserve(id: lastReservation, permit, life: pick([300, 3_600]))
+        }
+        let (id, cost) = pick(reservations)
+        if chance(90) { reservations.removeAll { $0.id == id } }
+        return .commit(id: id, actual: pick([0, 0, 1, cost / 2, cost, cost + 1]))
+    }
+
+    private mutating func permit(_ rule: String) -> Model.Permit {
+        let plans: [String] = chance(3) ? ["b"] : rules[rule]?.plans.keys.sorted() ?? []
+        return Model.Permit(
+            rule, chance(85) ? "k" : "10.0.0.1", cost: pick([1, 1, 2, 3, 5, 8, 10, 25]),
+            plan: !plans.isEmpty && chance(40) ? pick(plans) : nil)
+    }
+
+    // MARK: Rules
+
+    /// A valid rule. A later version keeps many fields of the one before.
+    package mutating func rule(_ name: String) -> Model.Rule {
+        var rule: Model.Rule
+        repeat {
+            rule = rules[name] ?? Model.Rule(name)
+            let anew: Int = rules[name] == nil ? 100 : 35
+            if chance(anew + 25) { rule.rate = chance(70) ? rate() : nil }
+            if chance(anew) { rule.quotas = quotas() }
+            for plan in ["a", "b"] where chance(anew) { rule.plans[plan] = chance(55) ? self.plan() : nil }
+            if chance(anew) { rule.blockFor = chance(30) ? pick([3, 30, 3_600]) : nil }
+            if chance(anew) { rule.overrides = chance(10) ? ["k": rate()] : [:] }
+            if chance(anew) { rule.delay = chance(10) ? 2 : nil }
+            if chance(anew) { rule.isShadow = chance(7) }
+            if chance(anew) { rule.criticalPercent = chance(15) ? 20 : 0 }
+            if chance(anew) { rule.otherFields = ScriptGenerator.otherFields.filter { _ in chance(15) } }
+        } while !rule.isValid
+        rules[name] = rule
+        return rule
+    }
+
+    private static let otherFields: [String] = [
+        "exact: true", "onIsolation: allow", "key: {header: X-Key}", "planFrom: {header: X-Plan}", "concurrency: 2",
+        "methods: [POST]",
+    ]
+
+    private mutating func plan() -> Model.Plan {
+        var plan = Model.Plan()
+        plan.isUnlimited = chance(10)
+        if !plan.isUnlimited { (plan.rate, plan.quotas) = (chance(50) ? rate() : nil, chance(60) ? quotas() : nil) }
+        if chance(20) { plan.network = 10 }
+        return plan
+    }
+
+    private mutating func rate() -> Model.Rate {
+        Model.Rate(
+            tokens(), per: pick([1, 10, 60, 900, 86_400, 86_400, 30 * 86_400]), burst: chance(30) ? tokens() : nil)
+    }
+
+    private mutating func quotas() -> [Model.Quota] {
+        (0..<pick([0, 0, 1, 1, 1, 2])).map { _ in Model.Quota(tokens(), per: period(), countsRefused: chance(8)) }
+    }
+
+    private mutating func period() -> Model.Period {
+        guard chance(75) else { return pick([.duration(30), .duration(30 * 86_400), .aligned(900)]) }
+        let unit: Model.Unit = chance(75) ? unit : pick(Model.Unit.allCases)
+        return .calendar(
+            unit, zone: pick(["UTC", "UTC", "Pacific/Auckland", "America/New_York", "Asia/Kolkata"]),
+            startDay: unit == .month ? pick([1, 1, 15, 20, 31]) : unit == .week ? pick([1, 4, 7]) : 1)
+    }
+
+    private mutating func tokens() -> Int { pick([3, 10, 10, 20, 40, 100]) }
+    private mutating func chance(_ percent: Int) -> Bool { random.next(below: 100) < percent }
+    private mutating func pick<Value>(_ values: [Value]) -> Value {
+        values[Int(random.next(below: UInt64(values.count)))]
+    }
+}
+
+extension Range<Double> {
+    fileprivate var length: Double { upperBound - lowerBound }
+}
+
+extension Model.Rule {
+    /// Whether a rules file may have it.
+    var isValid: Bool {
+        func has(_ field: String) -> Bool { otherFields.contains { $0.hasPrefix(field) } }
+        let lists: [[Model.Quota]] = [quotas] + plans.values.compactMap(\.quotas)
+        guard lists.allSatisfy({ Set($0.map(\.period.counter)).count == $0.count }),
+            plans.values.count(where: { $0.network != nil }) < 2, delay == nil || criticalPercent == 0,
+            !has("planFrom") || !plans.isEmpty, !has("concurrency") || !isShadow
+        else { return false }
+        return rate != nil || !quotas.isEmpty && delay == nil && criticalPercent == 0
+    }
+}

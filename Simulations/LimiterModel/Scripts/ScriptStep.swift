@@ -1,0 +1,25 @@
+/// One line of a script for a cluster of three nodes, which are numbered from 0.
+package enum ScriptStep: Hashable, Sendable {
+    /// Makes a call, or several equal ones at once.
+    case call(Model.Call, node: Int = 0, times: Int = 1)
+    case wait(seconds: Double)
+    /// Stops nodes as SIGTERM does, and starts them again.
+    case restart([Int])
+    /// Kills nodes, and starts them again.
+    case crash([Int])
+    /// Moves all wall clocks by so many days for three seconds.
+    case wrongClocks(days: Int)
+}
+
+extension ScriptStep: CustomStringConvertible {
+    package var description: String {
+        func names(_ nodes: [Int]) -> String { nodes.map { "\($0 + 1)" }.joined(separator: ", ") }
+        return switch self {
+        case .call(let call, let node, let times): "node \(node + 1)\(times > 1 ? ", \(times) at once" : ""): \(call)"
+        case .wait(let seconds): "wait \(seconds.text)"
+        case .restart(let nodes): "stop and start node \(names(nodes))"
+        case .crash(let nodes): "kill and start node \(names(nodes))"
+        case .wrongClocks(let days): "move all wall clocks by \(days) days for 3s"
+        }
+    }
+}

@@ -1,0 +1,56 @@
+extension [ScriptStep] {
+    /// A shorter and plainer script that still `fails`.
+    package func shrunk(whileIt fails: ([ScriptStep]) -> Bool) -> [ScriptStep] {
+        var script: [ScriptStep] = self
+        func keep(_ smaller: [ScriptStep]) -> Bool {
+            guard fails(smaller) else { return false }
+            script = smaller
+            return true
+        }
+        func remove(_ size: Int) {
+            for start in stride(from: script.count - size - 1, through: 0, by: -size) {
+                _ = keep(Array(script[..<start] + script[(start + size)...]))
+            }
+        }
+        for size in [12, 4, 1] { remove(size) }
+        for i in script.indices {
+            while script[i].plainer.contains(where: { keep(Array(script[..<i] + [$0] + script[(i + 1)...])) }) {}
+        }
+        remove(1)
+        return script
+    }
+}
+
+extension ScriptStep {
+    /// The same step with one thing less.
+    fileprivate var plainer: [ScriptStep] {
+        switch self {
+        case .call(.put(let rule), let node, _): rule.plainer.map { .call(.put($0), node: node) }
+        case .call(.acquire(let permits, let isCritical), let node, let times):
+            permits.filter { _ in permits.count > 1 }.map {
+                .call(.acquire([$0], isCritical: isCritical), node: node, times: times)
+            }
+                + (times > 1 ? [.call(.acquire(permits, isCritical: isCritical), node: node)] : [])
+        case .crash(let nodes): [.restart(nodes)]
+        case .call, .wait, .restart, .wrongClocks: []
+        }
+    }
+}
+
+extension Model.Rule {
+    fileprivate var plainer: [Model.Rule] {
+        var edits: [(inout Model.Rule) -> Void] = [
+            { $0.otherFields = [] }, { $0.overrides = [:] }, { $0.delay = nil }, { $0.isShadow = false },
+            { $0.criticalPercent = 0 }, { $0.blockFor = nil }, { $0.rate = nil },
+        ]
+        edits += quotas.indices.map { i in { $0.quotas.remove(at: i) } }
+        for plan in plans.keys.sorted() {
+            edits += [{ $0.plans[plan] = nil }, { $0.plans[plan]!.rate = nil }, { $0.plans[plan]!.quotas = nil }]
+        }
+        return edits.compactMap { edit in
+            var rule: Model.Rule = self
+            edit(&rule)
+            return rule != self && rule.isValid ? rule : nil
+        }
+    }
+}

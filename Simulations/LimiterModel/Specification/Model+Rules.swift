@@ -1,0 +1,144 @@
+import Foundation
+
+// Rules, as docs/reference/rules.md describes them.
+
+extension Model {
+    package struct Rate: Hashable, Sendable {
+        package var tokens: Int
+        package var seconds: Int
+        package var burst: Int
+
+        package init(_ tokens: Int, per seconds: Int, burst: Int? = nil) {
+            (self.tokens, self.seconds, self.burst) = (tokens, seconds, burst ?? tokens)
+        }
+
+        var perSecond: Double { Double(tokens) / Double(seconds) }
+    }
+
+    package enum Unit: String, CaseIterable, Sendable { case minute, hour, day, week, month, year }
+
+    package enum Period: Hashable, Sendable {
+        case calendar(Unit, zone: String = "UTC", startDay: Int = 1)
+        case duration(Double)
+        case aligned(Double)
+
+        /// Periods that differ only in their zone or start day share their usage.
+        typealias Counter = Period
+        var counter: Counter { if case .calendar(let unit, _, _) = self { .calendar(unit) } else { self } }
+
+        /// Whether its windows are there without a request.
+        var isFixed: Bool { if case .duration = self { false } else { true } }
+
+        func window(at time: Double) -> Range<Double> {
+            switch self {
+            case .duration(let length): return time..<time + length
+            case .aligned(let length): return floor(time / length) * length..<floor(time / length + 1) * length
+            case .calendar(let unit, let zone, let startDay):
+                var calendar = Calendar(identifier: .gregorian)
+                (calendar.timeZone, calendar.firstWeekday) = (TimeZone(identifier: zone)!, startDay % 7 + 1)
+                let part: Calendar.Component = [.minute, .hour, .day, .weekOfYear, .month, .year][
+                    Unit.allCases.firstIndex(of: unit)!]
+                let whole: DateInterval = calendar.dateInterval(of: part, for: Date(timeIntervalSince1970: time))!
+                guard unit == .month else { return whole.start.timeIntervalSince1970..<whole.end.timeIntervalSince1970 }
+                let starts: [Double] = (-1...1).map { months in
+                    let first: Date = calendar.date(byAdding: .month, value: months, to: whole.start)!
+                    let day: Int = min(startDay, calendar.range(of: .day, in: .month, for: first)!.count)
+                    return calendar.date(byAdding: .day, value: day - 1, to: first)!.timeIntervalSince1970
+                }
+                return time < starts[1] ? starts[0]..<starts[1] : starts[1]..<starts[2]
+            }
+        }
+    }
+
+    package struct Quota: Hashable, Sendable {
+        package var tokens: Int
+        package var period: Period
+        package var countsRefused: Bool
+
+        package init(_ tokens: Int, per period: Period, countsRefused: Bool = false) {
+            (self.tokens, self.period, self.countsRefused) = (tokens, period, countsRefused)
+        }
+    }
+
+    /// A plan replaces the limits that it names.
+    package struct Plan: Hashable, Sendable {
+        package var rate: Rate?
+        package var quotas: [Quota]?
+        package var isUnlimited: Bool = false
+        /// The first byte of the addresses that have it.
+        package var network: Int?
+
+        package init(rate: Rate? = nil, quotas: [Quota]? = nil) { (self.rate, self.quotas) = (rate, quotas) }
+    }
+
+    /// The limits of one key.
+    struct Limits {
+        var plan: String?
+        var rate: Rate?
+        var quotas: [Quota] = []
+        /// The periods of all plans, with the tokens of those that this one has.
+        var periods: [(period: Period, tokens: Int?)] = []
+    }
+
+    package struct Rule: Hashable, Sendable {
+        package var name: String
+        package var rate: Rate?
+        package var quotas: [Quota]
+        package var plans: [String: Plan]
+        package var blockFor: Double?
+        package var overrides: [String: Rate] = [:]
+        package var delay: Double?
+        package var isShadow: Bool = false
+        package var criticalPercent: Int = 0
+        /// Fields that must change no answer on a healthy cluster, as a file has them.
+        package var otherFields: [String] = []
+
+        package init(
+            _ name: String, rate: Rate? = nil, quotas: [Quota] = [], plans: [String: Plan] = [:],
+            blockFor: Double? = nil
+        ) {
+            (self.name, self.rate, self.quotas, self.plans, self.blockFor) = (name, rate, quotas, plans, blockFor)
+        }
+
+        var hasAccounts: Bool { !quotas.isEmpty || !plans.isEmpty || blockFor != nil }
+        var hasRates: Bool { rate != nil || !overrides.isEmpty || plans.values.contains { $0.rate != nil } }
+        var allQuotas: [Quota] { quotas + plans.keys.sorted().flatMap { plans[$0]!.quotas ?? [] } }
+
+        /// A plan's name if the rule has that plan.
+        func known(_ plan: String?) -> String? { plan.flatMap { plans[$0] == nil ? nil : $0 } }
+
+        func plan(ofAddress key: String) -> String? {
+            plans.first { $0.value.network.map { key.hasPrefix("\($0).") } == true }?.key
+        }
+
+        func limits(of key: String, plan name: String?) -> Limits {
+            let plan: Plan? = name.flatMap { plans[$0] }
+            var limits = Limits(plan: name)
+            if plan?.isUnlimited != true {
+                (limits.rate, limits.quotas) = (overrides[key] ?? plan?.rate ?? rate, plan?.quotas ?? quotas)
+            }
+            limits.periods = limits.quotas.map { ($0.period, $0.tokens) }
+            for quota in allQuotas where !limits.periods.contains(where: { $0.period.counter == quota.period.counter })
+            {
+                limits.periods.append((quota.period, nil))
+            }
+            return limits
+        }
+
+        /// What a request may use of a burst. The part for critical ones is rounded up, but is never all of it.
+        func burst(of rate: Rate, isCritical: Bool) -> Int {
+            isCritical ? rate.burst : max(1, rate.burst - (rate.burst * criticalPercent + 99) / 100)
+        }
+
+        /// A higher cost is an error even for a shadow rule, and whatever was granted to the key.
+        func largestCost(of key: String, isCritical: Bool) -> Int {
+            guard hasAccounts else { return burst(of: overrides[key] ?? rate!, isCritical: isCritical) }
+            guard !quotas.contains(where: \.countsRefused) else { return .max }
+            return ([nil] + plans.keys.map(Optional.some)).map { plan in
+                let limits: Limits = limits(of: "", plan: plan)
+                let burst: Int = limits.rate.map { ([$0] + overrides.values).map(\.burst).max()! } ?? .max
+                return limits.quotas.reduce(burst) { min($0, $1.tokens) }
+            }.max()!
+        }
+    }
+}

@@ -1,0 +1,152 @@
+// The calls that take tokens or give them back.
+
+extension Model {
+    /// How long one permit must wait for each of its key's limits: 0 if it fits, and infinitely long if it never will.
+    private struct Waits {
+        var permit: Permit
+        var rule: Rule
+        var limits: Limits
+        var block: Double = 0
+        var quota: Double = 0
+        var rate: Double = 0
+
+        var longest: Double { max(block, quota, rate) }
+        /// A request that its account refuses does not reach its rate.
+        var reachesRate: Bool { block == 0 && quota == 0 && rate < .infinity }
+    }
+
+    /// Takes the tokens of all permits, or none.
+    mutating func take(_ permits: [Permit], isCritical: Bool, reserving: (id: Int, life: Double)?) -> Answer {
+        var all: [Waits] = []
+        for permit in permits {
+            guard let rule = rules[permit.rule], let limits = limits(of: permit.name, plan: permit.plan) else {
+                return Answer(.invalid)
+            }
+            guard permit.cost <= rule.largestCost(of: permit.key, isCritical: isCritical) else {
+                return Answer(.neverPasses)
+            }
+            let delay: Double = permits.count == 1 && reserving == nil ? rule.delay ?? 0 : 0
+            all.append(waits(of: permit, rule, limits, isCritical: isCritical, delay: delay))
+        }
+        all.removeAll { $0.permit.cost == 0 }
+        let enforced: [Waits] = all.filter { !$0.rule.isShadow }
+        var answer = Answer(.ok, retryAfter: enforced.map(\.longest).max() ?? 0)
+        if answer.retryAfter > 0 { answer.status = answer.retryAfter < .infinity ? .refused : .neverPasses }
+        for waits in all {
+            let (name, cost) = (waits.permit.name, waits.permit.cost)
+            if waits.reachesRate, enforced.allSatisfy(\.reachesRate) { self[name].bucket.follow(waits.limits) }
+            var windows: [Period.Counter: Double] = [:]
+            if answer.status == .ok, waits.longest == 0 {
+                if waits.limits.rate != nil { self[name].bucket.take(cost, reserving: reserving?.id) }
+                windows = count(cost, for: name, waits.limits)
+            } else if waits.quota > 0, waits.block == 0, reserving == nil, countsRefusal(of: name, waits.limits),
+                answer.status != .neverPasses || waits.quota == .infinity
+            {
+                count(cost, for: name, waits.limits)
+            }
+            if answer.status == .ok, let (id, life) = reserving {
+                reservations[id] = Reservation(
+                    permit: waits.permit, takenAt: now, deadline: now + life, windows: windows)
+            }
+            // Only a caller that is over its own limit is blocked, and further requests do not extend the block.
+            let isOver: Bool = waits.quota > 0 || waits.rate > 0 && !sparedKeys.contains(name)
+            if answer.status == .refused, isOver, waits.block == 0, !waits.rule.isShadow, let time = waits.rule.blockFor
+            {
+                (self[name].blockedUntil, answer.retryAfter) = (now + time, max(answer.retryAfter, time))
+            }
+        }
+        if answer.status == .refused { answer.blocked = permits.map { self[$0.name].blockedUntil > now } }
+        return answer
+    }
+
+    private func waits(of permit: Permit, _ rule: Rule, _ limits: Limits, isCritical: Bool, delay: Double) -> Waits {
+        var waits = Waits(
+            permit: permit, rule: rule, limits: limits, block: max(0, self[permit.name].blockedUntil - now))
+        for quota in limits.quotas {
+            let window: Window = window(of: permit.name, quota.period, tokens: quota.tokens)
+            guard window.used + permit.cost > window.limit(quota.tokens) else { continue }
+            let mayPass: Bool = permit.cost <= max(quota.tokens, window.limit(quota.tokens))
+            waits.quota = max(waits.quota, mayPass ? window.end - now : .infinity)
+        }
+        if let rate = limits.rate {
+            let burst: Int = rule.burst(of: rate, isCritical: isCritical)
+            let wait: Double = wait(of: permit.name, for: permit.cost, rate, burst: burst)
+            waits.rate = permit.cost > burst ? .infinity : wait > delay ? wait : 0
+        }
+        return waits
+    }
+
+    private func wait(of name: Name, for cost: Int, _ rate: Rate, burst: Int) -> Double {
+        max(0, (usage(of: name, rate) + Double(cost - burst)) / rate.perSecond)
+    }
+
+    /// With `countsRefused`, refused tokens count until a window is used up.
+    private func countsRefusal(of name: Name, _ limits: Limits) -> Bool {
+        limits.quotas.contains(where: \.countsRefused)
+            && limits.quotas.allSatisfy { quota in
+                let window: Window = window(of: name, quota.period, tokens: quota.tokens)
+                return window.used < window.limit(quota.tokens)
+            }
+    }
+
+    /// Counts tokens in the periods of all plans, unless the key's plan has no quota. Returns the windows.
+    @discardableResult
+    private mutating func count(_ cost: Int, for name: Name, _ limits: Limits) -> [Period.Counter: Double] {
+        var opened: [Period.Counter: Double] = [:]
+        for (period, tokens) in limits.periods where !limits.quotas.isEmpty {
+            var window: Window = window(of: name, period, tokens: tokens)
+            window.used += cost
+            (self[name].windows[period.counter], opened[period.counter]) = (window, window.opened)
+        }
+        return opened
+    }
+
+    /// Ends a reservation. Its rest goes back to the windows that it was taken from, and to the rate.
+    mutating func commit(_ id: Int, actual: Int) -> Answer {
+        guard let reservation = reservations.removeValue(forKey: id) else { return Answer(.invalid) }
+        let (name, rest) = (reservation.permit.name, max(0, reservation.permit.cost - actual))
+        self[name].bucket.giveBack(rest, ofReservation: id)
+        for (counter, opened) in reservation.windows {
+            self[name].windows[counter]?.giveBack(rest, toWindowOpened: opened)
+        }
+        return Answer(actual > reservation.permit.cost ? .neverPasses : .ok)
+    }
+
+    /// Counts tokens that were used without asking. A rate can owe an hour of its refill, or its burst if that is more.
+    mutating func charge(_ permit: Permit) -> Answer {
+        guard let limits = limits(of: permit.name, plan: permit.plan) else { return Answer(.invalid) }
+        if let rate = limits.rate {
+            let debt: Double = max(3_600, Double(rate.burst) / rate.perSecond)
+            let refusal = Answer(rules[permit.rule]!.isShadow ? .ok : .refused)
+            guard Double(permit.cost - rate.burst) / rate.perSecond <= debt else {
+                return rules[permit.rule]!.hasAccounts ? refusal : Answer(.refused)
+            }
+            self[permit.name].bucket.follow(limits)
+            guard wait(of: permit.name, for: permit.cost, rate, burst: rate.burst) <= debt else { return refusal }
+            self[permit.name].bucket.take(permit.cost, reserving: nil)
+        }
+        count(permit.cost, for: permit.name, limits)
+        return Answer(.ok)
+    }
+
+    /// `CL.THROTTLE`. The last call with a cost sets the key's rate. A negative cost gives tokens back.
+    mutating func throttle(_ name: Name, _ rate: Rate, cost: Int) -> Answer {
+        guard cost <= rate.burst else { return Answer(.neverPasses) }
+        if cost != 0 { self[name].bucket.follow(Limits(rate: rate)) }
+        let wait: Double = wait(of: name, for: cost, rate, burst: rate.burst)
+        guard cost <= 0 || wait == 0 else { return Answer(.refused, retryAfter: wait) }
+        self[name].bucket.take(max(cost, -rate.burst), reserving: nil)
+        return Answer(.ok)
+    }
+
+    /// `INCREX` with `ENX`. A key has one counter whatever the numbers, and its expiry never moves.
+    mutating func count(_ name: Name, tokens: Int, seconds: Double, cost: Int) -> Answer {
+        let counter: Period.Counter = .duration(0)
+        var window = Window(after: self[name].windows[counter], .duration(seconds), tokens: tokens, at: now)
+        guard cost <= tokens else { return Answer(.neverPasses) }
+        guard window.used + cost <= tokens else { return Answer(.refused, retryAfter: window.end - now) }
+        window.used += cost
+        self[name].windows[counter] = window
+        return Answer(.ok)
+    }
+}

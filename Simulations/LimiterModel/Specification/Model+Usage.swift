@@ -1,0 +1,81 @@
+extension Model {
+    /// What a key has used of its rate. Tokens drain in the order in which they were taken.
+    struct Bucket {
+        private(set) var used: Double = 0
+        /// The rate in force, and the plan that it belongs to.
+        private(set) var perSecond: Double = 0
+        private(set) var plan: String?
+        /// For each reservation, how many tokens must still drain until its own are gone.
+        private var ends: [Int: Double] = [:]
+
+        mutating func follow(_ limits: Limits) {
+            if let rate = limits.rate { (perSecond, plan) = (rate.perSecond, limits.plan) }
+        }
+
+        mutating func drain(for seconds: Double) {
+            let drained: Double = seconds * perSecond
+            (used, ends) = (max(0, used - drained), ends.mapValues { max(0, $0 - drained) })
+        }
+
+        mutating func take(_ tokens: Int, reserving id: Int?) {
+            used = max(0, used + Double(tokens))
+            if let id { ends[id] = used }
+        }
+
+        /// Takes back as much of a reservation's rest as has not drained.
+        mutating func giveBack(_ rest: Int, ofReservation id: Int) {
+            guard let end = ends.removeValue(forKey: id) else { return }
+            let back: Double = min(Double(rest), end)
+            (used, ends) = (used - back, ends.mapValues { $0 > end ? $0 - back : $0 })
+        }
+
+        mutating func reset() { (used, ends) = (0, [:]) }
+    }
+
+    /// What a key has used of a quota.
+    struct Window {
+        var used: Int = 0
+        var granted: Int = 0
+        private(set) var previousUsed: Int = 0
+        /// When it and the one before it were opened, which names them.
+        private(set) var opened: Double
+        private var previousOpened: Double?
+        /// It never moves.
+        private(set) var end: Double
+        /// Its length, and that of a whole window.
+        private var share: (part: Int, whole: Int) = (1, 1)
+        private var isReset: Bool = false
+
+        /// The window at `now`: the last one if that is still open, or else the next one by `period`.
+        init(after last: Window?, _ period: Period, tokens: Int?, at now: Double) {
+            if let last, now < last.end, !last.isReset {
+                self = last
+                return
+            }
+            let whole: Range<Double> = period.window(at: now)
+            (opened, end) = (now, whole.upperBound)
+            guard let last, now < period.window(at: last.end).upperBound else { return }
+            (previousUsed, previousOpened) =
+                now < last.end ? (last.previousUsed, last.previousOpened) : (last.used, last.opened)
+            // It does not begin before the last one has ended, and has tokens in proportion to its length.
+            guard !last.isReset, whole.lowerBound < last.end else { return }
+            share = (Int(end - last.end), Int(end - whole.lowerBound))
+            if tokens.map(limit) == 0 || 10 * share.part < share.whole {
+                (end, share) = (period.window(at: end).upperBound, (1, 1))
+            }
+        }
+
+        func limit(_ tokens: Int) -> Int { tokens * share.part / share.whole + granted }
+
+        mutating func giveBack(_ tokens: Int, toWindowOpened time: Double) {
+            if time == opened { used -= tokens } else if time == previousOpened { previousUsed -= tokens }
+        }
+
+        /// A reset leaves no window open. What the one before has used stays, for its bill.
+        func afterReset(_ period: Period) -> Window? {
+            var window: Window = self
+            (window.used, window.granted, window.isReset) = (0, 0, true)
+            return period.isFixed && previousUsed > 0 ? window : nil
+        }
+    }
+}

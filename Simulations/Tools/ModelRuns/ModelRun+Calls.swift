@@ -1,0 +1,145 @@
+import ClusterState
+import Holders
+import LimiterCore
+package import LimiterModel
+import NodeRuntime
+import RuleFiles
+import Simulator
+
+// Makes the model's calls at a node, as a front end would.
+
+extension ModelRun {
+    /// The cluster's answers, without a judge.
+    package func answers(to call: Model.Call, at node: Int, times: Int = 1) -> [Model.Answer] {
+        let directory: RuleDirectory = cluster.nodes[node].process!.directory!
+        switch call {
+        case .put(let rule):
+            do { return [change(try RuleFile.parse(rule.file, file: "script.yaml").map { .put($0) }, at: node)] } catch
+            {
+                return [Model.Answer(.invalid)]
+            }
+        case .delete(let rule): return [change([.delete(rule)], at: node)]
+        case .key(let rule, let key, let plan, let change):
+            let request = KeyRequest(rule: rule, key: Array(key.utf8), action: KeyRequest.Action(change), plan: plan)
+            return [Model.Answer(cluster.answer(to: request, at: node))]
+        default:
+            do throws(Rejection) {
+                let request: PendingRequest = try request(for: call, in: directory)
+                return cluster.answers(to: Array(repeating: request, count: times), at: node).map {
+                    Model.Answer($0.decision, $0.joint, isOfCharge: request.purpose == .charge)
+                }
+            } catch {
+                return Array(repeating: Model.Answer(error.status), count: times)
+            }
+        }
+    }
+
+    private func change(_ changes: [RuleChange], at node: Int) -> Model.Answer {
+        switch cluster.completion(at: node, of: { runtime, _ in runtime.change(rules: changes) }) {
+        case .applied: Model.Answer(.ok)
+        case .refused: Model.Answer(.invalid)
+        case .notProposed, .unknown: Model.Answer(.unavailable)
+        }
+    }
+
+    /// A call that its front end answers with an error.
+    private struct Rejection: Error {
+        var status: Model.Answer.Status
+    }
+
+    private func request(for call: Model.Call, in directory: RuleDirectory) throws(Rejection) -> PendingRequest {
+        func single(_ bucket: RequestedBucket, _ key: [UInt8], cost: Int64) throws(Rejection) -> PendingRequest {
+            guard cost < 0 || bucket.time(of: cost) != nil else { throw Rejection(status: .neverPasses) }
+            return PendingRequest(
+                bucket: bucket, key: key, cost: abs(cost), purpose: cost < 0 ? .giveBack : .take,
+                maximumWait: bucket.maximumWait, number: 0)
+        }
+        switch call {
+        case .acquire(let asked, let isCritical):
+            let permits = try asked.map { one throws(Rejection) in
+                try permit(one, isCritical ? .critical : .normal, in: directory)
+            }
+            guard permits.count > 1 else { return try single(permits[0].bucket, permits[0].key, cost: permits[0].cost) }
+            return PendingRequest(JointCall(.acquire, permits: permits), number: 0)
+        case .reserve(let id, let asked, let life):
+            let kind: JointCall.Kind = .reserve(id: UInt64(id), life: Int64(life * 1e9), caller: 0)
+            return PendingRequest(JointCall(kind, permits: [try permit(asked, .normal, in: directory)]), number: 0)
+        case .commit(let id, let actual):
+            return PendingRequest(JointCall(.end(id: UInt64(id), actual: Int64(actual))), number: 0)
+        case .charge(let asked):
+            let look = try permit(
+                Model.Permit(asked.rule, asked.key, cost: 0, plan: asked.plan), .critical, in: directory)
+            guard look.bucket.terms.time(ofCharge: Int64(asked.cost)) != nil else { throw Rejection(status: .refused) }
+            return PendingRequest(
+                bucket: look.bucket, key: look.key, cost: Int64(asked.cost), purpose: .charge,
+                maximumWait: look.bucket.terms.maximumDebt, number: 0)
+        case .throttle(let name, let rate, let cost):
+            let key: [UInt8] = Array(name.utf8)
+            let limit = try! Limit(
+                tokens: Int64(rate.tokens), per: Int64(rate.seconds) * ModelRun.second, burst: Int64(rate.burst))
+            return try single(directory.bucket(limit: limit, key: key.span.bytes), key, cost: Int64(cost))
+        case .count(let name, let tokens, let seconds, let cost):
+            let key: [UInt8] = Array(name.utf8)
+            let window = try! CallerWindow(
+                tokens: Int64(tokens), end: .after(Int64(seconds * 1e9)), options: .isBounded)
+            return try single(directory.bucket(window: window, key: key.span.bytes), key, cost: Int64(cost))
+        case .put, .delete, .key: preconditionFailure("\(call) asks for no tokens")
+        }
+    }
+
+    private func permit(_ asked: Model.Permit, _ priority: Priority, in directory: RuleDirectory) throws(Rejection)
+        -> JointCall.Permit
+    {
+        let (rule, key) = (Array(asked.rule.utf8), Array(asked.key.utf8))
+        guard let own = directory.bucket(rule: rule.span.bytes, key: key.span.bytes)?.with(priority),
+            let bucket = asked.plan == nil ? own : directory.bucket(own, plan: asked.plan!)
+        else { throw Rejection(status: .invalid) }
+        guard bucket.time(of: Int64(asked.cost)) != nil else { throw Rejection(status: .neverPasses) }
+        return JointCall.Permit(bucket: bucket, key: key, cost: Int64(asked.cost))
+    }
+}
+
+extension KeyRequest.Action {
+    fileprivate init(_ change: Model.Change) {
+        switch change {
+        case .look: self = .show
+        case .reset: self = .reset
+        case .plan(let name): self = .plan(name)
+        case .block(let seconds): self = .block(seconds.map { Int64($0 * 1e9) })
+        case .grant(let tokens): self = .grant(Int64(tokens))
+        }
+    }
+}
+
+extension Model.Answer {
+    fileprivate init(_ decision: Decision, _ joint: JointAnswer?, isOfCharge: Bool) {
+        switch (decision.outcome, joint?.end) {
+        case (.unavailable, _): self.init(.unavailable)
+        case (_, .notOpen?): self.init(.invalid)
+        case (_, .exceeded?): self.init(.neverPasses)
+        case (.allowed, _): self.init(.ok)
+        case (.limited, _) where isOfCharge: self.init(.refused)
+        case (.limited, _) where decision.retryAfter < 0: self.init(.neverPasses)
+        case (.limited, _):
+            self.init(.refused, retryAfter: Double(decision.retryAfter) / 1e9)
+            blocked = (joint?.decisions ?? [decision]).map { $0.account?.blockedUntil != nil }
+        }
+    }
+
+    fileprivate init(_ answer: KeyAnswer) {
+        switch answer {
+        case .noSuchRule, .refused: self.init(.invalid)
+        case .unavailable, .unknown, .done(nil): self.init(.unavailable)
+        case .done(let state?):
+            let quotas: [Model.State.Quota] = state.limits.filter { $0.kind == .quota }.map {
+                Model.State.Quota(
+                    limit: Int($0.limit), used: Int($0.used), previousUsed: Int($0.previousUsed),
+                    end: $0.endsAt.map { Double($0) / 1e9 })
+            }
+            let shown = Model.State(
+                plan: state.plan, blockedUntil: state.blockedUntil.map { Double($0) / 1e9 },
+                rateRemaining: state.limits.first { $0.kind == .rate }.map { Int($0.remaining) }, quotas: quotas)
+            self.init(.ok, state: shown)
+        }
+    }
+}

@@ -1,0 +1,98 @@
+import ClusterState
+import LimiterCore
+package import LimiterModel
+import NodeRuntime
+package import Simulator
+
+/// A script on three simulated nodes, judged by the model.
+package final class ModelRun {
+    package let cluster: SimulatedCluster
+    private var judge = Judge(precision: 0.1)
+    /// The first answer that the model does not allow.
+    package private(set) var disagreement: String?
+    /// The true time at the start, and how much of it was skipped since, in nanoseconds.
+    private let start: Int64
+    private var skipped: Int64 = 0
+
+    static let second: Int64 = 1_000_000_000
+
+    /// `start` is in seconds since 1970; by default, the seed chooses a time in 2027.
+    package init(seed: UInt64, start: Int64? = nil) {
+        self.start = (start ?? 1_798_761_600 + Int64(seed &* 7_368_787 % 31_536_000)) * ModelRun.second
+        var options = SimulatedCluster.Options()
+        // A month of drift would hide most of a slow rate's mistakes.
+        (options.conditions.wallStart, options.conditions.wallSkew) = (self.start, 0)
+        (options.conditions.drift, options.conditions.rho) = (0, 1)
+        cluster = SimulatedCluster(seed: seed, options: options)
+        cluster.form()
+        cluster.scriptAnswers = ScriptAnswers()
+        cluster.run(for: 3 * ModelRun.second / 10)
+    }
+
+    /// The true time, in seconds since 1970.
+    package var now: Double { Double(start + skipped + cluster.time) / 1e9 }
+
+    /// Runs a script up to the first disagreement. Returns it, with the steps that lead to it.
+    package static func failure(of script: [ScriptStep], seed: UInt64) -> (steps: [ScriptStep], reason: String)? {
+        let run = ModelRun(seed: seed)
+        for (i, step) in script.enumerated() {
+            run.perform(step)
+            if let reason = run.disagreement ?? run.cluster.failures.first { return (Array(script[...i]), reason) }
+        }
+        return nil
+    }
+
+    /// Runs the script of a seed. If it fails, this returns the few lines that show it.
+    package static func report(seed: UInt64, steps: Int, shrinks: Bool = true) -> String? {
+        var generator = ScriptGenerator(seed: seed)
+        guard var found = failure(of: generator.script(steps: steps), seed: seed) else { return nil }
+        if shrinks { found = failure(of: found.steps.shrunk { failure(of: $0, seed: seed) != nil }, seed: seed)! }
+        return (["seed \(seed):"] + found.steps.map { "    \($0)" } + [found.reason]).joined(separator: "\n")
+    }
+
+    /// Carries out a step and judges its answers. Afterwards, its keys are quiet again.
+    @discardableResult
+    package func perform(_ step: ScriptStep) -> [Model.Answer] {
+        switch step {
+        case .call(let call, let node, let times):
+            while judge.isNearAnEnd(now) { wait(1) }
+            let time: Double = now
+            let answers: [Model.Answer] = answers(to: call, at: node, times: times)
+            disagreement = disagreement ?? judge.check(call, answers, at: time)
+            cluster.run(for: times > 1 ? 2 * ModelRun.second : 3 * ModelRun.second / 100)
+            wait(1)
+            return answers
+        case .wait(let seconds): wait(seconds)
+        case .restart(let nodes):
+            cluster.stop(nodes)
+            _ = cluster.run(atMost: 5 * ModelRun.second) { cluster in nodes.allSatisfy { !cluster.living.contains($0) }
+            }
+            start(nodes, afterCrash: false)
+        case .crash(let nodes):
+            for node in nodes { cluster.crash(node, parts: 3) }
+            start(nodes, afterCrash: true)
+        case .wrongClocks(let days):
+            for sign: Int64 in [1, -1] {
+                for node in 0..<3 { cluster.jumpWallClock(of: node, by: sign * Int64(days) * 86_400 * ModelRun.second) }
+                // A call makes the cluster read the clocks.
+                cluster.run(for: ModelRun.second / 5)
+                _ = answers(to: .key(rule: "r", key: "other", .look), at: 0, times: 1)
+                cluster.run(for: 3 * ModelRun.second)
+            }
+        }
+        return []
+    }
+
+    private func wait(_ seconds: Double) {
+        skipped += Int64(seconds * 1e9)
+        cluster.skip(Int64(seconds * 1e9))
+        cluster.run(for: 7 * ModelRun.second / 100)
+    }
+
+    private func start(_ nodes: [Int], afterCrash: Bool) {
+        for node in nodes { cluster.start(node) }
+        _ = cluster.run(atMost: 10 * ModelRun.second) { $0.isServedOnce && $0.servedCounts.allSatisfy { $0 >= 21 } }
+        cluster.run(for: ModelRun.second / 5)
+        judge.restarted(at: now, afterCrash: afterCrash)
+    }
+}

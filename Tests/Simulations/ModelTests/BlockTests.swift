@@ -1,0 +1,47 @@
+import LimiterModel
+import ModelRuns
+import Testing
+
+/// Only a caller that is over its limit is blocked, and a refusal names the longest wait.
+struct BlockTests {
+    private let one = Model.Call.acquire([Model.Permit("r", "k")])
+
+    @Test func requestsThatTheRateRefusesNeverFillTheQuota() {
+        let run = ModelRun(Model.Rule("r", rate: .init(2, per: 1), quotas: quota(10, in: 30 * day)))
+        let answers = run.perform(.call(one, times: 14))
+        #expect(answers.count { $0.status == .ok } == 2 && answers.allSatisfy { $0.retryAfter <= 1 })
+        #expect(run.look()?.quotas.first?.used == 2)
+    }
+
+    @Test(arguments: [false, true], [0, 3])
+    func aUserIsNotBlockedForTheSitesLimit(hasRates: Bool, left: Int) {
+        let run = ModelRun(
+            hasRates
+                ? Model.Rule("r", rate: .init(5, per: 900), blockFor: hour)
+                : Model.Rule("r", quotas: quota(5, in: 900), blockFor: hour),
+            hasRates ? Model.Rule("site", rate: daily(10)) : Model.Rule("site", quotas: monthly(10)))
+        run.call(.acquire([Model.Permit("site", "all", cost: 10 - left)]), at: 1)
+        let answers = run.perform(.call(.acquire([Model.Permit("r", "k"), Model.Permit("site", "all")]), times: 12))
+        #expect(answers.count { $0.status == .ok } == left)
+        #expect(run.take(5 - left).status == .ok && run.disagreement == nil)
+    }
+
+    @Test func aFastCallerIsBlockedLikeASlowOne() {
+        let run = ModelRun(Model.Rule("r", quotas: quota(100, in: 60), blockFor: hour))
+        let answers = (0..<110).flatMap { _ in run.answers(to: one, at: 0) }
+        #expect(answers.count { $0.status == .ok } == 100 && answers.suffix(10).allSatisfy { $0.blocked == [true] })
+    }
+
+    @Test func aCostThatCanNeverPassBlocksNobody() {
+        let run = ModelRun(
+            Model.Rule("r", quotas: monthly(100), plans: ["pro": Model.Plan(quotas: monthly(1_000))], blockFor: hour))
+        #expect([run.take(150).status, run.take(1).status] == [.neverPasses, .ok])
+    }
+
+    @Test func aShortBlockDoesNotHideTheRatesWait() {
+        let run = ModelRun(Model.Rule("r", rate: .init(3, per: 3_600), blockFor: 2))
+        // The later ones are refused from the table.
+        let answers = (0..<60).flatMap { _ in run.answers(to: one, at: 0) }
+        #expect(answers.dropFirst(3).allSatisfy { (1_195...1_200).contains($0.retryAfter) })
+    }
+}

@@ -1,0 +1,56 @@
+import LimiterModel
+import ModelRuns
+import Testing
+
+/// A reservation belongs to the cluster, and brings back what has not drained.
+struct ClusterReservationTests {
+    @Test(arguments: [false, true])
+    func tokensThatHaveDrainedDoNotComeBack(restarts: Bool) {
+        let run = ModelRun(Model.Rule("r", rate: daily(100)))
+        run.reserve(100, as: 1)
+        run.call(.put(Model.Rule("r", rate: .init(1_000, per: 1, burst: 100))))
+        run.call(.put(Model.Rule("r", rate: daily(100))))
+        #expect(run.reserve(100, as: 2) == .ok)
+        if restarts { run.perform(.restart([0, 1, 2])) }
+        run.call(.commit(id: 1, actual: 0))
+        #expect(run.reserve(99, as: 3) == .refused && run.disagreement == nil)
+    }
+
+    @Test(arguments: [ScriptStep.restart([0]), .crash([0, 1, 2])])
+    func anyNodeEndsItOnce(after fault: ScriptStep) {
+        let run = ModelRun(Model.Rule("r", rate: .init(10_000, per: 30 * 86_400), quotas: quota(10_000, in: 30 * day)))
+        run.reserve(4_000, as: 1)
+        run.perform(fault)
+        #expect([1, 2].map { run.call(.commit(id: 1, actual: 10), at: $0).status } == [.ok, .invalid])
+        run.perform(.wait(seconds: 20))
+        #expect(run.look()?.quotas.first?.used == 10 && run.look()?.rateRemaining == 9_990)
+    }
+
+    @Test func itsRestComesBackUnderAnotherRate() {
+        let run = ModelRun(Model.Rule("r", rate: daily(10_000)))
+        run.reserve(9_000, as: 1)
+        run.call(.put(Model.Rule("r", rate: daily(10_001))))
+        run.call(.commit(id: 1, actual: 0))
+        #expect(run.take(10_001).status == .ok)
+    }
+
+    @Test(arguments: [ScriptStep.restart([0, 1, 2]), .crash([0, 1, 2])])
+    func returnedTokensStayReturned(after fault: ScriptStep) {
+        let run = ModelRun(Model.Rule("r", rate: daily(1_000)), Model.Rule("s", rate: daily(1_000)))
+        run.reserve(900, as: 1)
+        run.call(.acquire([Model.Permit("r", "k"), Model.Permit("s", "k")]), at: 1)
+        run.call(.commit(id: 1, actual: 0))
+        #expect(run.look()?.rateRemaining == 999)
+        run.perform(fault)
+        #expect(run.look()?.rateRemaining == 999)
+    }
+
+    @Test func itsRestGoesToTheWindowThatItWasTakenFrom() {
+        let run = ModelRun(Model.Rule("r", quotas: [Model.Quota(100, per: .calendar(.minute))]))
+        run.reserve(60, as: 1)
+        run.perform(.wait(seconds: 60))
+        run.take(70)
+        run.call(.commit(id: 1, actual: 5))
+        #expect(run.look()?.quotas.map { [$0.used, $0.previousUsed] } == [[70, 5]])
+    }
+}

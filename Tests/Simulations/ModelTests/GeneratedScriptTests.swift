@@ -1,0 +1,45 @@
+import LimiterCore
+import LimiterModel
+import ModelRuns
+import RuleFiles
+import TestSupport
+import Testing
+
+struct GeneratedScriptTests {
+    @Test(arguments: Tier.sample(1...500 as ClosedRange<UInt64>, first: 16))
+    func theClusterAnswersAsTheModelDoes(seed: UInt64) {
+        let report = ModelRun.report(seed: seed, steps: 50)
+        #expect(report == nil, "\(report ?? "")")
+    }
+
+    @Test func theGeneratorDrawsEveryFieldOfARule() throws {
+        var generator = ScriptGenerator(seed: 1)
+        let rules = try (0..<200).flatMap { try RuleFile.parse(generator.rule("r\($0)").file, file: "rules.yaml") }
+        func constantFields<Value>(of values: [Value]) -> [String] {
+            let fields = values.map { Array(Mirror(reflecting: $0).children) }
+            return fields[0].indices.filter { i in fields.allSatisfy { "\($0[i].value)" == "\(fields[0][i].value)" } }
+                .map { fields[0][$0].label! }
+        }
+        // A trial gets the requests of another rule, and answers nobody.
+        #expect(constantFields(of: rules) == ["tries"])
+        #expect(constantFields(of: rules.flatMap(\.plans)) == [])
+        #expect(constantFields(of: rules.flatMap(\.quotas)) == [])
+    }
+
+    @Test(arguments: [Model.Rule("r", rate: daily(2)), Model.Rule("r", quotas: monthly(2))])
+    func theJudgeFindsOneTokenTooManyOrTooFew(rule: Model.Rule) {
+        var judge = Judge(precision: 0.1)
+        let (take, time) = (Model.Call.acquire([Model.Permit("r", "k")]), Double(february20))
+        #expect(judge.check(.put(rule), [Model.Answer(.ok)], at: time) == nil)
+        #expect(judge.check(take, [Model.Answer(.ok)], at: time + 1) == nil)
+        #expect(judge.check(take, [Model.Answer(.refused, retryAfter: 1)], at: time + 2) != nil)
+        #expect(judge.check(take, [Model.Answer(.ok)], at: time + 3) == nil)
+        #expect(judge.check(take, [Model.Answer(.ok)], at: time + 4) != nil)
+    }
+
+    @Test func aScriptShrinksToWhatMakesItFail() {
+        var generator = ScriptGenerator(seed: 2)
+        let script = generator.script(steps: 20) + [.wait(seconds: 7)] + generator.script(steps: 20)
+        #expect(script.shrunk { $0.contains(.wait(seconds: 7)) } == [.wait(seconds: 7), script.last!])
+    }
+}

@@ -1,0 +1,67 @@
+import ClusterState
+import LimiterModel
+import ModelRuns
+import NodeRuntime
+import Raft
+import Simulator
+import Testing
+
+/// A call that has got 503 does not come back later.
+struct LateCallTests {
+    private let rule = Model.Rule(
+        "r", quotas: quota(10, in: 30 * day), plans: ["free": Model.Plan(), "pro": Model.Plan()])
+
+    /// Makes a call at a node without a majority, and another one at the others ten seconds later.
+    private func state(after lost: Model.Call, then repeated: Model.Call, at node: Int) -> Model.State? {
+        let run = ModelRun(rule)
+        run.cluster.network.partition([[node], [(node + 1) % 3, (node + 2) % 3]])
+        #expect(run.answers(to: lost, at: node) == [Model.Answer(.unavailable)])
+        run.cluster.run(for: 10_000_000_000)
+        #expect(run.call(repeated, at: (node + 1) % 3).status == .ok)
+        run.cluster.heal()
+        run.cluster.run(for: 2_000_000_000)
+        return run.change(.look, at: node).state
+    }
+
+    @Test(arguments: 0..<3)
+    func itDoesNotOverwriteAConfirmedChange(node: Int) {
+        let (free, pro) = (
+            Model.Call.key(rule: "r", key: "k", .plan("free")), Model.Call.key(rule: "r", key: "k", .plan("pro"))
+        )
+        #expect(state(after: free, then: pro, at: node)?.plan == "pro")
+    }
+
+    @Test func aRepeatedGrantOrChargeCountsOnce() {
+        let (grant, charge) = (
+            Model.Call.key(rule: "r", key: "k", .grant(5)), Model.Call.charge(Model.Permit("r", "k", cost: 4))
+        )
+        #expect(state(after: grant, then: grant, at: 0)?.quotas.first?.limit == 15)
+        #expect(state(after: charge, then: charge, at: 1)?.quotas.first?.used == 4)
+    }
+
+    @Test func theLogIgnoresAMessageThatWasLongOnItsWay() throws {
+        let run = ModelRun(rule)
+        let leader = try #require(run.cluster.leader)
+        let node = (leader + 1) % 3
+        _ = run.look()
+        var late: [PeerMessage] = []
+        run.cluster.eavesdropper = { _, message, _, _ in
+            if case .raft(let sent) = message, case .forward(let bytes) = sent.body,
+                case .accounts? = try? Command(decoding: bytes)
+            {
+                late.append(message)
+            }
+        }
+        run.cluster.network.setCut(from: node, to: leader, true)
+        #expect(run.answers(to: .key(rule: "r", key: "k", .plan("free")), at: node) == [Model.Answer(.unavailable)])
+        run.cluster.run(for: 5_000_000_000)
+        try #require(!late.isEmpty)
+        for message in late {
+            run.cluster.act(leader) { runtime, now in
+                try? runtime.receive(message, from: NodeID(UInt32(node + 1)), now: now)
+            }
+            run.cluster.run(for: 10_000_000)
+        }
+        #expect(try #require(run.change(.look, at: leader).state).plan == nil)
+    }
+}

@@ -1,0 +1,36 @@
+import LimiterModel
+import ModelRuns
+import Testing
+
+/// Usage drains at the rate in force, and a plan that a key does not have never affects it.
+struct PlanRateTests {
+    @Test func aCustomerWhoUpgradesIsNotBlocked() {
+        let run = ModelRun(
+            Model.Rule("r", rate: daily(1_000), plans: ["pro": Model.Plan(rate: .init(500, per: 1))], blockFor: hour))
+        run.take(600)
+        run.change(.plan("pro"))
+        run.perform(.wait(seconds: 6))
+        #expect(run.take(1).status == .ok && run.disagreement == nil)
+    }
+
+    @Test func aSlowerRateActsBesideAnUnusedPlan() {
+        let plans = ["other": Model.Plan(rate: .init(7, per: 1))]
+        let run = ModelRun(Model.Rule("r", rate: .init(100, per: 5), plans: plans))
+        run.take(100)
+        run.call(.put(Model.Rule("r", rate: daily(100), plans: plans)))
+        run.perform(.wait(seconds: 6))
+        #expect(run.take(90).status == .refused && run.disagreement == nil)
+    }
+
+    @Test func aCrashCostsTimeAndNotTheTokensOfAnotherPlan() {
+        let run = ModelRun(
+            Model.Rule("r", rate: .init(100, per: 1, burst: 10_000), plans: ["slow": Model.Plan(rate: daily(1_000))]))
+        run.change(.plan("slow"))
+        run.take(1)
+        run.perform(.crash([0, 1, 2]))
+        run.change(.reset)
+        run.take(1)
+        run.perform(.wait(seconds: 3))
+        #expect(run.look()?.rateRemaining == 999 && run.disagreement == nil)
+    }
+}

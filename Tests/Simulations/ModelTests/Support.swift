@@ -1,0 +1,40 @@
+import LimiterModel
+import ModelRuns
+
+let (hour, day) = (3_600.0, 86_400.0)
+/// 20 February 2027 and 29 December 2026, at 12:00:10 UTC.
+let (february20, december29): (Int64, Int64) = (1_803_124_810, 1_798_545_610)
+
+func monthly(_ tokens: Int, startDay: Int = 1) -> [Model.Quota] {
+    [Model.Quota(tokens, per: .calendar(.month, startDay: startDay))]
+}
+func quota(_ tokens: Int, in seconds: Double) -> [Model.Quota] { [Model.Quota(tokens, per: .duration(seconds))] }
+func daily(_ tokens: Int) -> Model.Rate { Model.Rate(tokens, per: 86_400) }
+
+/// Calls about the key `k` of the rule `r`.
+extension ModelRun {
+    convenience init(_ rules: Model.Rule..., start: Int64 = february20) {
+        self.init(seed: 1, start: start)
+        for rule in rules { call(.put(rule)) }
+    }
+
+    @discardableResult
+    func call(_ call: Model.Call, at node: Int = 0) -> Model.Answer { perform(.call(call, node: node))[0] }
+
+    @discardableResult
+    func take(_ cost: Int, plan: String? = nil, at node: Int = 0) -> Model.Answer {
+        call(.acquire([Model.Permit("r", "k", cost: cost, plan: plan)]), at: node)
+    }
+
+    @discardableResult
+    func reserve(_ cost: Int, as id: Int) -> Model.Answer.Status {
+        call(.reserve(id: id, Model.Permit("r", "k", cost: cost))).status
+    }
+
+    @discardableResult
+    func change(_ change: Model.Change, plan: String? = nil, at node: Int = 0) -> Model.Answer {
+        call(.key(rule: "r", key: "k", plan: plan, change), at: node)
+    }
+
+    func look(plan: String? = nil) -> Model.State? { change(.look, plan: plan).state }
+}
