@@ -161,7 +161,7 @@ let examples: [Target] = [
 let testTargets: [Target] = [
     .target(name: "CAllocationCount", path: "Tests/Support/CAllocationCount"),
     library("Tests/Support/TestSupport", "Basics"),
-    library("Tests/Support/FrontendTestSupport", "Slots"),
+    library("Tests/Support/FrontendTestSupport", "NodeRuntime"),
     tests("Core/BasicsTests"),
     tests("Core/LimiterCoreTests", "LimiterCore"),
     tests("Core/AccountsTests", "Accounts"),

@@ -226,7 +226,7 @@ import Testing
     @Test func anUnlimitedQuotaDoesNotLiftTheOthers() async throws {
         try await TestServer.run { (server, client) async throws in
             let unlimited = "\n  - {key: free_quota, quota_mode: true, rate_limit: {unlimited: true}}"
-            try TestServer.apply(TestServer.domain + unlimited, to: server.path)
+            try TestServer.apply(TestServer.domain + unlimited, to: server.handler)
             let request = RateLimitRequest(["quota=1", "free_quota=1"])
             #expect(try await client.ask(1, request).overallCode == .ok)
             let second = try await client.ask(3, request)

@@ -23,7 +23,7 @@ import Testing
 
     private func run(_ counting: Counting, _ body: (TestServer, TestClient) async throws -> Void) async throws {
         try await TestServer.run { (server, client) async throws in
-            try TestServer.apply("domain: web\ncounting: \(counting.name)\n\(Self.descriptors)", to: server.path)
+            try TestServer.apply("domain: web\ncounting: \(counting.name)\n\(Self.descriptors)", to: server.handler)
             try await body(server, client)
         }
     }

@@ -1,3 +1,4 @@
+import ClusterState
 import Descriptors
 import FrontendTestSupport
 import GRPCFrontend
@@ -10,7 +11,7 @@ import ServiceLifecycle
 import SwiftProtobuf
 import Synchronization
 
-/// A server with real sockets and a stand-in for the runtime. It has the domain `web`.
+/// A server with real sockets and a real runtime. It has the domain `web`.
 struct TestServer: Sendable {
     static let domain = """
         domain: web
@@ -40,15 +41,15 @@ struct TestServer: Sendable {
 
     let clock = ManualClock()
     let path: DecisionPath
-    let handler: PlainHandler
+    let handler: TestRuntime
     let address: SocketAddress
     private let group: ServiceGroup
     private let running: Task<Void, any Error>
 
     private init(_ options: GRPCServer.Options, isFormed: Bool) async throws {
         path = DecisionPath(capacity: 1000, shards: 4) { [clock] in clock.now }
-        handler = PlainHandler(clock: clock, path: path)
-        if isFormed { try TestServer.apply(TestServer.domain, to: path) }
+        handler = TestRuntime(clock: clock, path: path)
+        if isFormed { try TestServer.apply(TestServer.domain, to: handler) }
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
         var options = options
         // On a busy machine, a test may pause for longer than the default.
@@ -60,6 +61,12 @@ struct TestServer: Sendable {
         address = try SocketAddress(ipAddress: "127.0.0.1", port: try await server.listeningPort())
     }
 
+    static func apply(_ text: String, to runtime: TestRuntime) throws {
+        guard case .domain(let domain, let rules) = try RuleFile.contents(text, file: "test") else { return }
+        try runtime.change([.putDomain(domain, rules: rules)])
+    }
+
+    /// For tests that decide nothing.
     static func apply(_ text: String, version: UInt64 = 1, to path: DecisionPath) throws {
         guard case .domain(let domain, let rules) = try RuleFile.contents(text, file: "test") else { return }
         path.setDirectory(

@@ -19,7 +19,7 @@ import Testing
     /// Runs `body` when 45 seconds of a minute are left.
     private func run(_ more: String = "", _ body: (TestServer, TestClient) async throws -> Void) async throws {
         try await TestServer.run { (server, client) async throws in
-            try TestServer.apply(Self.domain + more, to: server.path)
+            try TestServer.apply(Self.domain + more, to: server.handler)
             server.clock.advance(75 * Self.second - server.clock.now.ns % (60 * Self.second))
             try await body(server, client)
         }
@@ -41,9 +41,9 @@ import Testing
                 #expect(status.currentLimit.requestsPerUnit == 3 && status.currentLimit.unit == .minute)
                 #expect(status.durationUntilReset.seconds == 45)
             }
-            server.clock.advance(45 * Self.second - 1)
+            server.clock.advance(45 * Self.second - 1_000)
             #expect(try await client.ask(9, request).overallCode == .overLimit)
-            server.clock.advance(1)
+            server.clock.advance(1_000)
             #expect(try await client.ask(11, request).statuses[0].limitRemaining == 2)
         }
     }

@@ -253,9 +253,9 @@ import Testing
 
     @Test func requestsAreRefusedBeforeTheRulesAreKnown() async throws {
         let path = DecisionPath(capacity: 8, shards: 1) { ClockTime(ns: 1) }
-        let clock = ManualClock()
         let acquirer = Acquirer(
-            path: path, handler: PlainHandler(clock: clock), pending: PendingDecisions(), turn: .real,
+            path: path, handler: TestRuntime(clock: ManualClock(), path: path), pending: PendingDecisions(),
+            turn: .real,
             hasLegacyHeaders: true)
         #expect(throws: Problem.self) { try acquirer.step(ByteBuffer(string: Self.call)) }
     }

@@ -6,12 +6,12 @@ import NIOPosix
 import ServiceLifecycle
 import Synchronization
 
-/// A server for a test, with replacements for the runtime and the node.
+/// A server for a test, with a real runtime.
 struct Bench: Sendable {
     let clock = ManualClock()
     let path: DecisionPath
-    let handler: PlainHandler
-    let control: PlainControl
+    let handler: TestRuntime
+    let control: ScriptedControl
     let pending = PendingDecisions()
     let sleeper = Sleeper()
     /// Begins a graceful shutdown of the server.
@@ -21,8 +21,8 @@ struct Bench: Sendable {
     init() {
         let clock = clock
         path = DecisionPath(capacity: 1024, shards: 1) { clock.now }
-        handler = PlainHandler(clock: clock, path: path)
-        control = PlainControl(path: path)
+        handler = TestRuntime(clock: clock, path: path)
+        control = ScriptedControl(handler)
     }
 
     /// Runs a test. The rules are `api` with 2 tokens a second and a burst of 4, `slow` with a delay of up to 2 s, and

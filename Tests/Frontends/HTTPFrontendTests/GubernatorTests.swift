@@ -50,7 +50,9 @@ import Testing
     @Test("TOKEN_BUCKET is a window that begins with the first request, and ends at a fixed time")
     func window() async throws {
         try await Bench.run { bench in
-            let end: Int64 = bench.clock.now.ns / 1_000_000 + 10_000
+            // Each operation takes a nanosecond of the cluster's time, and ends are rounded up.
+            bench.clock.advance(500_000)
+            let end: Int64 = bench.clock.now.ns / 1_000_000 + 10_001
             let first = try await ask(bench, request("a", hits: 7), request("b", hits: 1), request("c", hits: 0))
             #expect(first.map(\.remaining) == ["3", "9", "10"])
             #expect(first.allSatisfy { $0.status == "UNDER_LIMIT" && $0.limit == "10" && $0.error == "" })
@@ -59,7 +61,7 @@ import Testing
             #expect(second.map(\.status) == ["OVER_LIMIT", "UNDER_LIMIT", "UNDER_LIMIT"])
             #expect(second.map(\.remaining) == ["3", "0", "9"])
             #expect(Set((first + second).map(\.reset_time)) == ["\(end)"])
-            bench.clock.advance(1_000_000)
+            bench.clock.advance(1_001_000)
             let next = try await ask(bench, request("a", hits: 1))[0]
             #expect(next.remaining == "9" && next.reset_time == "\(end + 10_000)")
         }

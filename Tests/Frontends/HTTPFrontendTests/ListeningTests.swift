@@ -9,11 +9,10 @@ import Testing
 
 @Suite(.inRealTime) struct ListeningTests {
     func server(host: String = "127.0.0.1", port: Int) -> HTTPServer {
-        let clock = ManualClock()
-        let path = DecisionPath(capacity: 8, shards: 1) { clock.now }
+        let bench = Bench()
         return HTTPServer(
-            .init(host: host, port: port), path: path, handler: PlainHandler(clock: clock),
-            control: PlainControl(path: path), logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
+            .init(host: host, port: port), path: bench.path, handler: bench.handler,
+            control: bench.control, logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
     }
 
     @Test func anAddressInUseIsReported() async throws {

@@ -1,5 +1,6 @@
 import AdminAPI
 import Basics
+import ClusterState
 import Descriptors
 import FrontendTestSupport
 import HTTPFrontend
@@ -9,8 +10,8 @@ import RuleFiles
 import Slots
 import Synchronization
 
-/// Replaces the node, with all rules in memory.
-final class PlainControl: NodeControl {
+/// Gives scripted answers to an operator's questions. Rules and requests for slots go on to a real runtime.
+final class ScriptedControl: NodeControl {
     struct State {
         var readiness = Readiness.ready
         var rules: [VersionedRule] = []
@@ -32,20 +33,17 @@ final class PlainControl: NodeControl {
     }
 
     let state = Mutex(State())
-    let slots = PlainSlots()
-    private let path: DecisionPath
+    let slots: TestSlots
+    private let runtime: TestRuntime
 
-    init(path: DecisionPath) {
-        self.path = path
-        publish([])
+    init(_ runtime: TestRuntime) {
+        self.runtime = runtime
+        slots = TestSlots(of: runtime)
     }
 
-    private func publish(_ rules: [VersionedRule]) {
-        let domains = state.withLock { Array($0.domains.values) }
-        path.setDirectory(
-            RuleDirectory(
-                rules: rules, hash: KeyedHash(secret: (1, 2)), drift: DriftBound(partsPerBillion: 500_000),
-                index: DomainIndex(domains)))
+    private func publish(_ changes: [RuleChange]) throws(ControlError) {
+        if let failure = state.withLock({ $0.failure }) { throw failure }
+        do { try runtime.change(changes) } catch { throw ControlError(.refused, "\(error)") }
     }
 
     var isReady: Readiness { state.withLock { $0.readiness } }
@@ -102,8 +100,12 @@ final class PlainControl: NodeControl {
     }
 
     func apply(_ rules: [Rule], by author: String) async throws(ControlError) -> UInt64 {
-        let result: Result<(UInt64, [VersionedRule]), ControlError> = state.withLock { state in
-            if let failure = state.failure { return .failure(failure) }
+        try publish(rules.map { .put($0) })
+        return note(rules, by: author)
+    }
+
+    private func note(_ rules: [Rule], by author: String) -> UInt64 {
+        state.withLock { state in
             state.index += 1
             for rule in rules {
                 state.changes.insert(
@@ -114,26 +116,23 @@ final class PlainControl: NodeControl {
                 state.rules.removeAll { $0.rule.name == rule.name }
                 state.rules.append(VersionedRule(rule: rule, version: state.index))
             }
-            return .success((state.index, state.rules))
+            return state.index
         }
-        let (index, all) = try result.get()
-        publish(all)
-        return index
     }
 
     func delete(rule name: String, by author: String) async throws(ControlError) -> Bool {
-        let result: Result<(Bool, [VersionedRule]), ControlError> = state.withLock { state in
-            if let failure = state.failure { return .failure(failure) }
-            let count = state.rules.count
-            state.rules.removeAll { $0.rule.name == name }
-            return .success((state.rules.count < count, state.rules))
-        }
-        let (wasThere, all) = try result.get()
-        publish(all)
-        return wasThere
+        let isThere: Bool = state.withLock { $0.rules.contains { $0.rule.name == name } }
+        try publish(isThere ? [.delete(name)] : [])
+        state.withLock { $0.rules.removeAll { $0.rule.name == name } }
+        return isThere
     }
 
     func apply(parts: [RuleFile.Contents], by author: String) async throws(ControlError) -> UInt64 {
+        try publish(
+            parts.flatMap { part -> [RuleChange] in
+                guard case .domain(let domain, let rules) = part else { return part.rules.map { .put($0) } }
+                return [.putDomain(domain, rules: rules)]
+            })
         state.withLock { state in
             for case .domain(let domain, _) in parts {
                 let change = PastDomainChange(
@@ -142,7 +141,7 @@ final class PlainControl: NodeControl {
                 state.domainChanges.insert(change, at: 0)
             }
         }
-        return try await apply(parts.flatMap(\.rules), by: author)
+        return note(parts.flatMap(\.rules), by: author)
     }
 
     func domains() async -> [Domain] { state.withLock { $0.domains.values.sorted { $0.name < $1.name } } }
@@ -162,7 +161,7 @@ final class PlainControl: NodeControl {
     }
 
     func submit(_ request: SlotRequest, reply: @escaping @Sendable (SlotAnswer) -> Void) {
-        slots.submit(request, rules: state.withLock { $0.rules }, reply: reply)
+        slots.submit(request, reply: reply)
     }
 
     func submit(_ request: KeyRequest, by author: String, reply: @escaping @Sendable (KeyAnswer) -> Void) {

@@ -1,3 +1,4 @@
+import FrontendTestSupport
 import LimiterCore
 import RESPFrontend
 import Testing

@@ -141,11 +141,11 @@ import Testing
         let info = conversation.send("INFO")
         for line in [
             "# Server", "server_name:millrace", "maxclients:10000", "commands:1", "decided_here:0", "cluster_formed:1",
-            "rules:3",
+            "rules:4",
         ] {
             #expect(info.split(separator: "|").contains(Substring(line)), "\(line) in \(info)")
         }
-        #expect(conversation.send("INFO millrace") == "$39|# Millrace|cluster_formed:1|rules:3|")
+        #expect(conversation.send("INFO millrace") == "$39|# Millrace|cluster_formed:1|rules:4|")
         #expect(conversation.send("INFO nothing") == "$0|")
     }
 }

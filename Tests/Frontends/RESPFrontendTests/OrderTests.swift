@@ -1,4 +1,5 @@
 import Basics
+import FrontendTestSupport
 import LimiterCore
 import RESPFrontend
 import Testing

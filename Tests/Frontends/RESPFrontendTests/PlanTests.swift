@@ -1,3 +1,4 @@
+import FrontendTestSupport
 import LimiterCore
 import RESPFrontend
 import Testing
@@ -14,10 +15,7 @@ import Testing
             try Rule(name: "sold", limit: Limit(tokens: 500, per: 1_000_000_000, burst: 500))
                 .with(quotas: [free], plans: [Plan(name: "pro", quotas: [pro]), Plan(name: "team")]),
         ]
-        node.path.setDirectory(
-            RuleDirectory(
-                rules: rules.map { VersionedRule(rule: $0, version: 2) }, hash: node.directory.hash,
-                drift: TestNode.drift))
+        try node.limiter.put(rules)
         node.limiter.isHolding = true
         return node
     }

@@ -1,4 +1,5 @@
 import FrontendBudget
+import FrontendTestSupport
 import Logging
 import NIOCore
 import NIOPosix
@@ -18,7 +19,7 @@ struct RunningServer: Sendable {
         change(&options)
         budget = options.budget
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
-        let server = RESPServer(options, path: node.path, handler: node.limiter, logger: logger)
+        let server = RESPServer(options, path: node.path, handler: node.slots, logger: logger)
         let group = ServiceGroup(configuration: .init(services: [.init(service: server)], logger: logger))
         running = Task { try await group.run() }
         self.server = server

@@ -1,4 +1,5 @@
 import FrontendBudget
+import FrontendTestSupport
 import LimiterCore
 import NIOCore
 import RESPFrontend
@@ -37,7 +38,7 @@ import Testing
         let client = try await TestClient(server.address)
         try await client.send((0..<10).map { "CL.THROTTLE k\($0) \($0) 1000 1\r\nPING \($0)\r\n" }.joined())
         try await Self.wait { node.limiter.heldCount == 10 }
-        #expect(node.limiter.batches.count <= 2, "the requests of one read are one batch")
+        #expect(node.limiter.sinks.count <= 2, "the requests of one read are one batch")
         node.limiter.release { Array((0..<$0).reversed()) }
         let expected = (0..<10).map { "*5\r\n:0\r\n:\($0 + 1)\r\n:\($0)\r\n:-1\r\n:1\r\n$1\r\n\($0)\r\n" }.joined()
         #expect(await client.receive(expected) == expected)

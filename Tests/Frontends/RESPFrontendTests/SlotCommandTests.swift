@@ -8,9 +8,19 @@ import Testing
     /// Takes a slot and returns its identifier.
     private func enter(_ client: TestClient) async throws -> String {
         try await client.send("MR.ENTER render gpu\r\n")
-        let reply = await client.receive("*4\r\n$32\r\n00000000000000000000000000000000\r\n:0\r\n:1024\r\n:30000\r\n")
+        return try await grant(to: client)
+    }
+
+    /// The lease is 30 s, give or take the time that the node has spent.
+    private func grant(to client: TestClient) async throws -> String {
+        var reply: String = ""
+        while reply.utf8.count(where: { $0 == 10 }) < 6, case let next = await client.receive(1), !next.isEmpty {
+            reply += next
+        }
         return String(
-            try #require(reply.firstMatch(of: #/\A\*4\r\n\$32\r\n([0-9a-f]{32})\r\n:\d\r\n:\d{4}\r\n:30000\r\n\z/#)).1)
+            try #require(
+                reply.firstMatch(of: #/\A\*4\r\n\$32\r\n([0-9a-f]{32})\r\n:\d\r\n:\d+\r\n:(?:299\d\d|30000)\r\n\z/#)
+            ).1)
     }
 
     private func ask(_ client: TestClient, _ command: String, _ reply: String) async throws {
@@ -25,7 +35,7 @@ import Testing
         let id = try await enter(client)
         _ = try await enter(client)
         try await ask(client, "MR.ENTER render gpu CLIENT ann", "$-1")
-        try await ask(client, "MR.RENEW \(id)", ":30000")
+        try await ask(client, "MR.RENEW \(id)", ":29999")
         try await ask(client, "MR.LEAVE \(id)", ":1")
         try await ask(client, "MR.LEAVE \(id)", ":0")
         try await ask(client, "MR.RENEW \(id)", ":0")
@@ -41,17 +51,17 @@ import Testing
         let id = try await enter(first)
         _ = try await enter(first)
         try await second.send("MR.ENTER render gpu WAIT 60000\r\nPING\r\n")
-        try await ServerTests.wait { node.limiter.slots.waitingCount == 1 }
+        try await ServerTests.wait { node.slots.waitingCount == 1 }
         try await ask(first, "MR.LEAVE \(id)", ":1")
-        let reply = await second.receive("*4\r\n$32\r\n\(id)\r\n:0\r\n:2048\r\n:30000\r\n+PONG\r\n")
-        #expect(reply.hasPrefix("*4\r\n") && reply.hasSuffix(":30000\r\n+PONG\r\n"))
+        #expect(try await grant(to: second) != id)
+        #expect(await second.receive("+PONG\r\n") == "+PONG\r\n")
         await server.stop()
     }
 
     @Test("When the cluster has too many callers, that is an error, and not a lack of slots")
     func tooManyCallers() async throws {
         let node = try TestNode()
-        node.limiter.slots.fail(.refused(.tooMany))
+        node.slots.fail(.refused(.tooMany))
         let server = try await RunningServer(node)
         let client = try await TestClient(server.address)
         try await client.send("MR.ENTER render gpu\r\nQUIT\r\n")
@@ -68,9 +78,9 @@ import Testing
         let id = try await enter(first)
         _ = try await enter(first)
         try await second.send("MR.ENTER render gpu WAIT 60000\r\n")
-        try await ServerTests.wait { node.limiter.slots.waitingCount == 1 }
+        try await ServerTests.wait { node.slots.waitingCount == 1 }
         await second.close()
-        try await ServerTests.wait { node.limiter.slots.waitingCount == 0 }
+        try await ServerTests.wait { node.slots.waitingCount == 0 }
         try await ask(first, "MR.LEAVE \(id)", ":1")
         _ = try await enter(first)
         await server.stop()
@@ -85,9 +95,9 @@ import Testing
         // The second reply waits for the first one. The third request waits for a slot.
         try await client.send(
             "MR.ACQUIRE api k\r\nMR.ENTER render gpu\r\nMR.ENTER render gpu\r\nMR.ENTER render gpu WAIT 60000\r\n")
-        try await ServerTests.wait { node.limiter.slots.count == 3 && node.limiter.slots.waitingCount == 1 }
+        try await ServerTests.wait { node.slots.count == 3 && node.slots.waitingCount == 1 }
         try await client.reset()
-        try await ServerTests.wait { node.limiter.slots.count == 0 }
+        try await ServerTests.wait { node.slots.count == 0 }
         await server.stop()
     }
 
@@ -113,7 +123,7 @@ import Testing
     func keptSlot() async throws {
         let node = try TestNode()
         let kept = SlotID(high: 1, low: 2)
-        node.limiter.slots.fail(.granted(slot: 0, generation: 1_024, lease: 30_000_000_000, id: kept))
+        node.slots.fail(.granted(slot: 0, generation: 1_024, lease: 30_000_000_000, id: kept))
         let server = try await RunningServer(node)
         let id = try await enter(try await TestClient(server.address))
         #expect(id == kept.description)

@@ -1,3 +1,4 @@
+import FrontendTestSupport
 import LimiterCore
 import RESPFrontend
 import Testing
@@ -71,11 +72,11 @@ import Testing
         #expect(conversation.send(command).hasPrefix("-" + error))
     }
 
-    @Test func parametersArePartOfTheBucket() throws {
+    @Test func aKeyKeepsItsUsageUnderOtherParameters() throws {
         var conversation = Conversation(try TestNode())
         #expect(conversation.send("CL.THROTTLE a 0 1 60") == "*5|:0|:1|:0|:-1|:60")
         #expect(conversation.send("CL.THROTTLE a 0 1 60") == "*5|:1|:1|:0|:60|:60")
-        #expect(conversation.send("CL.THROTTLE a 0 1 61") == "*5|:0|:1|:0|:-1|:61")
+        #expect(conversation.send("CL.THROTTLE a 0 1 61") == "*5|:1|:1|:0|:61|:61")
         #expect(conversation.send("CL.THROTTLE b 0 1 60") == "*5|:0|:1|:0|:-1|:60")
     }
 
@@ -166,6 +167,14 @@ import Testing
         #expect(conversation.send("MR.ACQUIRE api u many") == "-ERR Couldn't parse as integer: many")
     }
 
+    /// Nobody could show or reset an empty key of a rule. Redis' own commands accept one, as Redis does.
+    @Test func onlyAKeyOfARuleMustNotBeEmpty() throws {
+        var conversation = Conversation(try TestNode())
+        #expect(conversation.send(words: ["MR.ACQUIRE", "api", ""]) == "-ERR the key is empty; use 1 to 4096 bytes")
+        #expect(conversation.send(words: ["CL.THROTTLE", "", "4", "1", "1"]) == "*5|:0|:5|:4|:-1|:1")
+        #expect(conversation.send(words: ["INCREX", "", "UBOUND", "5", "EX", "60", "ENX"]) == "*2|:1|:1")
+    }
+
     @Test func requestsAreRefusedBeforeTheRulesAreKnown() throws {
         let node = try TestNode(isFormed: false)
         var conversation = Conversation(node)
@@ -173,7 +182,7 @@ import Testing
         #expect(conversation.send("CL.THROTTLE a 4 1 1").hasPrefix(text))
         #expect(conversation.send("MR.ACQUIRE api a").hasPrefix(text))
         #expect(conversation.session.counts[.starting] == 2)
-        node.path.setDirectory(node.directory)
+        try node.form()
         #expect(conversation.send("CL.THROTTLE a 4 1 1") == "*5|:0|:5|:4|:-1|:1", "without connecting again")
     }
 
@@ -182,9 +191,7 @@ import Testing
         var conversation = Conversation(node)
         let limit = try Limit(tokens: 1, per: 1_000_000_000, burst: 10)
         let rule = try Rule(name: "kept", limit: limit).reserving(percentForCritical: 50)
-        node.path.setDirectory(
-            RuleDirectory(
-                rules: [VersionedRule(rule: rule, version: 2)], hash: node.directory.hash, drift: TestNode.drift))
+        try node.limiter.put([rule])
         #expect(conversation.send("MR.ACQUIRE kept a 5") == "*5|:0|:5|:0|:-1|:5")
         #expect(conversation.send("MR.ACQUIRE kept a 1 normal") == "*5|:1|:5|:0|:1|:5")
         #expect(conversation.send("MR.ACQUIRE kept a 2 CRITICAL") == "*5|:0|:10|:3|:-1|:7")
@@ -204,9 +211,7 @@ import Testing
         var conversation = Conversation(node)
         #expect(conversation.send("MR.ACQUIRE new a").hasPrefix("-ERR no such rule"))
         let rule = try Rule(name: "new", limit: Limit(tokens: 1, per: 1_000_000_000, burst: 3))
-        node.path.setDirectory(
-            RuleDirectory(
-                rules: [VersionedRule(rule: rule, version: 2)], hash: node.directory.hash, drift: TestNode.drift))
+        try node.limiter.put([rule])
         #expect(conversation.send("MR.ACQUIRE new a") == "*5|:0|:3|:2|:-1|:1")
     }
 

@@ -10,4 +10,6 @@ package final class ManualClock: Sendable {
     package var now: ClockTime { ClockTime(ns: ns.withLock { $0 }) }
 
     package func advance(_ by: Int64) { ns.withLock { $0 += by } }
+
+    package func advance(seconds: Double) { advance(Int64((seconds * 1e9).rounded())) }
 }

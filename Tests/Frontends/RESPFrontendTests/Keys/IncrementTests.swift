@@ -1,3 +1,4 @@
+import FrontendTestSupport
 import LimiterCore
 import RESPFrontend
 import Testing
@@ -11,7 +12,7 @@ import Testing
         var conversation: Conversation = Conversation(node)
         #expect(conversation.send("GET k\nTTL k\nPTTL k") == "$-1|:-2|:-2")
         #expect(conversation.send("INCREX k BYINT 4 UBOUND 5 EX 60 ENX") == "*2|:4|:4")
-        node.clock.advance(seconds: 10.5)
+        node.clock.advance(seconds: 10.500_1)
         #expect(conversation.send("\(Self.limiter)\n\(Self.limiter)") == "*2|:5|:1|*2|:5|:0")
         #expect(conversation.send("GET k\nTTL k\nPTTL k") == "$1|5|:50|:49500")
         node.clock.advance(seconds: 0.001)
@@ -139,7 +140,7 @@ import Testing
         var answer: AccountAnswer = AccountAnswer()
         answer.windows = [.init(limit: 5, used: 3, previousUsed: 0, end: 60_000_000_000, length: 1, unit: nil)]
         let view: AccountView = AccountView(
-            of: account, rate: nil, plan: nil, answer: answer, heardAt: node.clock.read())
+            of: account, rate: nil, plan: nil, answer: answer, heardAt: node.clock.now)
         node.path.withTable(for: account.id) {
             $0.accounts.byAccount[account.id] = .init(view: view, until: ClockTime(ns: .max), tokens: tokens, spent: 0)
         }
