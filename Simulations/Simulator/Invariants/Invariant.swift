@@ -64,9 +64,7 @@ package class Invariant {
     func holderAdmitted(_ bucket: RequestedBucket, _ span: Int64, by node: Int, _ cluster: SimulatedCluster) {}
     /// A holder keeps a span for a request for several permits, or for a reservation.
     func holderKeeps(_ span: HeldSpan, of id: BucketID, _ cluster: SimulatedCluster) {}
-    /// A holder has put back a span that it kept, or the unused part of one.
-    func holderReturned(_ span: HeldSpan, of bucket: RequestedBucket, _ cluster: SimulatedCluster) {}
-    /// A reservation has ended. `used` virtual nanoseconds of its span were used. The owner may move them and hand out
+    /// A call has ended. `used` virtual nanoseconds of its span were used. The owner may move them and hand out
     /// the rest again.
     func holderSettled(_ span: HeldSpan, used: Int64, of bucket: RequestedBucket, _ cluster: SimulatedCluster) {}
     /// A caller has heard that the bucket was charged `span` virtual nanoseconds. It had asked at the time `asked`.

@@ -14,6 +14,7 @@ final class Promise: Invariant {
         /// The sum of the admitted virtual time, and its smallest lead over real time so far.
         var sum: Int64 = 0
         var minimum: Int64 = .max
+        var lastTime: Int64 = .min
         /// Admissions that are due later, earliest last.
         var later: [(time: Int64, span: Int64)] = []
     }
@@ -48,10 +49,6 @@ final class Promise: Invariant {
     }
 
     /// A returned span counted as admitted when it was taken. Now it may be admitted again.
-    override func holderReturned(_ span: HeldSpan, of bucket: RequestedBucket, _ cluster: SimulatedCluster) {
-        admit(bucket.id, bucket.terms, isNormal: bucket.isPartlyClosed, -span.time, at: cluster.time, now: cluster.time)
-    }
-
     override func holderSettled(
         _ span: HeldSpan, used: Int64, of bucket: RequestedBucket, _ cluster: SimulatedCluster
     ) {
@@ -122,7 +119,9 @@ final class Promise: Invariant {
     private func add(_ id: Name, _ span: Int64, at time: Int64) {
         let stretched = time + Int64((Int128(time) * Int128(rho) + 999_999_999) / 1_000_000_000)
         var shadow = shadows[id]!
-        shadow.minimum = min(shadow.minimum, shadow.sum - stretched)
+        // No window begins within an instant, whose returns are booked before its admissions.
+        if time != shadow.lastTime { shadow.minimum = min(shadow.minimum, shadow.sum - stretched) }
+        shadow.lastTime = time
         shadow.sum += span
         shadows[id] = shadow
         // 2 ns: rounding of the two stretched times.

@@ -26,8 +26,4 @@ final class ReturnedTokens: Invariant {
     ) {
         kept[bucket.id, default: HandedOut()].remove(span.start.ns, span.end.ns)
     }
-
-    override func holderReturned(_ span: HeldSpan, of bucket: RequestedBucket, _ cluster: SimulatedCluster) {
-        kept[bucket.id, default: HandedOut()].remove(span.start.ns, span.end.ns)
-    }
 }

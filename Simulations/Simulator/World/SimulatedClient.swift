@@ -33,7 +33,6 @@ package final class SimulatedClient {
     fileprivate struct Asked {
         var id: BucketID
         var key: String
-        var question: Question
         var cost: Int64
         var priority: Priority
         var seen: Int?
@@ -151,7 +150,8 @@ extension SimulatedCluster {
                 process.connection = SimulatedClient.Connection(
                     id: id, node: node, incarnation: there.incarnation, lastArrivalUp: cluster.time,
                     lastArrivalDown: cluster.time)
-                process.runtime.connected(entropy: cluster.draws.next(.process, 1_000 + i))
+                // Every other client keeps its reservations itself, as those of earlier releases do.
+                process.runtime.connected(entropy: cluster.draws.next(.process, 1_000 + i), takesCalls: i % 2 == 1)
                 let now = cluster.clients[i].clock.reading(at: cluster.time)
                 for slot in process.slotCache.takeAll() { process.runtime.giveBack(slot, now: now) }
                 cluster.deliver(to: node, of: process, i) { runtime, _ in runtime.clientConnected(id) }
@@ -246,7 +246,10 @@ extension SimulatedCluster {
 
     func finishClient(_ i: Int, _ process: SimulatedClient.Process) {
         let now = clients[i].clock.reading(at: time)
-        let outputs = bookSpending(of: process.store, at: nodes.count + i) { process.runtime.finish(now: now) }
+        let (outputs, events) = bookSpending(of: process.store, at: nodes.count + i) {
+            (process.runtime.finish(now: now), beginBooking(process.runtime.takeCallEvents(), at: nodes.count + i))
+        }
+        finishBooking(events, at: nodes.count + i)
         if let directory = outputs.directory { process.directory = directory }
         for decided in outputs.decided { answerClient(i, process, decided) }
         for (number, answer) in outputs.keyAnswers { self.answer(change: number, answer) }
@@ -307,10 +310,9 @@ extension SimulatedCluster {
         clients[i].forwarded += 1
         nextConnection += 1
         let number = nextConnection
-        let question = Question(of: cost, from: bucket)
         process.asked[number] = SimulatedClient.Asked(
-            id: bucket.id, key: key, question: question, cost: cost, priority: priority, seen: seen)
-        let pending = question.request(for: cost, from: bucket, key: bytes, maximumWait: wait, number: number)
+            id: bucket.id, key: key, cost: cost, priority: priority, seen: seen)
+        let pending = Call(taking: cost, from: bucket, key: bytes, within: wait).numbered(number).request
         process.runtime.submit([pending], sink: 0, now: now)
         finishClient(i, process)
         return true
@@ -329,7 +331,7 @@ extension SimulatedCluster {
             failures.append("request \(decided.number) of client \(i) was decided twice")
             return
         }
-        let decision = request.question.answer(decided.decision)
+        let decision = decided.decision
         see(decision, about: request.seen, version: decided.ruleVersion)
         if let book = books.place(of: request.id) {
             books.ledgers[book].settled(

@@ -55,6 +55,16 @@ extension SimulatedCluster {
         for invariant in ofAdmissions { invariant.holderAdmitted(bucket, span, by: place, self) }
     }
 
+    /// Runs `body` after `delay`, or once the caller is awake again. It does not run if the caller has died.
+    func after(_ delay: Int64, at caller: Caller, _ body: @escaping (SimulatedCluster) -> Void) {
+        after(delay) { cluster in
+            guard cluster.isAlive(caller) else { return }
+            let until: Int64 =
+                caller.node.map { cluster.nodes[$0].pausedUntil } ?? cluster.clients[caller.client!].pausedUntil
+            if until > cluster.time { cluster.after(until - cluster.time, at: caller, body) } else { body(cluster) }
+        }
+    }
+
     func isAlive(_ caller: Caller) -> Bool {
         if let node = caller.node { return nodes[node].process === caller.process }
         return clients[caller.client!].process === caller.process

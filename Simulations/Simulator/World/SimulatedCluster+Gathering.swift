@@ -3,8 +3,7 @@ import Holders
 import LimiterCore
 import NodeRuntime
 
-/// Callers that need several permits at once or reserve tokens, at nodes and at embedded clients. They use the
-/// product's own ``Gathering`` and ``Reservation``.
+/// Callers that need several permits at once or reserve tokens, at nodes and at embedded clients.
 extension SimulatedCluster {
     /// What a caller does with its permits.
     package enum Use {
@@ -14,25 +13,30 @@ extension SimulatedCluster {
         case reserve(actual: Int64, after: Int64)
     }
 
-    /// A gathering whose answers are on their way.
+    /// A caller of a joint call. The call's number is also the id of its reservation.
     final class Gatherer {
         let caller: Caller
+        /// Its node, or its client counted on from the nodes.
+        let place: Int
         let use: Use
+        let permits: [JointCall.Permit]
         /// The indices of the permits' ledgers.
         let places: [Int]
-        @exclusivity(unchecked) var gathering: Gathering
+        var isAnswered: Bool = false
+        var awaitsEnd: Bool = false
+        /// Whether each permit that was taken comes back as a number, and not as a span.
+        var isRefundable: [Int: Bool] = [:]
+        /// The reserved tokens that it may have used.
+        var mustStaySpent: Int64 = 0
         /// What the trace will say of each admitted permit, if it is not returned.
         @exclusivity(unchecked) var details: [Int: [(String, Trace.Value)]] = [:]
 
-        init(_ gathering: Gathering, _ use: Use, at caller: Caller, places: [Int]) {
-            self.gathering = gathering
-            self.use = use
-            self.caller = caller
-            self.places = places
+        init(_ permits: [JointCall.Permit], _ use: Use, by caller: Caller, at place: Int, places: [Int]) {
+            (self.permits, self.use, self.caller, self.place, self.places) = (permits, use, caller, place, places)
         }
     }
 
-    /// The first number of a permit. Other requests have lower numbers.
+    /// The first number of such a call. Other requests have lower numbers.
     private static let firstGathered: UInt64 = 1 << 62
 
     /// Gathers permits at a node. Does nothing if the node is down or paused, or does not know the rules.
@@ -46,44 +50,42 @@ extension SimulatedCluster {
     }
 
     private func gather(_ caller: Caller, _ demands: [(rule: String, key: String, cost: Int64)], _ use: Use) {
-        var permits: [Gathering.Permit] = []
+        var permits: [JointCall.Permit] = []
         for (rule, key, cost) in demands {
             let (name, bytes) = (Array(rule.utf8), Array(key.utf8))
             guard let bucket = caller.directory.bucket(rule: name.span.bytes, key: bytes.span.bytes),
                 bucket.time(of: cost) != nil
             else { return }
-            let permit = Gathering.Permit(bucket: bucket, key: bytes, cost: cost)
-            if case .reserve = use { permits.append(permit.forReservation) } else { permits.append(permit) }
+            permits.append(JointCall.Permit(bucket: bucket, key: bytes, cost: cost))
         }
         let places = zip(permits, demands).map { books.openPlace(of: $0.bucket, key: $1.key, in: caller.directory) }
-        let now = clock(of: caller)
-        let gathering = Gathering(permits, from: caller.store, drift: parameters.drift, now: now)
-        let gatherer = Gatherer(gathering, use, at: caller, places: places)
-        let missing = gathering.missing
-        for i in permits.indices {
-            books.ledgers[places[i]].offer(cost: permits[i].cost, at: time)
-            guard !missing.contains(i) else { continue }
-            guard let decision = gathering.decisions[i], decision.isAllowed else {
-                // Either this permit's bucket or another permit's bucket refused the request.
-                books.ledgers[places[i]].refusedLocally()
-                continue
+        let gatherer = Gatherer(permits, use, by: caller, at: holder(caller), places: places)
+        for (permit, place) in zip(permits, places) { books.ledgers[place].offer(cost: permit.cost, at: time) }
+        let number: UInt64 = SimulatedCluster.firstGathered + nextNumber
+        nextNumber += 1
+        let call: Call =
+            switch use {
+            case .spend: Call(taking: permits)
+            case .reserve: Call(reserving: permits, id: number, life: 2 * SimulatedCluster.reservationTime)
             }
-            taken(permits[i], by: gatherer, place: places[i])
-            gatherer.details[i] = [("at", .int(time)), ("version", .int(Int64(permits[i].bucket.ruleVersion)))]
+        switch submit(call.numbered(number), to: caller.store, now: clock(of: caller)) {
+        case .pending(let request):
+            gatherers[number] = gatherer
+            submit([request], by: caller)
+        case .answered(let answer):
+            for (i, permit) in permits.enumerated() {
+                guard answer.decision.isAllowed else {
+                    books.ledgers[places[i]].refusedLocally()
+                    continue
+                }
+                taken(permit, by: gatherer, place: places[i])
+                gatherer.details[i] = [("at", .int(time)), ("version", .int(Int64(permit.bucket.ruleVersion)))]
+            }
+            finish(gatherer, number: number, isAllowed: answer.decision.isAllowed)
         }
-        for (id, span) in gathering.spans { hold(span, of: id) }
-        guard !missing.isEmpty else { return finish(gatherer) }
-        var requests: [PendingRequest] = []
-        for i in missing {
-            let number = SimulatedCluster.firstGathered + nextNumber
-            nextNumber += 1
-            gatherers[number] = (gatherer, i)
-            requests.append(gathering.request(for: i, number: number))
-        }
-        submit(requests, by: caller)
     }
 
-    /// Takes the answer to a gathered permit; false if the decision is for another request.
+    /// Takes the answer to a joint call or a charge; false if the decision is for another request.
     func answerGathering(_ decided: Holder.Decided) -> Bool {
         guard decided.number >= SimulatedCluster.firstGathered else { return false }
         if let (known, cost, asked) = charges.removeValue(forKey: decided.number) {
@@ -94,78 +96,51 @@ extension SimulatedCluster {
             if decided.decision.isAllowed, !decided.decision.isShadowed { charged(cost, to: known, asked: asked) }
             return true
         }
-        guard let (gatherer, i) = gatherers.removeValue(forKey: decided.number) else {
-            failures.append("permit \(decided.number) was decided twice")
+        guard let gatherer = gatherers[decided.number], !gatherer.isAnswered || gatherer.awaitsEnd else {
+            failures.append("call \(decided.number) was decided twice")
             return true
         }
-        let permit = gatherer.gathering.permits[i]
-        books.ledgers[gatherer.places[i]].settled(
-            decided.decision, cost: permit.cost, node: holder(gatherer.caller), at: time)
-        if decided.decision.isAllowed {
-            if let span = decided.span { hold(span, of: permit.bucket.id) }
-            if trace.keeps {
-                gatherer.details[i] = admissionFields(decided, permit.bucket.id, cost: permit.cost)
-            }
+        guard !gatherer.awaitsEnd else {
+            gatherer.awaitsEnd = false
+            if case .returned(1...)? = decided.joint?.end { marks.reach(.returned) }
+            return true
         }
-        gatherer.gathering.answer(i, decided.decision, decided.span)
-        if gatherer.gathering.isComplete {
-            // This must be an event of its own. A node cannot handle an event within another one.
-            after(0) { $0.finish(gatherer) }
+        for (i, permit) in gatherer.permits.enumerated() {
+            let own: Decision = decided.decision.isAllowed ? decided.joint!.decisions[i] : decided.decision
+            books.ledgers[gatherer.places[i]].settled(own, cost: permit.cost, node: gatherer.place, at: time)
+            if !own.isAllowed || own.isIsolated { gatherer.isRefundable[i] = false }
+            if gatherer.isRefundable[i] == true { allowRefund(-permit.cost, to: permit.bucket) }
         }
+        finish(gatherer, number: decided.number, isAllowed: decided.decision.isAllowed)
         return true
     }
 
-    /// The number of permits of living processes that wait for a decision.
-    var unsettledPermits: Int { gatherers.values.count { isAlive($0.0.caller) } }
+    /// The number of joint calls of living processes that wait for a decision.
+    var unsettledPermits: Int { gatherers.values.count { (!$0.isAnswered || $0.awaitsEnd) && isAlive($0.caller) } }
 
-    private func finish(_ gatherer: Gatherer) {
-        guard isAlive(gatherer.caller) else { return }
-        let spans = gatherer.gathering.spans
-        let store = gatherer.caller.store
-        let now = clock(of: gatherer.caller)
+    private func finish(_ gatherer: Gatherer, number: UInt64, isAllowed: Bool) {
+        gatherer.isAnswered = true
         marks.reach(.gathering)
-        switch gatherer.use {
-        case .spend:
-            let (_, decision) = gatherer.gathering.finish(on: gatherer.caller.store, now: now)
-            trace.note(decision.isAllowed ? "permits" : "no-permits", at: time)
-            guard !decision.isAllowed else {
-                for (i, permit) in gatherer.gathering.permits.enumerated() {
-                    traceAdmission(permit, cost: permit.cost, details: gatherer.details[i])
-                }
-                return spent(spans, by: gatherer)
-            }
-            for (id, span) in spans {
-                let isSettled = store.withTable(for: id) { $0.isSettled(span, of: id) }
-                returned(span, of: id, toOwner: isSettled, by: gatherer)
-            }
-        case .reserve(let actual, let wait):
-            let deadline = ClockTime(ns: now.ns + 2 * SimulatedCluster.reservationTime)
-            let (_, kept) = gatherer.gathering.reserve(until: deadline, on: gatherer.caller.store, now: now)
-            guard let reservation = kept else { return }
-            after(wait) { $0.commit(reservation, actual, spans, gatherer) }
+        if case .reserve(let actual, let wait) = gatherer.use, isAllowed {
+            gatherer.mustStaySpent = gatherer.permits[0].cost
+            return after(wait, at: gatherer.caller) { $0.commit(number, actual, gatherer) }
+        }
+        if case .spend = gatherer.use { trace.note(isAllowed ? "permits" : "no-permits", at: time) }
+        for (i, permit) in gatherer.permits.enumerated() where isAllowed {
+            traceAdmission(permit, cost: permit.cost, details: gatherer.details[i])
         }
     }
 
     /// How long callers keep reservations on average. They expire after twice that time.
     package static let reservationTime: Int64 = 500_000_000
 
-    private func commit(
-        _ reservation: Reservation, _ actual: Int64, _ spans: [(id: BucketID, span: HeldSpan)], _ gatherer: Gatherer
-    ) {
-        guard isAlive(gatherer.caller) else { return }
-        let end = reservation.end(actual: actual, on: gatherer.caller.store, now: clock(of: gatherer.caller))
-        trace.note("commit", at: time, [("cost", .int(reservation.cost)), ("actual", .int(actual))])
-        let permit = gatherer.gathering.permits[0]
-        guard case .returned(let tokens) = end, tokens > 0, let span = spans.first?.span else {
-            spent(spans, by: gatherer)
-            return traceAdmission(permit, cost: reservation.cost, details: gatherer.details[0])
-        }
-        traceAdmission(permit, cost: reservation.cost - tokens, details: gatherer.details[0])
-        marks.reach(.returned)
-        let used = permit.bucket.time(of: actual)!
-        books.ledgers[gatherer.places[0]].returned(span.time - used, at: time, number: books.nextAdmission())
-        books.tokensComeBack(to: permit.bucket.id)
-        for invariant in ofAdmissions { invariant.holderSettled(span, used: used, of: permit.bucket, self) }
+    private func commit(_ id: UInt64, _ actual: Int64, _ gatherer: Gatherer) {
+        let permit: JointCall.Permit = gatherer.permits[0]
+        (gatherer.mustStaySpent, gatherer.awaitsEnd) = (min(actual, permit.cost), true)
+        if gatherer.isRefundable[0] == true { allowRefund(permit.cost - gatherer.mustStaySpent, to: permit.bucket) }
+        trace.note("commit", at: time, [("cost", .int(permit.cost)), ("actual", .int(actual))])
+        traceAdmission(permit, cost: gatherer.mustStaySpent, details: gatherer.details[0])
+        submit([Call(ending: id, actual: actual, of: permit.bucket).numbered(id).request], by: gatherer.caller)
     }
 
     // MARK: Costs known afterwards
@@ -182,14 +157,12 @@ extension SimulatedCluster {
         var request: PendingRequest
         if cost < 0 {
             if trace.keeps { trace.annotate("give-back", at: time, chargeFields(known, cost: cost, asked: time)) }
-            let question = Question(of: cost, from: known.bucket)
-            request = question.request(for: cost, from: known.bucket, key: known.bytes, maximumWait: 0, number: 0)
+            request = Call(taking: cost, from: known.bucket, key: known.bytes).request
             books.tokensComeBack(to: known.bucket.id)
             for invariant in ofAdmissions { invariant.callerGivesBack(request.time!, to: known.bucket.id, self) }
         } else {
-            let charge = process.store.charge(
-                cost, to: known.bucket, key: known.bytes, drift: parameters.drift, now: now)
-            guard case .owed(let owed) = charge else {
+            let call = Call(charging: cost, to: known.bucket, key: known.bytes)
+            guard case .pending(let owed) = submit(call, to: process.store, now: now) else {
                 trace.note(
                     "charged", at: time, [("debt", .int(0))], details: chargeFields(known, cost: cost, asked: time))
                 books.ledgers[known.ledger].spentLocally(
@@ -210,7 +183,7 @@ extension SimulatedCluster {
 
     // MARK: What the invariants hear
 
-    private func taken(_ permit: Gathering.Permit, by gatherer: Gatherer, place: Int) {
+    private func taken(_ permit: JointCall.Permit, by gatherer: Gatherer, place: Int) {
         guard permit.cost > 0, let span = permit.bucket.time(of: permit.cost) else { return }
         let number = books.nextAdmission()
         books.ledgers[place].spentLocally(
@@ -223,34 +196,6 @@ extension SimulatedCluster {
     private func charged(_ cost: Int64, to known: KnownKey, asked: Int64) {
         guard let span = known.terms.time(ofCharge: cost) else { return }
         for invariant in ofAdmissions { invariant.callerCharged(span, to: known.bucket, asked: asked, self) }
-    }
-
-    private func hold(_ span: HeldSpan, of id: BucketID) {
-        if span.receipt != nil { marks.reach(.receipt) }
-        for invariant in ofAdmissions { invariant.holderKeeps(span, of: id, self) }
-    }
-
-    private func spent(_ spans: [(id: BucketID, span: HeldSpan)], by gatherer: Gatherer) {
-        for (id, span) in spans where gatherer.caller.store.withTable(for: id, { $0.isSettled(span, of: id) }) {
-            guard let bucket = gatherer.gathering.permits.first(where: { $0.bucket.id == id })?.bucket else { continue }
-            for invariant in ofAdmissions { invariant.holderSettled(span, used: span.time, of: bucket, self) }
-        }
-    }
-
-    private func returned(_ span: HeldSpan, of id: BucketID, toOwner isSettled: Bool, by gatherer: Gatherer) {
-        guard let permit = gatherer.gathering.permits.firstIndex(where: { $0.bucket.id == id }) else { return }
-        let number = books.nextAdmission()
-        books.ledgers[gatherer.places[permit]].returned(
-            span.time, at: time, number: number)
-        let bucket = gatherer.gathering.permits[permit].bucket
-        if isSettled { books.tokensComeBack(to: id) }
-        for invariant in ofAdmissions {
-            if isSettled {
-                invariant.holderSettled(span, used: 0, of: bucket, self)
-            } else {
-                invariant.holderReturned(span, of: bucket, self)
-            }
-        }
     }
 
     private func holder(_ caller: Caller) -> Int { caller.node ?? nodes.count + caller.client! }

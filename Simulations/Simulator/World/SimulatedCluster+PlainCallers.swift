@@ -34,14 +34,13 @@ extension SimulatedCluster {
             var bucket: RequestedBucket = bucket
             bucket.listsLimits = true
             leaveOutOfBooks(bucket, key: key, in: caller.directory)
-            if let decision = caller.store.decide(bucket, cost: cost, drift: parameters.drift, now: clock(of: caller)) {
-                return heard(decision)
+            let call = Call(taking: cost, from: bucket, key: Array(key.utf8))
+            switch submit(call.numbered(plainCallers.number()), to: caller.store, now: clock(of: caller)) {
+            case .answered(let answer): heard(answer.decision)
+            case .pending(let request):
+                plainCallers.decisions[request.number] = heard
+                submit([request], by: caller)
             }
-            let (question, number) = (Question(of: cost, from: bucket), plainCallers.number())
-            plainCallers.decisions[number] = { heard(question.answer($0)) }
-            let request: PendingRequest = question.request(
-                for: cost, from: bucket, key: Array(key.utf8), maximumWait: bucket.maximumWait, number: number)
-            submit([request], by: caller)
         }
     }
 
@@ -49,9 +48,7 @@ extension SimulatedCluster {
     package func charge(_ i: Int, _ cost: Int64, to bucket: RequestedBucket, key: String) {
         whenAwake(i) { [unowned self] caller in
             leaveOutOfBooks(bucket, key: key, in: caller.directory)
-            let request = PendingRequest(
-                bucket: bucket.with(.critical), key: Array(key.utf8), cost: cost, purpose: .charge,
-                maximumWait: bucket.terms.maximumDebt, number: plainCallers.number())
+            let request = Call(charging: cost, to: bucket, key: Array(key.utf8)).numbered(plainCallers.number()).request
             submit([request], by: caller)
         }
     }

@@ -55,19 +55,16 @@ extension SimulatedCluster {
         request.incarnation = caller.node.map { nodes[$0].process!.incarnation }
         ledger.requests.append(request)
         if case .reserve(let actual, let wait) = use {
-            let permit = Gathering.Permit(bucket: bucket, key: key, cost: cost).forReservation
+            let permit = JointCall.Permit(bucket: bucket, key: key, cost: cost)
             reserve(permit, request, of: ledger, by: caller, using: actual, after: wait)
-        } else if let decision = caller.store.decide(
-            bucket, cost: cost, drift: parameters.drift, now: clock(of: caller))
-        {
-            if decision.isAllowed, bucket.isAccount { marks.reach(.quotaAllowance) }
-            hear(decision, about: request, of: ledger)
-        } else {
-            let question = Question(of: cost, from: bucket)
-            submit(
-                question.request(for: cost, from: bucket, key: key, maximumWait: 0, number: 0), for: request, by: caller
-            ) {
-                [unowned self] in hear(question.answer($0.decision), about: request, of: ledger)
+            return request
+        }
+        switch submit(Call(taking: cost, from: bucket, key: key, within: 0), to: caller.store, now: clock(of: caller)) {
+        case .answered(let answer):
+            if answer.decision.isAllowed, bucket.isAccount { marks.reach(.quotaAllowance) }
+            hear(answer.decision, about: request, of: ledger)
+        case .pending(let pending):
+            submit(pending, for: request, by: caller) { [unowned self] in hear($0.decision, about: request, of: ledger)
             }
         }
         return request
@@ -89,30 +86,29 @@ extension SimulatedCluster {
     }
 
     private func reserve(
-        _ permit: Gathering.Permit, _ request: QuotaLedger.Request, of ledger: QuotaLedger, by caller: Caller,
+        _ permit: JointCall.Permit, _ request: QuotaLedger.Request, of ledger: QuotaLedger, by caller: Caller,
         using actual: Int64, after wait: Int64
     ) {
-        let keep = { [unowned self] (gathering: Gathering) in
-            let now = clock(of: caller)
-            let (decision, kept) = gathering.reserve(until: now + 2 * Tariff.second, on: caller.store, now: now)
-            hear(decision, about: request, of: ledger)
-            guard let kept else { return }
-            after(wait) { cluster in
-                guard cluster.isAlive(caller),
-                    case .returned(let tokens) = kept.end(
-                        actual: actual, on: caller.store, now: cluster.clock(of: caller))
-                else { return }
-                request.returned = tokens
-                cluster.trace.note(
-                    "quota-return", at: cluster.time, [("key", .text(ledger.key)), ("cost", .int(tokens))])
-            }
+        let id: UInt64 = quotaCallers.number()
+        let call = Call(reserving: [permit], id: id, life: 2 * Tariff.second)
+        submit(call.request, for: request, by: caller) { [unowned self] decided in
+            hear(decided.decision, about: request, of: ledger)
+            guard decided.decision.isAllowed else { return }
+            after(wait, at: caller) { $0.end(id, using: actual, request, of: ledger, by: caller) }
         }
-        let gathering = Gathering([permit], from: caller.store, drift: parameters.drift, now: clock(of: caller))
-        guard !gathering.isComplete else { return keep(gathering) }
-        submit(gathering.request(for: 0, number: 0), for: request, by: caller) { decided in
-            var answered = gathering
-            answered.answer(0, decided.decision, decided.span)
-            keep(answered)
+    }
+
+    private func end(
+        _ id: UInt64, using actual: Int64, _ request: QuotaLedger.Request, of ledger: QuotaLedger, by caller: Caller
+    ) {
+        let (rest, repeats) = (max(0, request.cost - actual), request.repeats + 1)
+        // Until the end is confirmed, the rest may or may not be back.
+        (request.returned, request.repeats) = (rest, repeats)
+        trace.note("quota-return", at: time, [("key", .text(ledger.key)), ("cost", .int(rest))])
+        submit(Call(ending: id, actual: actual).request, for: request, by: caller) { decided in
+            guard let end = decided.joint?.end, request.repeats == repeats else { return }
+            request.repeats -= 1
+            if end == .notOpen { request.returned = 0 }
         }
     }
 

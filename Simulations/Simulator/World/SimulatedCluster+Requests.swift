@@ -11,7 +11,6 @@ extension SimulatedCluster {
         var ledger: Int
         var key: String
         var node: Int
-        var question: Question
         var cost: Int64
         var priority: Priority
         var incarnation: UInt64
@@ -146,12 +145,10 @@ extension SimulatedCluster {
                     + owedFields(known.key, ledger: known.ledger))
             return
         }
-        let question = Question(of: cost, from: bucket)
         asked[number] = Asked(
             bucket: bucket.id, ledger: known.ledger, key: known.key, node: i,
-            question: question, cost: cost, priority: priority, incarnation: process.incarnation, seen: seen)
-        let pending = question.request(
-            for: cost, from: bucket, key: known.bytes, maximumWait: wait, number: number)
+            cost: cost, priority: priority, incarnation: process.incarnation, seen: seen)
+        let pending = Call(taking: cost, from: bucket, key: known.bytes, within: wait).numbered(number).request
         act(i) { runtime, now in runtime.submit([pending], sink: i, now: now) }
     }
 
@@ -165,7 +162,7 @@ extension SimulatedCluster {
             failures.append("request \(decided.number) of node \(request.node + 1) was decided at node \(i + 1)")
             return
         }
-        let decision = request.question.answer(decided.decision)
+        let decision = decided.decision
         if keepsDecisions { decisions[decided.number] = decision }
         see(decision, about: request.seen, version: decided.ruleVersion)
         books.ledgers[request.ledger].settled(

@@ -92,7 +92,7 @@ extension SimulatedCluster {
 
     /// Writes an admitted permit or the used part of a reservation to the trace. Only the time of its decision counts
     /// for the promise; a permit that was returned is not there at all.
-    func traceAdmission(_ permit: Gathering.Permit, cost: Int64, details: [(String, Trace.Value)]?) {
+    func traceAdmission(_ permit: JointCall.Permit, cost: Int64, details: [(String, Trace.Value)]?) {
         let key = String(decoding: permit.key, as: UTF8.self)
         let rule: String? = books.place(of: permit.bucket.id).flatMap { books.ledgers[$0].rule }
         if let index = see(rule: rule, key: key, cost: cost, of: permit.bucket) { seen[index].outcome = .admitted }

@@ -100,7 +100,7 @@ package final class SimulatedCluster {
     /// Requests that wait for their decision, by number.
     @exclusivity(unchecked) var asked: [UInt64: Asked] = [:]
     /// Permits that wait for their decision, by number.
-    @exclusivity(unchecked) var gatherers: [UInt64: (Gatherer, Int)] = [:]
+    @exclusivity(unchecked) var gatherers: [UInt64: Gatherer] = [:]
     /// Charges whose answers are on their way, and requests that give back.
     @exclusivity(unchecked) var charges: [UInt64: (known: KnownKey, cost: Int64, asked: Int64)] = [:]
     /// Whether the run was stopped because its events would never end.
@@ -287,8 +287,13 @@ package final class SimulatedCluster {
         let result = body(&process.runtime, now)
         precondition(!process.isCarryingOut, "an event of node \(i + 1) within another one of its events")
         process.isCarryingOut = true
-        bookSpending(of: process.store, at: i) { process.runtime.finish(now: now, into: &process.outputs) }
-        carryOut(of: i, process)
+        let events: [CallEvent] = bookSpending(of: process.store, at: i) {
+            process.runtime.finish(now: now, into: &process.outputs)
+            return beginBooking(process.runtime.takeCallEvents(), at: i) { id in
+                process.outputs.admissions.contains { $0.id == id }
+            }
+        }
+        carryOut(of: i, process, events)
         process.isCarryingOut = false
         let vitals = process.runtime.vitals
         if vitals != process.vitals {
@@ -340,7 +345,7 @@ package final class SimulatedCluster {
     }
 
     /// Carries out the outputs of the process's last event.
-    private func carryOut(of i: Int, _ process: SimulatedNode.Process) {
+    private func carryOut(of i: Int, _ process: SimulatedNode.Process, _ callEvents: [CallEvent]) {
         scriptAnswers?.take(from: &process.outputs)
         for write in process.outputs.writes { enqueue(write, of: i, process) }
         if let image = process.outputs.image {
@@ -373,6 +378,7 @@ package final class SimulatedCluster {
             for invariant in ofMessages { invariant.said(message, by: i, to: target, self) }
         }
         for admission in process.outputs.admissions { record(admission, of: i, process) }
+        finishBooking(callEvents, at: i)
         carryOutForClients(of: i, process)
         if trace.keeps { noteTimesForClients(of: process) }
         answerPlainCallers(from: process)

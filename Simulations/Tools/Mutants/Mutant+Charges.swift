@@ -1,5 +1,5 @@
 extension Mutant {
-    private static let charge = "Sources/Core/LimiterCore/Requests/Charge.swift"
+    private static let charge = "Sources/Core/LimiterCore/Requests/AllowanceStore+Calls.swift"
     private static let requests = "Sources/Cluster/Holders/Holder+Requests.swift"
     private static let records = "Sources/Cluster/Owners/Tenure/Tenure+Records.swift"
     private static let grants = "Sources/Cluster/Owners/Tenure/Tenure+Granting.swift"

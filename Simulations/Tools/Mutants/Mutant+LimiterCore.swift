@@ -1,8 +1,8 @@
 extension Mutant {
     private static let directory = "Sources/Core/LimiterCore/Rules/RuleDirectory.swift"
-    private static let gathering = "Sources/Core/LimiterCore/Requests/Gathering.swift"
+    private static let callEnds = "Sources/Cluster/Holders/Calls/Holder+CallEnds.swift"
     private static let heldTokens = "Sources/Core/LimiterCore/Requests/HeldTokens.swift"
-    private static let reservation = "Sources/Core/LimiterCore/Requests/Reservation.swift"
+    private static let reservation = "Sources/Cluster/Holders/Calls/Holder+Reservations.swift"
     private static let returns = "Sources/Core/LimiterCore/Table/AllowanceTable+Returns.swift"
     private static let table = "Sources/Core/LimiterCore/Table/AllowanceTable.swift"
     private static let time = "Sources/Core/LimiterCore/Buckets/Time.swift"
@@ -70,14 +70,13 @@ extension Mutant {
             "limiter.returns-expired",
             "The tokens of an expired reservation go back, although its caller may have used them (design, section 5).",
             .expression(
-                "cost", becomes: "0", within: "held.settle(used: cost, on: store, drift: drift, now: now)",
+                ".max", becomes: "0", within: "settle(local, actual: .max, store: store, now: now)",
                 in: reservation)),
         Mutant(
             "limiter.returns-to-another-bucket",
-            "A permit that its owner has granted goes back to the bucket of the request's first permit (design, section 5).",
+            "A permit that its owner has granted goes back to the bucket of another waiting request (design, section 5).",
             .expression(
-                "permit.bucket", becomes: "permits[0].bucket",
-                within: "bucket: permit.bucket, key: permit.key, cost: permit.cost, since: since",
-                in: gathering)),
+                "bucket", becomes: "tickets[nextTicket - 1]?.request.bucket ?? bucket",
+                within: "HeldTokens(span, of: bucket, for: request, since: since)", in: callEnds)),
     ]
 }

@@ -28,17 +28,11 @@ extension MillraceClient {
 
     /// Does the same as ``charge(_:key:cost:)``, by the limits of a plan.
     public func charge(_ rule: String, key: String, plan: String?, cost: Int) async throws -> ChargeResult {
-        let (permit, drift) = try await permit(rule, key: key, plan: plan, cost: 0, priority: .critical)
+        let permit = try await permit(rule, key: key, plan: plan, cost: 0, priority: .critical)
         if cost < 0 { throw MillraceClientError.invalidCost(Int64(cost)) }
         if cost == 0 { return .charged(debt: .zero) }
-        switch path.charge(Int64(cost), to: permit.bucket, key: permit.key, drift: drift, now: path.clock()) {
-        case .paid: return .charged(debt: .zero)
-        case .owed(let request):
-            let decision = try await ask(request).decision
-            guard decision.isAllowed else { return .refused(Decision(rule: rule, core: decision)) }
-            let exceeded: [LimitStanding] =
-                decision.account?.limits.filter { $0.kind == .quota && $0.used > $0.limit } ?? []
-            return .charged(debt: .nanoseconds(exceeded.reduce(decision.dueIn) { max($0, $1.resetAfter) }))
-        }
+        let decision = try await submit(Call(charging: Int64(cost), to: permit.bucket, key: permit.key)).decision
+        guard decision.isAllowed else { return .refused(Decision(rule: rule, core: decision)) }
+        return .charged(debt: .nanoseconds(decision.debt))
     }
 }

@@ -26,7 +26,7 @@ extension MillraceClient {
         }
         let rate: RequestedBucket? = directory.rate(of: account, key: key, plan: tier.id)
         let view: AccountView = AccountView(
-            of: account, rate: rate, plan: tier.name, answer: answer, heardAt: path.clock())
+            of: account, rate: rate, tier: tier, answer: answer, heardAt: path.clock())
         path.withTable(for: account.id) { table in
             table.accounts.byAccount[account.id] = AccountAllowances.Allowance(
                 view: view, until: ClockTime(ns: .max), tokens: answer.lent, spent: 0)

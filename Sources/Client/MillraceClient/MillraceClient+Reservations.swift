@@ -15,45 +15,50 @@ extension MillraceClient {
     /// End each reservation once: call ``commit(_:)`` with the tokens that were used, or ``cancel()``. If neither
     /// happens in time, all of its tokens count as used.
     public final class Reservation: Sendable {
-        private enum State { case open(LimiterCore.Reservation), settled }
-
         /// The limiter's decision when the reservation was made.
         public let decision: Decision
         /// How many tokens are held.
         public let cost: Int
         private let client: MillraceClient
-        private let state: Mutex<State>
+        private let id: UInt64
+        private let bucket: RequestedBucket
+        private let deadline: ClockTime
+        private let isOpen = Atomic<Bool>(true)
 
-        init(_ reservation: LimiterCore.Reservation, _ decision: Decision, client: MillraceClient) {
-            self.decision = decision
-            cost = Int(reservation.cost)
-            self.client = client
-            state = Mutex(.open(reservation))
+        init(
+            _ id: UInt64, of permit: JointCall.Permit, until deadline: ClockTime, _ decision: Decision,
+            client: MillraceClient
+        ) {
+            (self.id, self.deadline, self.decision, self.client) = (id, deadline, decision, client)
+            (bucket, cost) = (permit.bucket, Int(permit.cost))
         }
 
         deinit {
             client.openReservations.subtract(1, ordering: .relaxed)
-            // The reservation was never settled, so all its tokens count as used.
-            if case .open(let reservation) = state.withLock({ $0 }) {
-                reservation.expire(on: client.path, now: client.path.clock())
-            }
+            // If the reservation was never settled, all its tokens count as used.
+            _ = end(actual: cost)
         }
 
-        /// Reports how many tokens were used. The others go back to this client's allowances.
+        /// Reports how many tokens were used, without waiting. The others go back a moment later.
         ///
         /// Throws `alreadySettled` if the reservation has ended before. Throws `reservationExpired` after the time
         /// limit, and `actualAboveReserved` if more tokens were used than reserved; in both cases all of them count as
         /// used.
         public func commit(_ actual: Int) throws(MillraceClientError) {
             if actual < 0 { throw .invalidCost(Int64(actual)) }
-            switch try take().end(actual: Int64(actual), on: client.path, now: client.path.clock()) {
-            case .returned: return
-            case .expired:
+            let isLate: Bool = client.path.clock() > deadline
+            guard end(actual: isLate ? cost : min(actual, cost)) else {
+                throw MillraceClientError(
+                    .alreadySettled, "the reservation has already been committed or cancelled: do either, and only once"
+                )
+            }
+            if isLate {
                 throw MillraceClientError(
                     .reservationExpired,
                     "the reservation of \(cost) tokens was committed after its time limit, so all of them count as used: "
                         + "reserve for a longer time, or commit sooner")
-            case .exceeded:
+            }
+            if actual > cost {
                 throw MillraceClientError(
                     .actualAboveReserved,
                     "\(actual) tokens were used but only \(cost) reserved: reserve the most that the work can cost, since "
@@ -61,21 +66,14 @@ extension MillraceClient {
             }
         }
 
-        /// Gives all tokens back to this client's allowances. Throws as ``commit(_:)`` does.
+        /// Gives all tokens back. Throws as ``commit(_:)`` does.
         public func cancel() throws(MillraceClientError) { try commit(0) }
 
-        private func take() throws(MillraceClientError) -> LimiterCore.Reservation {
-            let open: LimiterCore.Reservation? = state.withLock { state in
-                guard case .open(let reservation) = state else { return nil }
-                state = .settled
-                return reservation
-            }
-            guard let open else {
-                throw MillraceClientError(
-                    .alreadySettled,
-                    "the reservation has already been committed or cancelled: do either, and only once")
-            }
-            return open
+        /// Returns false if it has ended before.
+        private func end(actual: Int) -> Bool {
+            guard isOpen.exchange(false, ordering: .relaxed) else { return false }
+            client.driver.submit(end: Call(ending: id, actual: Int64(actual), of: actual < cost ? bucket : nil))
+            return true
         }
     }
 
@@ -114,18 +112,17 @@ extension MillraceClient {
         var isMade = false
         // A successful reservation frees its own place.
         defer { if !isMade { openReservations.subtract(1, ordering: .relaxed) } }
-        let (permit, drift) = try await permit(rule, key: key, plan: plan, cost: Int64(cost), priority: priority)
+        let permit = try await permit(rule, key: key, plan: plan, cost: Int64(cost), priority: priority)
         if cost == 0 {
             throw MillraceClientError(.invalidCost, "a reservation needs at least 1 token, not 0")
         }
-        let now = path.clock()
-        let wanted = ClockTime(ns: now.ns.addingReportingOverflow(max(0, time.nanoseconds)).partialValue)
-        let deadline = wanted < now ? ClockTime(ns: .max) : wanted
-        let (decision, reservation) = try await gather([permit.forReservation], drift: drift).reserve(
-            until: deadline, on: path, now: now)
-        let answer = Decision(rule: rule, core: decision)
-        guard let reservation else { return .refused(answer) }
+        // The upper limit is more than a lifetime, and keeps sums of times from overflowing.
+        let life: Int64 = min(max(1, time.nanoseconds), 1 << 61)
+        let (id, deadline) = (UInt64.random(in: 1 ... .max), path.clock() + life)
+        let answer: Call.Answer = try await submit(Call(reserving: [permit], id: id, life: life))
+        let decision = Decision(rule: rule, core: answer.decision)
+        guard decision.isAllowed else { return .refused(decision) }
         isMade = true
-        return .reserved(Reservation(reservation, answer, client: self))
+        return .reserved(Reservation(id, of: permit, until: deadline, decision, client: self))
     }
 }

@@ -28,7 +28,7 @@ public final class MillraceClient: Service {
     let path: DecisionPath
     let lookup = RuleLookup()
     let driver: ClientDriver
-    var waiters: Waiters<DecidedRequest> { driver.waiters }
+    var waiters: Waiters<Call.Answer> { driver.waiters }
     var slotWaiters: Waiters<SlotAnswer> { driver.slotWaiters }
     private let life = Mutex(Life.made)
     let openReservations = Atomic<Int>(0)
@@ -246,10 +246,10 @@ public final class MillraceClient: Service {
     /// Finds the bucket of a request. Throws if the request can never pass.
     func permit(
         _ rule: String, key: String, plan: String?, cost: Int64, priority: Priority
-    ) async throws -> (permit: Gathering.Permit, drift: DriftBound) {
+    ) async throws -> JointCall.Permit {
         if lookup.directory == nil { try await waitUntilReady() }
         let generation: Int = lookup.generation
-        guard let (found, drift) = lookup.bucket(rule: rule, key: key, plan: plan) else {
+        guard let (found, _) = lookup.bucket(rule: rule, key: key, plan: plan) else {
             try validate(rule, key: key, plan: plan)
             // The rule has arrived between the two.
             if lookup.generation != generation {
@@ -259,7 +259,7 @@ public final class MillraceClient: Service {
         }
         let bucket = found.with(priority.core)
         try validate(bucket, rule, key: key, cost: cost)
-        return (Gathering.Permit(bucket: bucket, key: Array(key.utf8), cost: cost), drift)
+        return JointCall.Permit(bucket: bucket, key: Array(key.utf8), cost: cost)
     }
 
     /// Asks the cluster for a decision. `maximumWait` replaces that of the rule.
@@ -267,12 +267,10 @@ public final class MillraceClient: Service {
         _ rule: String, key: String, plan: String?, cost: Int64, priority: Priority = .normal, maximumWait: Int64?
     ) async throws -> Decision {
         try Task.checkCancellation()
-        let (permit, _) = try await permit(rule, key: key, plan: plan, cost: cost, priority: priority)
-        let question = Question(of: cost, from: permit.bucket)
-        let request = question.request(
-            for: cost, from: permit.bucket, key: permit.key, maximumWait: maximumWait ?? permit.bucket.maximumWait,
-            number: 0)
-        let decision = question.answer(try await ask(request).decision)
+        let permit = try await permit(rule, key: key, plan: plan, cost: cost, priority: priority)
+        // The caller has tried the table already.
+        let call = Call(taking: cost, from: permit.bucket, key: permit.key, within: maximumWait)
+        let decision = try await ask(call.request).decision
         if maximumWait == nil, decision.isAllowed, decision.dueIn > 0 {
             // The rule says `onLimit: delay`, so the caller waits for its turn.
             try await Task.sleep(for: .nanoseconds(decision.dueIn))
@@ -280,8 +278,17 @@ public final class MillraceClient: Service {
         return Decision(rule: rule, core: decision)
     }
 
+    /// Submits a call, and waits for its answer.
+    func submit(_ call: Call) async throws -> Call.Answer {
+        guard let drift = lookup.directory?.drift else { throw MillraceClientError.stopped }
+        switch path.submit(call, drift: drift, now: path.clock()) {
+        case .answered(let answer): return answer
+        case .pending(let request): return try await ask(request)
+        }
+    }
+
     /// Asks the cluster, within a tracing span.
-    func ask(_ request: PendingRequest) async throws -> DecidedRequest {
+    func ask(_ request: PendingRequest) async throws -> Call.Answer {
         let span = ClientSpan(request, rule: lookup.directory?.ruleName(of: request.bucket))
         let answer = try await span.endingIfThrown { try await submit(request) }
         span.end(answer.decision)
@@ -289,7 +296,7 @@ public final class MillraceClient: Service {
     }
 
     /// Submits a request, with a number of its own, through the event loop, and waits for the answer.
-    private func submit(_ request: PendingRequest) async throws -> DecidedRequest {
+    private func submit(_ request: PendingRequest) async throws -> Call.Answer {
         try Task.checkCancellation()
         var request = request
         request.number = waiters.makeNumber()

@@ -36,6 +36,11 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     private var returnsUntil: ClockTime?
     private var slots = PendingSlotRequests()
     private var keyRequests = PendingKeyRequests()
+    private var passed: PassedCalls
+    /// Whether the node of this connection takes whole calls.
+    private var passesCalls: Bool = false
+    /// When the last call was passed.
+    private var lastPassedAt = ClockTime(ns: 0)
 
     /// How long a client stays with a stopping node to return its allowances, in nanoseconds.
     private static var returningTime: Int64 { 200_000_000 }
@@ -47,6 +52,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         holder = Holder(
             .client(weight: configuration.weight), seed: seed, requestTimeout: configuration.requestTimeout,
             isolationAfter: configuration.isolation)
+        passed = PassedCalls(timeout: configuration.requestTimeout)
         holder.canSettle = true
     }
 
@@ -62,8 +68,10 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     /// Handles a new connection to a node, which will send its rules.
     ///
     /// `entropy` is a random number for this connection. Get it from the operating system and not from a generator in
-    /// this process, since a copy of the process must get a different number.
-    public mutating func connected(entropy: UInt64) {
+    /// this process, since a copy of the process must get a different number. Nodes before client protocol 4 take no
+    /// calls.
+    public mutating func connected(entropy: UInt64, takesCalls: Bool = true) {
+        passesCalls = takesCalls
         isConnected = true
         reachableSince = nil
         self.entropy = entropy
@@ -73,7 +81,8 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
 
     /// Records that the connection is gone. Allowances stay valid, and requests wait for the next one.
     public mutating func disconnected() {
-        isConnected = false
+        passed.disconnected(now: lastPassedAt)
+        (isConnected, passesCalls) = (false, false)
         node = nil
         (goesAt, returnsUntil) = (nil, nil)
     }
@@ -103,7 +112,10 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             if case .done = answer { holder.forget(after: request, store: store, now: now) }
             outputs.keyAnswers.append((number, answer))
         case .keyBlocked(let request): holder.forget(after: request, store: store, now: now)
-        case .slotRequest, .report, .recorded, .figures, .accountOperations, .keyRequest:
+        case .callReply(let number, let reply):
+            guard let request = try passed.receive(reply, to: number, now: now) else { return }
+            holder.makeWay(for: request, store: store, now: now)
+        case .slotRequest, .report, .recorded, .figures, .accountOperations, .keyRequest, .call:
             throw ClientViolation("a node must not send reports to a client")
         }
     }
@@ -161,7 +173,19 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
 
     /// Takes requests that the table could not decide. `sink` comes back with their decisions.
     public mutating func submit(_ requests: [PendingRequest], sink: Int, now: ClockTime) {
-        for request in requests { holder.submit(request, sink: sink, now: now) }
+        for request in requests where !passesCalls || !passed.holdBack(request, sink: sink) {
+            route(request, sink: sink, now: now)
+        }
+    }
+
+    private mutating func route(_ request: PendingRequest, sink: Int, now: ClockTime) {
+        // The end of a reservation waits for a node that takes it.
+        guard let joint = request.joint, passesCalls || joint.permits.isEmpty && passed.isInUse,
+            let call = holder.named(joint)
+        else { return holder.submit(request, sink: sink, now: now) }
+        holder.makeWay(for: request, store: store, now: now)
+        passed.add(call, for: (request, sink), now: now)
+        lastPassedAt = now
     }
 
     /// Begins a move to another node. Submit nothing until ``canMove(now:)``: requests without an answer are repeated
@@ -198,7 +222,8 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             outputs.slotAnswers += slots.takeOverdue(now: now).map { ($0, nil, .unavailable(.isolated)) }
             slots.probe(now: now)
             outputs.keyAnswers += keyRequests.giveUp(now: now)
-            holder.probesNode = !keyRequests.isEmpty || holder.accounts.unansweredSince != nil
+            passed.tick(now: now)
+            holder.probesNode = passed.awaitsReply || !keyRequests.isEmpty || holder.accounts.unansweredSince != nil
             // A client that has asked only about accounts has no conversation yet.
             if holder.probesNode, let node { _ = holder.conversation(with: node, now: now) }
             // Usage costs a message, so it is not reported with every tick.
@@ -208,6 +233,8 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
                     || ticks % configuration.usageTicks == 0,
                 now: now)
         }
+        for (request, sink) in passed.returned.takeAll() { holder.submit(request, sink: sink, now: now) }
+        for (request, sink) in passed.released.takeAll() { route(request, sink: sink, now: now) }
         var reports: [(to: NodeID, report: Report)] = []
         // A call may get its rate from an allowance, and go on at once.
         repeat {
@@ -225,10 +252,12 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         }
         if let goesAt, now >= goesAt || holder.hasReturnedAll { (self.goesAt, outputs.isToldToGo) = (nil, true) }
         outputs.decided = holder.takeDecided()
+        outputs.decided += passed.decided.takeAll()
         holder.tellWatchers(on: store)
         if node != nil {
             outputs.messages += slots.takeUnsent(now: now).map { .slotRequest(number: $0.number, $0.request) }
             outputs.messages += keyRequests.takeUnsent()
+            if passesCalls { outputs.messages += passed.takeUnsent() }
         }
         var result = ClientOutputs()
         swap(&result, &outputs)
@@ -259,15 +288,17 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     /// Whether the connection can end without a loss.
     public func canMove(now: ClockTime) -> Bool {
         guard node != nil else { return true }
-        return waitingCount == 0 && holder.accounts.unansweredSince == nil && keyRequests.isEmpty
+        return holder.waitingCount == 0 && !passed.awaitsReply && holder.accounts.unansweredSince == nil
+            && keyRequests.isEmpty
             && (holder.hasReturnedAll || now >= returnsUntil ?? now)
     }
 
-    /// Whether the usage from before ``leave(now:)`` has been acknowledged.
-    public var hasLeft: Bool { isLeaving && holder.hasToldAll }
+    /// Whether the usage and the ends of reservations from before ``leave(now:)`` have been acknowledged.
+    public var hasLeft: Bool { isLeaving && holder.hasToldAll && passed.count == 0 }
 
-    public var waitingCount: Int { holder.waitingCount }
+    public var waitingCount: Int { holder.waitingCount + passed.count }
     public var counters: Holder.Counters { holder.counters }
+    package mutating func takeCallEvents() -> [CallEvent] { holder.takeCallEvents() }
 }
 
 /// The settings of a client, besides what its node tells it. All times are in nanoseconds.

@@ -136,7 +136,10 @@ extension Holder {
 
     mutating func decide(_ waiting: Waiting, _ decision: Decision, span: HeldSpan? = nil) {
         let arrived: ClockTime = waiting.deadline + -requestTimeout
-        if let step = waiting.step { return take(decision, span: span, for: step) }
+        if let step = waiting.step {
+            trace(decision, span: span, of: waiting)
+            return take(decision, span: span, for: step)
+        }
         decide(waiting.request, sink: waiting.sink, arrived: arrived, decision, span: span)
     }
 
@@ -144,7 +147,8 @@ extension Holder {
         _ request: PendingRequest, sink: Int, arrived: ClockTime, _ decision: Decision, span: HeldSpan? = nil
     ) {
         // A client reports its own requests to watchers.
-        let decision: Decision = note(decision, about: request, tells: sink >= 0 && !request.gathers, arrived: arrived)
+        var decision: Decision = note(decision, about: request, tells: sink >= 0 && !request.gathers, arrived: arrived)
+        request.question.interpret(&decision)
         decided.append(Decided(sink: sink, number: request.number, decision: decision, span: span, arrived: arrived))
         decided[decided.count - 1].ruleVersion = request.bucket.ruleVersion
     }

@@ -104,6 +104,8 @@ public struct Holder: ~Copyable {
     }
     var accounts = OpenAccounts()
     var calls = OpenCalls()
+    /// Nil unless somebody takes them.
+    var callEvents: [CallEvent]?
     /// Whether a client sends empty reports, to tell a node that waits for the log from one that has stopped.
     var probesNode: Bool = false
     var conversations: [Conversation] = []

@@ -85,6 +85,7 @@ extension NodeRuntime {
         for decided in all {
             switch decided.sink {
             case Holder.clientSink: lender.decided(decided, holder: holder, now: now)
+            case ClientCalls.sink: answerClientCall(decided, now: now)
             case Holder.operatorSink:
                 continueKeyRequest(after: decided, now: now)
                 hasWork = true

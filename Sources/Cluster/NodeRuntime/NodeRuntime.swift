@@ -27,6 +27,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// The clients that have answers to send.
     var answeredClients: [ClientID] = []
     var keyRequests = KeyRequests()
+    var clientCalls = ClientCalls()
     var wallClocks: WallClocks
     var leapWatch = LeapWatch()
     /// When the last batch of operations on accounts was applied, and the term of its entry.
@@ -247,7 +248,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         for i in requests.indices { submit(requests[i], key: ownKeys[i], sink: sink, now: now) }
     }
 
-    private mutating func submit(_ request: PendingRequest, key: KeyIdentity?, sink: Int, now: ClockTime) {
+    mutating func submit(_ request: PendingRequest, key: KeyIdentity?, sink: Int, now: ClockTime) {
         if state.accounts.hasBlocks, mayBeBlocked(request) {
             var request = request
             request.mayBeBlocked = true
@@ -283,6 +284,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         for slot in slotClients.disconnected(client) { slotBatcher.withdraw(slot) }
         lender.disconnected(client)
         accountClients[client] = nil
+        clientCalls.disconnected(client)
     }
 
     /// Takes a client's message. Throws if no correct client can have sent it. Then close the connection.
@@ -300,6 +302,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         if case .accountOperations(let first, let operations) = message {
             return receive(operations, first: first, from: client, now: now)
         }
+        if case .call(let number, let call) = message { return receive(call, number: number, from: client, now: now) }
         guard case .report(let report) = message else { return }
         let blocked = blockedBuckets(in: report)
         let answer = lender.receive(

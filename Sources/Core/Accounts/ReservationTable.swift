@@ -87,6 +87,8 @@ package struct ReservationTable<Value: Sendable>: Sendable {
         return expired
     }
 
+    package func contains(_ id: UInt64) -> Bool { open[id] != nil }
+
     package func hasAny(of key: BucketID) -> Bool { count > 0 && byKey[key] != nil }
 
     mutating func update(of key: BucketID, _ body: (inout Value) -> Void) {

@@ -31,6 +31,8 @@ package struct DescriptorCheck {
     var countsAlone: Bool = false
     /// What was decided about its bucket.
     var decision: Decision?
+    /// Whether its charge was refused before.
+    var wasLowered: Bool = false
 
     /// Replaces the limit's name if the key finds no room. A status has no other place for a reason, and Envoy shows
     /// the name in `X-RateLimit-Limit`.
@@ -50,8 +52,25 @@ package struct DescriptorCheck {
         }
     }
 
-    /// What Envoy is told. `isCharged` says whether the request as a whole was admitted and has used its tokens.
-    func status(isCharged: Bool) -> RateLimitResponse.DescriptorStatus {
+    var isShadow: Bool { if case .bucket(let bucket, _) = target { bucket.isShadow } else { false } }
+
+    /// Lowers ``asked`` to what still fits, if a charge was refused because the debt would be too large. Envoy ignores
+    /// the answer to a charge, so the largest responses would be free otherwise. Returns whether to ask again.
+    mutating func lowerCharge(after decision: Decision) -> Bool {
+        guard decision.outcome == .limited, !decision.hasNoRoom, case .bucket(let bucket, _) = target else {
+            return false
+        }
+        let room: Int64 = bucket.terms.tolerance + bucket.terms.maximumDebt - decision.resetAfter
+        // An account's terms say nothing of the rate that has refused.
+        let fitting: Int64 = bucket.isAccount ? asked / 2 : bucket.terms.tokens(in: room)
+        // Other calls may use the room first. Halving ends that race.
+        let lower: Int64 = min(fitting, wasLowered ? asked / 2 : asked)
+        if lower > 0 { (asked, wasLowered) = (lower, true) }
+        return lower > 0
+    }
+
+    /// What Envoy is told.
+    var status: RateLimitResponse.DescriptorStatus {
         var status = RateLimitResponse.DescriptorStatus()
         status.code = isOver ? .overLimit : .ok
         if case .unlimited = target { status.limitRemaining = .max }
@@ -59,9 +78,7 @@ package struct DescriptorCheck {
             status.currentLimit = limit.message(name: decision?.hasNoRoom == true ? Self.noRoomName : name)
         }
         guard let decision else { return status }
-        // The tokens of a request that was refused because of another limit have been put back.
-        let returned = decision.isAllowed && !decision.isShadowed && !isCharged && !countsAlone ? asked : 0
-        status.limitRemaining = UInt32(clamping: min(decision.limit, (Amount(decision.remaining) + returned).value))
+        status.limitRemaining = UInt32(clamping: min(decision.limit, decision.remaining))
         // Envoy shows whole seconds, and must not tell callers to retry too early.
         let isWindow: Bool = decision.nearestLimit?.kind == .quota && !decision.hasNoRoom
         let wait = decision.retryAfter > 0 && !isWindow ? decision.retryAfter : decision.resetAfter

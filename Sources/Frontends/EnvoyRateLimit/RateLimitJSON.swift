@@ -5,8 +5,8 @@ import SwiftProtobuf
 /// A request of Envoy's rate limit service as JSON, which envoyproxy/ratelimit answers over HTTP.
 ///
 ///     var check = try RateLimitJSON(body, on: path)
-///     …                                              // answer each of `check.missing`, then of `returnIfRefused`
-///     let (isAdmitted, json) = try check.finish(on: path)
+///     …                                              // answer what `check.proceed` returns, until that is empty
+///     let (isAdmitted, json) = try check.verdict()
 public struct RateLimitJSON: Sendable {
     /// Why there is no answer. The texts say what is wrong and what to do.
     public enum Failure: Error, Equatable {
@@ -40,10 +40,7 @@ public struct RateLimitJSON: Sendable {
     public static var refusal: Verdict { verdict(CallFailure.refusal) }
 
     private var check: RateLimitCheck
-    /// The requests that only the runtime can decide. Each has its number for ``answer(_:_:_:)``.
-    public let missing: [PendingRequest]
 
-    /// Decides what it can at once.
     public init(_ body: [UInt8], on path: DecisionPath) throws(Failure) {
         let request: RateLimitRequest
         do { request = try RateLimitRequest(anyTextInJSON: body) } catch { throw .malformed("\(error)") }
@@ -51,26 +48,17 @@ public struct RateLimitJSON: Sendable {
             guard let directory = path.directory else { throw CallFailure(.starting) }
             check = try RateLimitCheck(request, in: directory)
         } catch { throw Failure(error) }
-        // The request is admitted at this instant, so the clock must be read after the request has arrived.
-        missing = check.start(on: path, now: path.clock())
     }
 
-    /// Takes the decision about one of the missing requests.
-    public mutating func answer(_ number: UInt64, _ decision: Decision, _ span: HeldSpan?) {
-        check.answer(Int(number), decision, span)
-    }
+    /// Submits the next calls, and returns those that only the runtime can answer; none if the verdict is ready.
+    public mutating func proceed(on path: DecisionPath) -> [PendingRequest] { check.proceed(on: path) }
 
-    /// Call it when the missing requests are answered. Returns further ones, with which the tokens of a refused request
-    /// go back to their owners.
-    public mutating func returnIfRefused(on path: DecisionPath) -> [PendingRequest] {
-        check.returnIfRefused(on: path, now: path.clock())
-    }
+    /// Takes the answer to the request with this number.
+    public mutating func take(_ answer: Call.Answer, to number: UInt64) { check.take(answer, to: number) }
 
     /// Call it once all requests are answered.
-    public mutating func finish(on path: DecisionPath) throws(Failure) -> Verdict {
-        do { return RateLimitJSON.verdict(try check.finish(on: path, now: path.clock())) } catch {
-            throw Failure(error)
-        }
+    public func verdict() throws(Failure) -> Verdict {
+        do { return RateLimitJSON.verdict(try check.response()) } catch { throw Failure(error) }
     }
 
     private static func verdict(_ response: RateLimitResponse) -> Verdict {

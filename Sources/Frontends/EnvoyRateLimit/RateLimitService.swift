@@ -2,12 +2,12 @@ import GRPCMessages
 package import LimiterCore
 package import SwiftProtobuf
 
-/// `RateLimitService/ShouldRateLimit` and `Reservations/Reserve` for the calls of one connection.
+/// `RateLimitService/ShouldRateLimit` and `millrace.v1.Reservations` for the calls of one connection.
 package struct RateLimitService {
     package enum Step {
         case answered([UInt8])
-        /// Only the runtime can decide these requests of the check.
-        case undecided(RateLimitCheck, [PendingRequest])
+        /// Only the runtime can decide these requests of the exchange.
+        case undecided(any Exchange, [PendingRequest])
     }
 
     let path: DecisionPath
@@ -19,15 +19,18 @@ package struct RateLimitService {
     /// Decides a request from the node's table if that is possible. With `isCharge`, it reports what was used already.
     package mutating func start(_ message: [UInt8], isCharge: Bool = false) throws(CallFailure) -> Step {
         let request = try RateLimitRequest(anyTextIn: message)
-        return try start(RateLimitCheck(request, in: currentDirectory()), isCharge: isCharge)
+        return try start(RateLimitCheck(request, isCharge ? .charge : .take, in: currentDirectory()))
     }
 
     /// The same for a reservation.
-    package mutating func reserve(_ message: [UInt8], from address: String, at service: ReservationService)
-        throws(CallFailure)
-        -> Step
-    {
-        try start(service.check(message, from: address, in: currentDirectory()), isCharge: false)
+    package mutating func reserve(_ message: [UInt8], from address: String) throws(CallFailure) -> Step {
+        try start(ReserveExchange(message, from: address, in: currentDirectory()))
+    }
+
+    /// The same for the end of a reservation.
+    package mutating func commit(_ message: [UInt8]) throws(CallFailure) -> Step {
+        _ = try currentDirectory()
+        return try start(CommitExchange(message))
     }
 
     private mutating func currentDirectory() throws(CallFailure) -> RuleDirectory {
@@ -41,12 +44,10 @@ package struct RateLimitService {
         return directory
     }
 
-    private func start(_ check: consuming RateLimitCheck, isCharge: Bool) throws(CallFailure) -> Step {
-        // The request is admitted at this instant, so the clock must be read after the request has arrived.
-        let now = path.clock()
-        let missing = isCharge ? check.charge(on: path, now: now) : check.start(on: path, now: now)
-        guard missing.isEmpty else { return .undecided(check, missing) }
-        return .answered(try check.reply(on: path, now: now))
+    private func start(_ exchange: consuming some Exchange) throws(CallFailure) -> Step {
+        let requests: [PendingRequest] = exchange.proceed(on: path)
+        guard requests.isEmpty else { return .undecided(exchange, requests) }
+        return .answered(try exchange.reply())
     }
 }
 

@@ -78,7 +78,6 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
 
     private let waiting: WaitingCalls
     private let quotas: QuotaService
-    private let reservations: ReservationService
     private let gubernator: GubernatorService
     private let health: HealthService
     private let logger: Logger
@@ -125,12 +124,11 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     private static let farewell = HTTP2PingData(withInteger: 0x6661_7265_7765_6c6c)
 
     init(
-        path: DecisionPath, waiting: WaitingCalls, quotas: QuotaService, reservations: ReservationService,
+        path: DecisionPath, waiting: WaitingCalls, quotas: QuotaService,
         gubernator: GubernatorService, options: GRPCServer.Options, logger: Logger
     ) {
         self.waiting = waiting
         self.quotas = quotas
-        self.reservations = reservations
         self.gubernator = gubernator
         self.logger = logger
         health = HealthService(isReady: options.isReady, memberCount: options.memberCount)
@@ -381,17 +379,19 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     private func serve(_ message: [UInt8], of call: inout Call, on stream: HTTP2StreamID) throws(CallFailure) -> Bool {
         guard !call.isWaiting else { throw .tooManyMessages }
         switch call.method {
-        case .shouldRateLimit, .reserve:
-            let step =
-                try call.method == .reserve
-                ? limiter.reserve(message, from: context?.remoteAddress?.countedAddress ?? "", at: reservations)
-                : limiter.start(message, isCharge: call.isCharge)
+        case .shouldRateLimit, .reserve, .commit:
+            let step: RateLimitService.Step =
+                switch call.method {
+                case .reserve: try limiter.reserve(message, from: context?.remoteAddress?.countedAddress ?? "")
+                case .commit: try limiter.commit(message)
+                default: try limiter.start(message, isCharge: call.isCharge)
+                }
             switch step {
             case .answered(let response):
                 respond(response, on: stream)
                 return true
-            case .undecided(let check, let requests):
-                call.ticket = waiting.submit(requests, of: check, from: self, stream: stream)
+            case .undecided(let exchange, let requests):
+                call.ticket = waiting.submit(requests, of: exchange, from: self, stream: stream)
                 wait(&call, on: stream)
             }
         case .getRateLimits: return try getRateLimits(message, of: &call, on: stream)
@@ -402,9 +402,6 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
             wait(&call, on: stream)
         case .liveCheck:
             respond(GubernatorLiveCheckResp().encoded, on: stream)
-            return true
-        case .commit:
-            respond(try reservations.commit(message).encoded, on: stream)
             return true
         case .streamQuotas: try report(message, of: &call)
         case .checkHealth:

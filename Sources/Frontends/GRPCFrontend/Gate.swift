@@ -18,7 +18,6 @@ final class Gate: Sendable {
     private let path: DecisionPath
     private let waiting: [ObjectIdentifier: WaitingCalls]
     private let quotas: QuotaService
-    private let reservations: ReservationService
     private let gubernator: GubernatorService
     private let logger: Logger
     private let state = Mutex(State())
@@ -35,7 +34,6 @@ final class Gate: Sendable {
         quotas = QuotaService(
             eventLoop: group.next(), path: path, handler: handler, network: network,
             maximumBytes: options.budget.maximumBytes / 4 * 3)
-        reservations = ReservationService(path: path)
         gubernator = GubernatorService(path: path, handler: handler)
         waiting = Dictionary(
             uniqueKeysWithValues: group.makeIterator().map {
@@ -80,7 +78,7 @@ final class Gate: Sendable {
         try pipeline.addHandler(http2)
         try pipeline.addHandler(
             ConnectionHandler(
-                path: path, waiting: waiting, quotas: quotas, reservations: reservations, gubernator: gubernator,
+                path: path, waiting: waiting, quotas: quotas, gubernator: gubernator,
                 options: options,
                 logger: logger))
     }

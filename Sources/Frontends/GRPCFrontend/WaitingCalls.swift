@@ -8,15 +8,14 @@ import Synchronization
 /// The calls of one event loop that wait for decisions of the runtime.
 final class WaitingCalls: LoopMailbox, @unchecked Sendable {
     fileprivate final class Call {
-        var check: RateLimitCheck
+        var exchange: any Exchange
         /// The number of decisions that are missing.
-        var missing: Int
+        var missing: Int = 0
         /// Where the answer goes; nil once nobody waits for it.
         var caller: (connection: ConnectionHandler, stream: HTTP2StreamID)?
 
-        init(_ check: RateLimitCheck, missing: Int, caller: (ConnectionHandler, HTTP2StreamID)) {
-            self.check = check
-            self.missing = missing
+        init(_ exchange: any Exchange, caller: (ConnectionHandler, HTTP2StreamID)) {
+            self.exchange = exchange
             self.caller = caller
         }
     }
@@ -25,14 +24,14 @@ final class WaitingCalls: LoopMailbox, @unchecked Sendable {
     struct Ticket {
         fileprivate let call: Call
 
-        /// Call it on the event loop. What the call has taken is put back where that is possible.
+        /// Call it on the event loop. The call takes no further tokens, and its reservation is cancelled.
         func cancel() { call.caller = nil }
     }
 
     private let path: DecisionPath
-    /// The spans that came before their decisions.
-    private let spans = Mutex<[UInt64: HeldSpan]>([:])
-    private var waiting: [UInt64: (call: Call, index: Int)] = [:]
+    /// The answers to joint calls, which come before their decisions.
+    private let joint = Mutex<[UInt64: JointAnswer]>([:])
+    private var waiting: [UInt64: (call: Call, number: UInt64)] = [:]
     private var lastNumber: UInt64 = 0
 
     init(eventLoop: any EventLoop, path: DecisionPath, handler: any PendingRequestHandler) {
@@ -40,56 +39,45 @@ final class WaitingCalls: LoopMailbox, @unchecked Sendable {
         super.init(eventLoop: eventLoop, handler: handler)
     }
 
-    /// Submits what a check could not decide at once. The answer goes to the connection.
+    /// Submits what an exchange could not decide at once. The answer goes to the connection.
     func submit(
-        _ requests: [PendingRequest], of check: RateLimitCheck, from connection: ConnectionHandler,
+        _ requests: [PendingRequest], of exchange: any Exchange, from connection: ConnectionHandler,
         stream: HTTP2StreamID
     ) -> Ticket {
         eventLoop.preconditionInEventLoop()
-        let call = Call(check, missing: requests.count, caller: (connection, stream))
+        let call = Call(exchange, caller: (connection, stream))
         submit(requests, for: call)
         return Ticket(call: call)
     }
 
     private func submit(_ requests: [PendingRequest], for call: Call) {
+        call.missing = requests.count
         submit(
             requests.map { request in
                 var request = request
                 lastNumber += 1
-                waiting[lastNumber] = (call, Int(request.number))
+                waiting[lastNumber] = (call, request.number)
                 request.number = lastNumber
                 return request
             })
     }
 
-    override func deliver(spans: [(number: UInt64, span: HeldSpan)]) {
-        self.spans.withLock { known in for (number, span) in spans { known[number] = span } }
+    override func deliver(joint answers: [(number: UInt64, answer: JointAnswer)]) {
+        joint.withLock { known in for (number, answer) in answers { known[number] = answer } }
     }
 
     override func receive(_ decisions: [(number: UInt64, decision: Decision)]) {
-        let spans = spans.withLock { known in decisions.map { known.removeValue(forKey: $0.number) } }
+        let answers: [JointAnswer?] = joint.withLock { known in decisions.map { known.removeValue(forKey: $0.number) } }
         var touched: [ObjectIdentifier: ConnectionHandler] = [:]
-        for ((number, decision), span) in zip(decisions, spans) {
-            guard let (call, index) = waiting.removeValue(forKey: number) else { continue }
-            if let request = call.check.smallerCharge(index, after: decision) {
-                submit([request], for: call)
-                continue
-            }
-            call.check.answer(index, decision, span)
+        for ((number, decision), joint) in zip(decisions, answers) {
+            guard let (call, own) = waiting.removeValue(forKey: number) else { continue }
+            call.exchange.take(LimiterCore.Call.Answer(decision, joint: joint), to: own)
             call.missing -= 1
             guard call.missing == 0 else { continue }
-            guard let (connection, stream) = call.caller else {
-                call.check.giveUp(on: path, now: path.clock())
-                continue
-            }
-            let looks = call.check.returnIfRefused(on: path, now: path.clock())
-            guard looks.isEmpty else {
-                call.missing = looks.count
-                submit(looks, for: call)
-                continue
-            }
-            connection.decided(
-                stream, Result { () throws(CallFailure) in try call.check.reply(on: path, now: path.clock()) })
+            if call.caller == nil { call.exchange.abandon() }
+            submit(call.exchange.proceed(on: path), for: call)
+            guard call.missing == 0, let (connection, stream) = call.caller else { continue }
+            connection.decided(stream, Result { () throws(CallFailure) in try call.exchange.reply() })
             touched[ObjectIdentifier(connection)] = connection
         }
         for connection in touched.values { connection.flush() }

@@ -71,7 +71,7 @@ struct GubernatorCall: Sendable {
         guard var check = checks.removeValue(forKey: place) else { preconditionFailure("a second decision: \(number)") }
         guard let answer = check.decided(decision, wallTime: wallTime) else {
             checks[place] = check
-            return [check.pendingRequest(number: number)]
+            return [check.call.numbered(number).request]
         }
         answered[place] = answer
         lanes[check.key]?.submitted -= 1
@@ -87,6 +87,6 @@ struct GubernatorCall: Sendable {
         let next: ArraySlice<Int> = lane.queue.prefix(max(1, shared))
         (lane.queue, lane.submitted) = (lane.queue.dropFirst(next.count), next.count)
         lanes[key] = lane
-        return next.compactMap { checks[$0]?.pendingRequest(number: UInt64($0)) }
+        return next.compactMap { checks[$0]?.call.numbered(UInt64($0)).request }
     }
 }

@@ -43,24 +43,24 @@ struct GubernatorCheck: Sendable {
 
     /// The answer, if the node's table can give it. `wallTime` is in milliseconds since 1970.
     func decide(on path: DecisionPath, now: ClockTime, wallTime: Int64) -> GubernatorAnswer? {
-        guard case .take = step,
-            let decision = path.decide(bucket, cost: request.hits, drift: directory.drift, now: now),
-            decision.isAllowed || !drainsBucket
-        else { return nil }
-        path.tell(decision, about: bucket, key: key, cost: request.hits, at: now)
-        return answer(decision, wallTime: wallTime)
+        var bucket: RequestedBucket = bucket
+        // Only the owner knows how much there is to drain. The table does not refuse a call that may wait.
+        if drainsBucket { bucket.maximumWait = 1 }
+        let call = Call(taking: request.hits, from: bucket, key: key)
+        guard case .take = step, case .answered(let given) = path.submit(call, drift: directory.drift, now: now) else {
+            return nil
+        }
+        return answer(given.decision, wallTime: wallTime)
     }
 
-    /// What to ask the runtime for the current step.
-    func pendingRequest(number: UInt64) -> PendingRequest {
+    /// The call of the current step.
+    var call: Call {
         switch step {
-        case .reset: PendingRequest(bucket: bucket, key: key, cost: 0, purpose: .reset, number: number)
-        case .take: question.request(for: request.hits, from: bucket, key: key, maximumWait: 0, number: number)
-        case .drain(let refusal): PendingRequest(bucket: bucket, key: key, cost: refusal.remaining, number: number)
+        case .reset: Call(resetting: bucket, key: key)
+        case .take: Call(taking: request.hits, from: bucket, key: key)
+        case .drain(let refusal): Call(taking: refusal.remaining, from: bucket, key: key)
         }
     }
-
-    private var question: Question { Question(of: request.hits, from: bucket) }
 
     /// Takes the decision about the current step. Returns the answer, or nil if another step follows.
     mutating func decided(_ decision: Decision, wallTime: Int64) -> GubernatorAnswer? {
@@ -78,7 +78,6 @@ struct GubernatorCheck: Sendable {
             }
             return nil
         case .take:
-            let decision: Decision = question.answer(decision)
             guard drainsBucket, decision.outcome == .limited, decision.remaining > 0 else {
                 return answer(decision, wallTime: wallTime)
             }

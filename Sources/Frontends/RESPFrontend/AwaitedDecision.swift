@@ -1,6 +1,4 @@
-package import LimiterCore
-
-/// A request that the runtime has not decided yet: what it asks, and how its decision becomes a reply.
+/// A request that the runtime has not decided yet, and how its decision becomes a reply.
 package struct AwaitedDecision {
     /// The kinds of replies.
     enum Form: UInt8 {
@@ -10,7 +8,6 @@ package struct AwaitedDecision {
         case increment, value, secondsLeft, millisecondsLeft
     }
 
-    let question: Question
     var form: Form = .throttle
     /// The version of the protocol when the command came. A later `HELLO` does not change its reply.
     var version: ProtocolVersion = .resp2
@@ -20,5 +17,5 @@ package struct AwaitedDecision {
     var keyHash: UInt32?
 
     /// A request to a token bucket.
-    package init(_ question: Question) { self.question = question }
+    package init() {}
 }

@@ -130,13 +130,14 @@ extension Session {
             return
         }
         guard let reply = decideHere(bucket, key: key, cost: cost, drift: drift, reply: { ThrottleReply($0) }) else {
-            return submit(Question(of: cost, from: bucket), to: bucket, key: key, cost: cost, form: .throttle)
+            return submit(to: bucket, key: key, cost: cost, form: .throttle)
         }
         if replies.isEmpty { output.throttle(reply) } else { replies.append(.throttle(reply)) }
     }
 
     /// Decides a request from the node's table; nil if only the runtime can decide it.
     ///
+    /// This is the first step of submitting a ``Call``, before one is made: a hot key copies neither bucket nor key.
     /// It returns what `reply` makes of the decision, because a copy of a decision costs as much as making it.
     @inline(__always)
     mutating func decideHere<Reply>(
@@ -156,21 +157,19 @@ extension Session {
     /// Passes a request to the runtime, and keeps a place for its reply.
     @inline(never)
     mutating func submit(
-        _ question: Question, to bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64,
+        to bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64,
         form: AwaitedDecision.Form
     ) {
         counts.add(.submitted)
         var bucket: RequestedBucket = bucket
         bucket.listsLimits = form != .throttle
-        var awaited: AwaitedDecision = undecided.add(question, to: bucket, key: key, cost: cost, form: form)
+        var awaited: AwaitedDecision = undecided.add(bucket, key: key, cost: cost, form: form)
         awaited.version = output.version
         let place = replies.append(.waiting(awaited))
         // The runtime keeps the key of an account as an array.
         let key: KeyBytes = bucket.isAccount ? KeyBytes(Array(key)) : KeyBytes(copying: key)
         requests.append(
-            question.request(
-                for: cost, from: bucket, key: key, maximumWait: bucket.maximumWait,
-                number: UInt64(number) << 32 | UInt64(place)))
+            Call(taking: cost, from: bucket, key: key, number: UInt64(number) << 32 | UInt64(place)).request)
     }
 
     mutating func count(_ decision: Decision) {

@@ -164,7 +164,6 @@ package struct Session: ~Copyable {
         }
         undecided.remove(awaited)
         startDeletion()
-        let decision = awaited.question.answer(decision)
         count(decision)
         if decision.outcome == .unavailable {
             replies[number] = encoded { $0.error(decision.cause.errorText) }

@@ -54,10 +54,10 @@ struct UndecidedRequests {
 
     /// Counts a request. Pass the result to ``remove(_:)`` when it is decided.
     mutating func add(
-        _ question: Question, to bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64,
+        _ bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64,
         form: AwaitedDecision.Form
     ) -> AwaitedDecision {
-        var awaited: AwaitedDecision = AwaitedDecision(question)
+        var awaited = AwaitedDecision()
         awaited.form = form
         count += 1
         if form == .throttle {

@@ -57,8 +57,8 @@ open class LoopMailbox: DecisionSink, @unchecked Sendable {
         if isFirst { eventLoop.execute { self.drain() } }
     }
 
-    /// Receives the spans of gathering requests, on any thread. Their decisions follow.
-    open func deliver(spans: [(number: UInt64, span: HeldSpan)]) {}
+    /// Receives the answers to joint calls, on any thread. Their decisions follow.
+    open func deliver(joint answers: [(number: UInt64, answer: JointAnswer)]) {}
 
     private final func drain() {
         var decisions: [(number: UInt64, decision: Decision)] = spareInbox.takeAll()

@@ -57,7 +57,7 @@ import Wire
         }
     }
 
-    @Test("A client speaks an older version to a node that knows no other one", arguments: [1, 2] as [UInt16])
+    @Test("A client speaks an older version to a node that knows no other one", arguments: [1, 2, 3] as [UInt16])
     func olderNode(version: UInt16) async throws {
         let group = MultiThreadedEventLoopGroup.singleton
         let node = try await ServerBootstrap(group: group)
@@ -72,8 +72,10 @@ import Wire
         let running = Task { try await client.run() }
         let isServed = try await eventually { client.path.directory?.rules.map(\.rule.name) == ["api"] }
         #expect(isServed, "\(client.driver.trouble ?? "")")
-        let error = await #expect(throws: MillraceClientError.self) { try await client.reset("api", key: "k") }
-        #expect(error?.code == .notAvailable && error?.message.contains("upgrade all nodes") == true)
+        if version < ClientHello.versionWithAccounts {
+            let error = await #expect(throws: MillraceClientError.self) { try await client.reset("api", key: "k") }
+            #expect(error?.code == .notAvailable && error?.message.contains("upgrade all nodes") == true)
+        }
         running.cancel()
         _ = await running.result
         try await node.close()

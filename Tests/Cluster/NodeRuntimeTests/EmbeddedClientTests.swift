@@ -40,6 +40,21 @@ import Testing
         judge(cluster)
     }
 
+    @Test("A request that waits does not pass together with the rest of a client's later reservation")
+    func waitingBehindReservations() throws {
+        let rule = try Rule(name: "llm", limit: limit(100, burst: 100), onLimit: .delay(2 * second))
+        let cluster = cluster(seed: 16, clients: 1, [rule])
+        for after in [100 * millisecond, 600 * millisecond] {
+            cluster.gather(client: 0, [(rule: "llm", key: "k", cost: 50)], .reserve(actual: 0, after: after))
+        }
+        cluster.run(for: 200 * millisecond)
+        let decision = try #require(cluster.decide(1, rule: "llm", key: "k", cost: 100, wait: 2 * second))
+        #expect(decision.isAllowed && decision.dueIn > 700 * millisecond, "\(decision)")
+        cluster.load(0, rule: "llm", key: "k", perSecond: 200, cost: 10, until: cluster.time + second)
+        cluster.run(for: 2 * second)
+        #expect(cluster.problems().isEmpty, "\(cluster.problems())")
+    }
+
     struct Kind: CustomTestStringConvertible, Sendable {
         var name: String
         var tokens: Int64

@@ -202,7 +202,8 @@ import Testing
         }
         cluster.run(for: 200 * millisecond)
         let decision = try #require(cluster.decide(1, rule: "llm", key: "k", cost: 100, wait: 2 * second))
-        #expect(decision.isAllowed && decision.dueIn > 700 * millisecond, "\(decision)")
+        // It is due when the second reservation has drained, which then has nothing to give back.
+        #expect(decision.isAllowed && decision.dueIn > 390 * millisecond, "\(decision)")
         cluster.load(0, rule: "llm", key: "k", perSecond: 200, cost: 10, until: cluster.time + second)
         cluster.run(for: 2 * second)
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
@@ -243,7 +244,7 @@ import Testing
         cluster.run(for: second)
         // What it has left lies on both sides again.
         #expect(reserve(800, actual: 790, for: 0) == 10)
-        #expect(left(cluster, of: "llm", key: "k") == 10 && cluster.marks[.receipt] == 2)
+        #expect(left(cluster, of: "llm", key: "k") == 10)
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
 

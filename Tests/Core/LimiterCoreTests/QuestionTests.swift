@@ -14,8 +14,8 @@ import Testing
     private let later = Decision(outcome: .allowed, limit: 10, remaining: 3, resetAfter: 7, dueIn: 1_000_000_000)
 
     private func asked(_ cost: Int64) -> (Question, PendingRequest) {
-        let question = Question(of: cost, from: bucket)
-        return (question, question.request(for: cost, from: bucket, key: [7], maximumWait: 5, number: 9))
+        let request: PendingRequest = Call(taking: cost, from: bucket, key: [7], within: 5).numbered(9).request
+        return (request.question, request)
     }
 
     @Test("A request for tokens hears exactly what the owner says")
@@ -47,5 +47,13 @@ import Testing
         let (question, request) = asked(cost)
         #expect(request.purpose == .giveBack && request.cost == tokens && request.maximumWait == 0)
         #expect(question.answer(later).isAllowed && question.answer(later).dueIn == 0)
+    }
+}
+
+extension Question {
+    fileprivate func answer(_ decision: Decision) -> Decision {
+        var decision: Decision = decision
+        interpret(&decision)
+        return decision
     }
 }

@@ -100,40 +100,4 @@ import Testing
         for _ in 0..<2 { try tell(1) }
         #expect(takeAsked().count == 1)
     }
-
-    @Test("Several permits count when all are admitted, or when this rule alone refuses them")
-    func permits() throws {
-        func gather(_ decisions: Decision.Outcome...) throws -> Int {
-            let permits = try ["api", "other"].map { Gathering.Permit(bucket: try bucket($0), key: key, cost: 1) }
-            var gathering = Gathering(permits, from: path, drift: drift, now: now)
-            for i in gathering.missing { gathering.answer(i, Decision(outcome: decisions[i], limit: 10), nil) }
-            _ = gathering.finish(on: path, now: now)
-            return takeAsked().count
-        }
-        #expect(try gather(.allowed, .allowed) == 1)
-        #expect(try gather(.limited, .allowed) == 1)
-        #expect(try gather(.allowed, .limited) == 0)
-        #expect(try gather(.limited, .limited) == 0)
-        #expect(try gather(.limited, .unavailable) == 0)
-    }
-
-    @Test("Reserved tokens count when it is known how many were used")
-    func reserved() throws {
-        try lend(9, of: "api")
-        let permit = Gathering.Permit(bucket: try bucket("api"), key: key, cost: 4)
-        func reserve() throws -> Reservation? {
-            Gathering([permit], from: path, drift: drift, now: now).reserve(until: now, on: path, now: now).reservation
-        }
-        let (first, second) = (try #require(try reserve()), try #require(try reserve()))
-        #expect(takeAsked().isEmpty)
-        _ = first.end(actual: 3, on: path, now: now)
-        _ = second.end(actual: 0, on: path, now: now)
-        #expect(takeAsked().map(\.cost) == [3])
-        // Six tokens are left, so the owner has to be asked for the second four.
-        _ = try reserve()
-        var refused = Gathering([permit], from: path, drift: drift, now: now)
-        refused.answer(0, Decision(outcome: .limited, limit: 10), nil)
-        _ = refused.reserve(until: now, on: path, now: now)
-        #expect(takeAsked().map(\.cost) == [4])
-    }
 }

@@ -13,7 +13,7 @@ final class SimulatedFrontends {
     /// Who waits for a decision.
     private enum Asker {
         case command(connection: UInt32, place: UInt32)
-        case body(Question, DecisionAnswer)
+        case body(DecisionAnswer)
     }
 
     private let cluster: SimulatedCluster
@@ -79,8 +79,8 @@ final class SimulatedFrontends {
         guard let step = try? acquirer.step(ByteBuffer(bytes: bytes)) else { return }
         switch step {
         case .decided(let decision, let answer): _ = answer.response(decision, to: Self.head)
-        case .undecided(let question, let request, let answer):
-            if let number = cluster.request(node, request) { waiting.append((number, .body(question, answer))) }
+        case .undecided(let request, let answer):
+            if let number = cluster.request(node, request) { waiting.append((number, .body(answer))) }
         case .permits(let requests):
             let permits = requests.map {
                 ($0.answer.rule, String(decoding: $0.permit.key, as: UTF8.self), $0.permit.cost)
@@ -120,8 +120,7 @@ final class SimulatedFrontends {
                 continue
             }
             switch asker {
-            case .body(let question, let answer):
-                let decision = question.answer(decision)
+            case .body(let answer):
                 _ = answer.response(decision, to: Self.head, waited: decision.dueIn)
             case .command(let connection, let place):
                 guard connection == self.connection else { continue }

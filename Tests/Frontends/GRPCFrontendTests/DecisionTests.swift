@@ -67,15 +67,15 @@ import Testing
             _ = try await client.ask(1, RateLimitRequest(["user=1"]))
             let bucket = try #require(server.handler.submitted.last).bucket
             let now = server.clock.now.ns
-            let scaled = DriftBound.standard.longest(now)
+            let scaled = DriftBound(partsPerBillion: 0).longest(now)
             _ = server.path.withTable(for: bucket.id) {
                 $0.install(
                     bucket.id, span: nil, tat: AxisTime(ns: now + bucket.room), base: now - scaled, tag: 0,
                     scaled: scaled)
             }
             let response = try await client.ask(3, RateLimitRequest(["user=1", "path=/a"], hits: 2))
-            #expect(server.handler.submitted.dropFirst().map(\.cost) == [0, 0])
-            #expect(response.overallCode == .overLimit && response.statuses.map(\.code) == [.overLimit, .ok])
+            #expect(response.overallCode == .ok && response.statuses.map(\.limitRemaining) == [0, 8])
+            #expect(try await client.ask(5, RateLimitRequest(["path=/a"])).statuses[0].limitRemaining == 7)
         }
     }
 
@@ -185,8 +185,7 @@ import Testing
         try await TestServer.run { (server, client) async throws in
             _ = try await client.ask(1, RateLimitRequest(["user=1"], hits: 3))
             #expect(try await client.ask(3, RateLimitRequest(["path=/a", "user=1"])).overallCode == .overLimit)
-            let asked = server.handler.submitted
-            #expect(asked.map(\.cost) == [3, 1, 1, 0] && asked.last?.bucket.id == asked[1].bucket.id)
+            #expect(try await client.ask(5, RateLimitRequest(["path=/a"], hits: 10)).overallCode == .ok)
         }
     }
 

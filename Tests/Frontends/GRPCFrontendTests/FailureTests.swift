@@ -84,7 +84,7 @@ import Testing
         }
     }
 
-    /// Envoy gives up after 20 ms. Then the node puts back what it can.
+    /// Envoy gives up after 20 ms.
     @Test func aCallEndsWithItsDeadline() async throws {
         try await TestServer.run { (server, client) async throws in
             server.handler.hold()

@@ -90,10 +90,10 @@ import Testing
             guard case .undecided(var check, let requests)? = try? service.start(bytes) else { continue }
             valid += 1
             for request in requests {
-                check.answer(Int(request.number), .unavailable(.timeout, limit: request.bucket.burst), nil)
+                check.take(Call.Answer(.unavailable(.timeout, limit: request.bucket.burst)), to: request.number)
             }
             // Only another limit that refuses can decide it.
-            if let answer = try? check.finish(on: path, now: path.clock()) {
+            if let answer = try? RateLimitResponse(serializedBytes: check.reply()) {
                 #expect(answer.overallCode == .overLimit, "\(bytes)")
             }
         }

@@ -1,5 +1,4 @@
 import Basics
-import FrontendBudget
 import FrontendTestSupport
 import GRPCMessages
 import LimiterCore
@@ -69,76 +68,35 @@ import Testing
         }
     }
 
-    @Test func theNumberOfOpenReservationsIsLimited() {
-        let open = OpenReservations(path: DecisionPath(capacity: 8, shards: 1) { ClockTime(ns: 0) })
-        let ids = (0...OpenReservations.maximumOpen).compactMap { open.add([], from: "\($0)", until: ClockTime(ns: 1)) }
-        #expect(ids.count == OpenReservations.maximumOpen)
-        #expect(open.take(ids[0]) != nil && open.add([], from: "", until: ClockTime(ns: 1)) != nil)
-    }
-
-    @Test func oneAddressLeavesAnEighthOfTheSharedPlaces() {
-        let open = OpenReservations(path: DecisionPath(capacity: 8, shards: 1) { ClockTime(ns: 0) })
-        func reserve(from address: String) -> String? { open.add([], from: address, until: ClockTime(ns: 1)) }
-        let ids = (0..<OpenReservations.maximumOpen).compactMap { _ in reserve(from: "10.0.0.1") }
-        #expect(ids.count == Self.sharedPlaces / 8 * 7)
-        #expect(open.take(ids[0]) != nil && reserve(from: "10.0.0.1") != nil && reserve(from: "10.0.0.2") != nil)
-    }
-
-    private static let sharedPlaces = OpenReservations.maximumOpen - OpenReservations.keptPlaces
-
-    /// Open reservations of the rules "a" to "z", whose owners admit everything.
-    private struct Desk {
-        let path = DecisionPath(capacity: 8, shards: 1) { ClockTime(ns: 0) }
-        let open: OpenReservations
-        let directory: RuleDirectory
-        static let rules = "abcdefghijklmnopqrstuvwxyz".map { String($0) }
-
-        init() throws {
-            open = OpenReservations(path: path)
-            let limit = try Limit(tokens: 1, per: 1_000_000_000, burst: 1)
-            let rules = try Desk.rules.map { VersionedRule(rule: try Rule(name: $0, limit: limit), version: 1) }
-            directory = RuleDirectory(rules: rules, hash: KeyedHash(secret: (1, 2)), drift: .standard)
-        }
-
-        func reserve(_ rule: String = "a", key: Int, from address: String = "") -> String? {
-            let (name, key, now) = (Array(rule.utf8), Array("\(key)".utf8), path.clock())
-            let bucket = directory.bucket(rule: name.span.bytes, key: key.span.bytes)!
-            var gathering = Gathering([.init(bucket: bucket, key: [], cost: 1)], from: path, drift: .standard, now: now)
-            gathering.answer(0, Decision(outcome: .allowed, limit: 1), nil)
-            return open.add(gathering.reserveAll(until: now + 1), from: address, until: now + 1)
+    @Test func aReservationThatMatchesNoLimitCanBeCommitted() async throws {
+        try await TestServer.run { (_, client) async throws in
+            let made = try await Self.reserve(1, Self.request(["other=1"], 3), at: client)
+            #expect(made.code == .ok && !made.reservationID.isEmpty)
+            #expect(try await Self.commit(3, made, 1, at: client).code == 0)
         }
     }
 
-    @Test func oneBucketGetsOnlyHalfOfTheSharedPlaces() throws {
-        let desk = try Desk()
-        let ids = (0...Self.sharedPlaces / 2).compactMap { _ in desk.reserve(key: 1) }
-        #expect(ids.count == Self.sharedPlaces / 2)
-        #expect(desk.open.take(ids[0]) != nil && desk.reserve(key: 1) != nil && desk.reserve(key: 2) != nil)
+    @Test func aCommitThatFailsCanBeRepeated() async throws {
+        try await TestServer.run { (server, client) async throws in
+            let made = try await Self.reserve(1, Self.request(["user=1"], 3), at: client)
+            server.handler.fail(.overloaded)
+            #expect(try await Self.commit(3, made, 1, at: client).code == 14)
+            #expect(try await client.call(5, Self.request(["user=2"], 1), to: Method.reserve.path).code == 8)
+            server.handler.fail(nil)
+            #expect(try await Self.commit(7, made, 1, at: client).code == 0)
+        }
     }
 
-    @Test func greedyAddressesLeaveSomePlacesForOtherAddressesAndRules() throws {
-        let desk = try Desk()
-        var key = 0
-        for address in 1...8 {
-            while desk.reserve(key: key, from: "10.0.0.\(address)") != nil { key += 1 }
-            // The first address has taken all that it can, but another service may have the same address.
-            if address == 1 { #expect(desk.reserve("b", key: 0, from: "10.0.0.1") != nil) }
-        }
-        let ids = (0...OpenReservations.fewPlaces).compactMap { desk.reserve(key: $0, from: "10.0.0.9") }
-        #expect(ids.count == OpenReservations.fewPlaces)
-    }
-
-    @Test func manyRulesDoNotGetAnAddressMoreOfTheKeptPlaces() throws {
-        let desk = try Desk()
-        var key = 0
-        func takeAll(_ rule: String, from address: Int) -> Int {
-            let first = key
-            while desk.reserve(rule, key: key, from: "10.0.0.\(address)") != nil { key += 1 }
-            return key - first
-        }
-        for address in 1...8 { _ = takeAll("a", from: address) }
-        for address in 9...30 {
-            #expect(Desk.rules.reduce(0) { $0 + takeAll($1, from: address) } == OpenReservations.keptPlacesOfAddress)
+    @Test(.timeLimit(.minutes(1))) func aReservationThatNobodyWaitsForIsCancelled() async throws {
+        try await TestServer.run { (server, client) async throws in
+            server.handler.hold()
+            let request: [UInt8] = Self.request(["user=1"], 3)
+            #expect(
+                try await client.call(1, request, to: Method.reserve.path, with: [("grpc-timeout", "5m")]).code == 4)
+            while server.handler.heldCount == 0 { try await Task.sleep(for: .milliseconds(1)) }
+            server.handler.release()
+            while server.handler.sinks.count < 2 { try await Task.sleep(for: .milliseconds(1)) }
+            #expect(try await Self.reserve(3, request, at: client).code == .ok)
         }
     }
 
@@ -146,12 +104,12 @@ import Testing
         let path = DecisionPath(capacity: 100, shards: 1) { ClockTime(ns: 1_000_000_000_000) }
         try TestServer.apply(TestServer.domain, to: path)
         var (limiter, generator, valid) = (RateLimitService(path: path), SplitMix64(seed: 1), 0)
-        let (service, original) = (ReservationService(path: path), Self.request(["user=1", "watched=1"], 2))
+        let original: [UInt8] = Self.request(["user=1", "watched=1"], 2)
         for _ in FuzzRun("reservations of gRPC", usually: 2_000) {
             var bytes = original
             generator.change(&bytes)
-            if (try? limiter.reserve(bytes, from: "", at: service)) != nil { valid += 1 }
-            if (try? service.commit(bytes)) != nil { Issue.record("committed: \(bytes)") }
+            if (try? limiter.reserve(bytes, from: "")) != nil { valid += 1 }
+            if case .answered? = try? limiter.commit(bytes) { Issue.record("committed: \(bytes)") }
         }
         #expect(valid > FuzzRun.share(of: 10))
     }

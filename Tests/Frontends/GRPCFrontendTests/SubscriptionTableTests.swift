@@ -35,10 +35,10 @@ import Testing
     @Test func aChangedRuleHasAnotherBucket() throws {
         var table = SubscriptionTable()
         table.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
-        let old = table.takeSteps().requests
+        let old = table.takeSteps().calls.map(\.request)
         #expect(old.map(\.cost) == [30])
         table.report(Self.report("a", .bucket(try Self.bucket(2, tokens: 6), key: [])), from: stream, at: now)
-        let new = table.takeSteps().requests
+        let new = table.takeSteps().calls.map(\.request)
         #expect(new.map(\.cost) == [3])
         // The old bucket's answer comes too late.
         #expect(allow(old, in: &table).isEmpty)
@@ -56,7 +56,7 @@ import Testing
             let limit: String = "{key: user, rate_limit: {unit: day, requests_per_unit: \(limit)}}"
             try TestServer.apply("{domain: web, descriptors: [\(limit)]}", version: version, to: path)
             table.report(QuotaReport(usage, domain: "web", in: try #require(path.directory)), from: stream, at: now)
-            return try #require(table.takeSteps().requests.first)
+            return try #require(table.takeSteps().calls.map(\.request).first)
         }
         let first: PendingRequest = try report(limit: 60, version: 1)
         #expect(first.cost == 30 && !first.isDemand)
@@ -67,7 +67,7 @@ import Testing
             .init(kind: .quota, limit: 60, used: 50, resetAfter: day, window: day)
         ])
         table.decided(first.number, refusal, at: now)
-        #expect(table.takeSteps().requests.map(\.cost) == [5])
+        #expect(table.takeSteps().calls.map(\.request).map(\.cost) == [5])
         #expect(try report(limit: 8, version: 2).cost == 4)
     }
 
@@ -76,8 +76,8 @@ import Testing
         table.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
         var refusal = Decision(outcome: .limited, limit: 60, retryAfter: 10_000_000_000)
         refusal.hasNoRoom = true
-        table.decided(try #require(table.takeSteps().requests.first).number, refusal, at: now)
-        #expect(table.takeSteps().requests.isEmpty)
+        table.decided(try #require(table.takeSteps().calls.map(\.request).first).number, refusal, at: now)
+        #expect(table.takeSteps().calls.map(\.request).isEmpty)
     }
 
     @Test func aStreamThatEndsTakesItsSubscriptionsAlong() throws {
@@ -85,13 +85,13 @@ import Testing
         for user in ["a", "b"] {
             table.report(Self.report(user, .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
         }
-        let requests = table.takeSteps().requests
+        let requests = table.takeSteps().calls.map(\.request)
         #expect(requests.count == 1)
         table.end(stream)
         #expect(table.isEmpty && allow(requests, in: &table).isEmpty)
         // It comes back, and the old answer does not count for it.
         table.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
-        let next = table.takeSteps().requests
+        let next = table.takeSteps().calls.map(\.request)
         #expect(allow(requests, in: &table).isEmpty)
         #expect(allow(next, in: &table).count == 1)
     }
@@ -109,12 +109,12 @@ import Testing
         let request = Self.report("b", .bucket(bucket, key: []))
         other.hear(notice, from: NodeID(1), at: now)
         other.report(request, from: stream, at: now)
-        let first = other.takeSteps().requests
+        let first = other.takeSteps().calls.map(\.request)
         #expect(first.map(\.cost) == [30])
         other.hear(DemandNotice([.init(bucket: bucket.id, demand: 9)]), from: NodeID(1), at: now)
         other.decided(first[0].number, Decision(outcome: .limited, limit: 60, resetAfter: 31_000_000_000), at: now)
         // It has a tenth of the demand: 1 of the 15 that are half of what is left, and one for the beginning.
-        #expect(other.takeSteps().requests.map(\.cost) == [2])
+        #expect(other.takeSteps().calls.map(\.request).map(\.cost) == [2])
 
         table.end(stream)
         #expect(table.takeNotice() == DemandNotice([.init(bucket: bucket.id, demand: 0)]))
@@ -123,7 +123,7 @@ import Testing
     @Test func figuresSayWhatDataPlanesGot() throws {
         var table = SubscriptionTable()
         table.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
-        _ = allow(table.takeSteps().requests, in: &table)
+        _ = allow(table.takeSteps().calls.map(\.request), in: &table)
         let report = QuotaReport(
             name: ["user": "a"], usage: QuotaUsage(allowed: 20, denied: 4), target: .bucket(try Self.bucket(1), key: [])
         )
@@ -143,7 +143,7 @@ import Testing
             limit: try Limit(tokens: 24, per: 86_400_000_000_000, burst: 24))
         table.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
         table.report(Self.report("b", .bucket(slow, key: [])), from: stream, at: now)
-        for request in table.takeSteps().requests {
+        for request in table.takeSteps().calls.map(\.request) {
             table.decided(request.number, .unavailable(.isolated, limit: 60), at: now)
         }
         #expect(table.takeSteps().messages.count == 2)
@@ -151,7 +151,7 @@ import Testing
         var costs: [Int64] = []
         for tick in 1...40 {
             table.proceed(at: now + Int64(tick) * SubscriptionTable.tickTime)
-            costs += table.takeSteps().requests.map(\.cost)
+            costs += table.takeSteps().calls.map(\.request).map(\.cost)
         }
         #expect(costs == [30, 12])
     }
@@ -161,7 +161,7 @@ import Testing
         for i in 0..<SubscriptionTable.maximumSubscriptions {
             table.report(Self.report("\(i)", .bucket(try Self.bucket(UInt64(i + 1)), key: [])), from: stream, at: now)
         }
-        #expect(table.takeSteps().requests.count == SubscriptionTable.maximumSubscriptions)
+        #expect(table.takeSteps().calls.map(\.request).count == SubscriptionTable.maximumSubscriptions)
         let next = Self.report("next", .bucket(try Self.bucket(1), key: []))
         table.report(next, from: stream, at: now)
         #expect(table.takeSteps().messages.map(\.order) == [.abandon])
@@ -197,7 +197,7 @@ import Testing
             table.proceed(at: time)
             let steps = table.takeSteps()
             assignments += RateLimitQuotaResponse(steps.messages).bucketAction.count
-            for request in steps.requests {
+            for request in steps.calls.map(\.request) {
                 let outcome: Decision.Outcome = [.allowed, .limited, .unavailable][random.below(3)]
                 let decision = Decision(outcome: outcome, limit: random.number(), resetAfter: random.number())
                 table.decided(request.number, decision, at: time)

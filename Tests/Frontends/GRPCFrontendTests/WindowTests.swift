@@ -75,9 +75,7 @@ import Testing
             request.descriptors[1].clearHitsAddend()
             let response = try await client.ask(1, request)
             #expect(response.overallCode == .overLimit && response.statuses.map(\.limitRemaining) == [0, 3])
-            var returned: [Int64] = []
-            server.path.withEachTable { returned += $0.accounts.returned.map(\.tokens) }
-            #expect(returned == [1])
+            #expect(try await client.ask(3, RateLimitRequest(["user=1"], hits: 3)).overallCode == .ok)
         }
     }
 

@@ -62,8 +62,8 @@ import Testing
         let expected: [(path: String, value: Int)] = [
             ("Key/maxLength", Rule.maximumKeyBytes),
             ("AcquireSeveral/properties/permits/maxItems", AcquireBody.maximumPermits),
-            ("Reserve/properties/ttlMs/maximum", Int(OpenReservations.maximumTTL)),
-            ("Reserve/properties/ttlMs/default", Int(OpenReservations.defaultTTL)),
+            ("Reserve/properties/ttlMs/maximum", Int(Call.maximumTTL)),
+            ("Reserve/properties/ttlMs/default", Int(Call.defaultTTL)),
             ("Descriptors/properties/descriptors/maxItems", DescriptorCheck.maximumDescriptors),
             ("RateLimits/properties/requests/maxItems", GubernatorRoutes.maximumRequests),
             ("Rule/properties/burst/maximum", Int(RuleFile.maximumTokens)),

@@ -2,6 +2,7 @@ import FrontendTestSupport
 import HTTPTypes
 import LimiterCore
 import NIOCore
+import Synchronization
 import TestSupport
 import Testing
 
@@ -32,10 +33,8 @@ import Testing
             #expect(refused.status == 429)
             #expect(refused.headers["retry-after"] == "1")
             #expect(refused.body.contains(#""retryAfterMs":500"#))
-            // This node still has the tokens that it gathered for `a`, so the next request needs no owner.
-            let asked = bench.handler.submitted.count
+            // The tokens of `a` are back before the caller can ask again.
             #expect(try await bench.acquire(#"{"rule":"api","key":"a","cost":3}"#).status == 200)
-            #expect(bench.handler.submitted.count == asked)
             // They were only taken once.
             #expect(try await bench.acquire(#"{"rule":"api","key":"a","cost":1}"#).status == 200)
             #expect(try await bench.acquire(#"{"rule":"api","key":"a","cost":1}"#).status == 429)
@@ -119,27 +118,14 @@ import Testing
         }
     }
 
-    /// Otherwise a single long reservation would keep the places of all short ones that were made after it.
-    @Test func expiredReservationsMakeRoomBehindALongOne() async throws {
+    @Test func aCommitThatFailsCanBeRepeated() async throws {
         try await Bench.run { (bench: Bench) async throws in
-            let reserver = Reserver(
-                acquirer: Acquirer(
-                    path: bench.path, handler: bench.handler, pending: bench.pending, turn: bench.sleeper.turn,
-                    hasLegacyHeaders: false))
-            func reserve(_ key: String, ttl: Int) async throws {
-                _ = try await reserver.reserve(
-                    ByteBuffer(string: #"{"rule":"api","key":"\#(key)","cost":1,"ttlMs":\#(ttl)}"#),
-                    for: HTTPRequest(method: .post, scheme: nil, authority: nil, path: nil), from: "")
-            }
-            try await reserve("long", ttl: 3_600_000)
-            for i in 0..<50 { try await reserve("short \(i)", ttl: 1 + i * 100) }
-            #expect(reserver.count == 51)
-            bench.clock.advance(6_000_000_000)
-            try await reserve("new", ttl: 1_000)
-            #expect(reserver.count == 2)
-            bench.clock.advance(3_600_000_000_000)
-            try await reserve("last", ttl: 1)
-            #expect(reserver.count == 1)
+            let (_, id) = try await reserve(bench, 2)
+            bench.handler.fail(.overloaded)
+            #expect(try await bench.call("POST", "/v1/reserve/\(id)/cancel").status == 503)
+            #expect(try await reserve(bench, 1).0.body.contains("too many reservations"))
+            bench.handler.fail(nil)
+            #expect(try await bench.call("POST", "/v1/reserve/\(id)/cancel").body == #"{"committed":0,"returned":2}"#)
         }
     }
 
@@ -167,5 +153,42 @@ import Testing
             #expect(try await bench.call("GET", "/v1/reserve").status == 405)
             #expect(try await reserve(bench, 5).0.status == 422)
         }
+    }
+
+    // MARK: Trials
+
+    /// Tries a rule beside `api`, and returns the costs that it is asked for while `body` runs.
+    private func tried(_ body: (Bench) async throws -> Void) async throws -> [Int64] {
+        final class Costs: Sendable { let all = Mutex<[Int64]>([]) }
+        let costs = Costs()
+        try await Bench.run { (bench: Bench) async throws in
+            let limit = try Limit(tokens: 1, per: 1_000_000_000, burst: 4)
+            try bench.handler.put([
+                Rule(name: "next", limit: limit).trying(beside: "api"), Rule(name: "other", limit: limit),
+            ])
+            bench.path.trials.ask { request in costs.all.withLock { $0.append(request.cost) } }
+            try await body(bench)
+        }
+        return costs.all.withLock { $0 }
+    }
+
+    @Test(arguments: [([], 1), (["api"], 1), (["other"], 0), (["api", "other"], 0)] as [([String], Int)])
+    func aTrialCountsPermitsUnlessAnotherRuleRefuses(empty: [String], count: Int) async throws {
+        let costs: [Int64] = try await tried { bench in
+            for rule in empty { _ = try await bench.acquire(#"{"rule":"\#(rule)","key":"k","cost":4}"#) }
+            _ = try await bench.acquire(#"{"permits":[{"rule":"api","key":"k"},{"rule":"other","key":"k"}]}"#)
+        }
+        #expect(costs.count { $0 == 1 } == count)
+    }
+
+    @Test func aTrialCountsReservedTokensWhenTheyAreUsedOrRefused() async throws {
+        let costs: [Int64] = try await tried { bench in
+            for actual in [0, 3] {
+                let (_, id) = try await reserve(bench, 4)
+                _ = try await bench.call("POST", "/v1/reserve/\(id)/commit", #"{"actual":\#(actual)}"#)
+            }
+            _ = try await reserve(bench, 2)
+        }
+        #expect(costs == [3, 2])
     }
 }

@@ -19,9 +19,7 @@ import Testing
         try await run { bench in
             let normal = try await bench.acquire(#"{"rule":"kept","key":"k","cost":5}"#)
             #expect(normal.status == 200 && normal.body.contains(#""limit":5,"remaining":0"#))
-            // Another key, because the table would remember this refusal's retry time.
-            _ = try await bench.acquire(#"{"rule":"kept","key":"j","cost":5}"#)
-            #expect(try await bench.acquire(#"{"rule":"kept","key":"j","priority":"normal"}"#).status == 429)
+            #expect(try await bench.acquire(#"{"rule":"kept","key":"k","priority":"normal"}"#).status == 429)
             let critical = try await bench.acquire(#"{"rule":"kept","key":"k","cost":2,"priority":"critical"}"#)
             #expect(critical.status == 200 && critical.body.contains(#""limit":10,"remaining":3"#))
             // Two tokens of the reserve are used, so the next normal request must wait for three.

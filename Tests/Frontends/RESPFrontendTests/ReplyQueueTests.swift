@@ -16,7 +16,7 @@ import TestSupport
             switch random.below(3) {
             case 0 where !queue.isFull:
                 let isReady = random.below(2) == 0
-                let number = queue.append(isReady ? .bytes(Array("\(step),".utf8)) : .waiting(AwaitedDecision(.take)))
+                let number = queue.append(isReady ? .bytes(Array("\(step),".utf8)) : .waiting(AwaitedDecision()))
                 twin.append((number, isReady, "\(step),"))
             case 1:
                 let waiting = twin.indices.filter { !twin[$0].isReady }

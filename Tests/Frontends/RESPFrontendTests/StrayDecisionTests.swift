@@ -20,7 +20,9 @@ import TestSupport
         var conversation = Conversation(node)
         #expect(conversation.send("CL.THROTTLE k 4 1 40 6") == "")
         let place = conversation.place(try #require(conversation.session.requests.first))
-        #expect(conversation.session.decided(place, Self.allowedLater(4)) == 0, "the reply is complete")
+        var decision: Decision = Self.allowedLater(4)
+        conversation.session.requests[0].question.interpret(&decision)
+        #expect(conversation.session.decided(place, decision) == 0, "the reply is complete")
         #expect(conversation.take() == "*5|:1|:5|:0|:-1|:200")
         conversation.session.due(place)
         #expect(conversation.send("PING") == "+PONG")
@@ -32,7 +34,9 @@ import TestSupport
         var conversation = Conversation(node)
         #expect(conversation.send("CL.THROTTLE k 4 1 3600 0\nPING") == "")
         let place = conversation.place(try #require(conversation.session.requests.first))
-        #expect(conversation.session.decided(place, Self.allowedLater(360)) == 0)
+        var decision: Decision = Self.allowedLater(360)
+        conversation.session.requests[0].question.interpret(&decision)
+        #expect(conversation.session.decided(place, decision) == 0)
         #expect(conversation.take() == "*5|:0|:5|:0|:-1|:200|+PONG")
     }
 

@@ -71,11 +71,12 @@ package final class TestRuntime: PendingRequestHandler {
     private func answer(_ requests: [PendingRequest], to sink: any DecisionSink) {
         let failures: [Decision?] = script.withLock { requests.map($0.failure) }
         let passed: [PendingRequest] = zip(requests, failures).filter { $1 == nil }.map(\.0)
-        let decided: [Holder.Decided] = withNode { node in
-            node.tick()
-            return node.decide(passed)
+        let decided: [Holder.Decided] = withNode { $0.decide(passed) }
+        sink.deliver(joint: decided.compactMap { one in one.joint.map { (one.number, $0) } })
+        for case (let request, let failure?) in zip(requests, failures) {
+            guard let permits = request.joint?.permits else { continue }
+            sink.deliver(joint: [(request.number, JointAnswer(decisions: permits.map { _ in failure }))])
         }
-        sink.deliver(spans: decided.compactMap { one in one.span.map { (one.number, $0) } })
         let failed: [(number: UInt64, decision: Decision)] = zip(requests, failures).compactMap { request, failure in
             failure.map { (request.number, $0) }
         }
@@ -117,8 +118,14 @@ package final class TestRuntime: PendingRequestHandler {
 
     // MARK: What was submitted
 
-    /// All requests so far.
-    package var submitted: [PendingRequest] { script.withLock { $0.batches.flatMap(\.requests) } }
+    /// All requests so far, with one for each permit of a joint call.
+    package var submitted: [PendingRequest] {
+        script.withLock { $0.batches.flatMap(\.requests) }.flatMap { request in
+            request.joint?.permits.map {
+                PendingRequest(bucket: $0.bucket, key: $0.key, cost: $0.cost, number: request.number)
+            } ?? [request]
+        }
+    }
 
     /// Where the decisions of each batch so far go.
     package var sinks: [any DecisionSink] { script.withLock { $0.batches.map(\.sink) } }

@@ -20,6 +20,8 @@ final class ClientDriver: @unchecked Sendable {
         var requests: [PendingRequest] = []
         /// Requests for trial rules. Nobody waits for the answers.
         var trials: [PendingRequest] = []
+        /// The ends of reservations, one for each. Nobody waits for these answers either.
+        var ends: [PendingRequest] = []
         var slotCommands: [SlotCommand] = []
         var keyRequests: [(request: KeyRequest, number: UInt64)] = []
         var isScheduled = false
@@ -29,7 +31,7 @@ final class ClientDriver: @unchecked Sendable {
     private let configuration: MillraceClient.Configuration
     private let path: DecisionPath
     private let lookup: RuleLookup
-    let waiters = Waiters<DecidedRequest>()
+    let waiters = Waiters<Call.Answer>()
     let slotWaiters = Waiters<SlotAnswer>()
     let keyWaiters: Waiters<KeyAnswer> = Waiters()
     let slotCache = Mutex(SlotCache())
@@ -42,6 +44,8 @@ final class ClientDriver: @unchecked Sendable {
 
     // Used only on the loop.
     private var runtime: ClientRuntime<DecisionPath>
+    /// The identifiers of the reservations that wait for a decision, by the numbers of their requests.
+    private var reserving: [UInt64: UInt64] = [:]
     private let recorder: TrafficRecorder
     private var recordedAt = ClockTime(ns: 0)
     private var figures = ClientFigures()
@@ -102,8 +106,8 @@ final class ClientDriver: @unchecked Sendable {
         path.trials.ask { [weak self] request in self?.schedule { $0.trials.append(request) } }
     }
 
-    /// The sink of callers, and that of ``Trials``.
-    private static let (callers, trials) = (0, 1)
+    /// The sinks of callers, of ``Trials``, and of the ends of reservations.
+    private static let (callers, trials, ends) = (0, 1, 2)
 
     // MARK: Lifecycle
 
@@ -119,6 +123,7 @@ final class ClientDriver: @unchecked Sendable {
         loop.preconditionInEventLoop()
         let promise = loop.makePromise(of: Void.self)
         if pendingMove != nil { newLink?.end(why: "the client stops") }
+        readInbox()
         left = promise
         let now = SystemClock.now()
         emptySlotCache(now: now)
@@ -150,6 +155,8 @@ final class ClientDriver: @unchecked Sendable {
 
     func submit(_ request: PendingRequest) { schedule { $0.requests.append(request) } }
 
+    func submit(end: Call) { schedule { $0.ends.append(end.request) } }
+
     func submit(_ request: KeyRequest, number: UInt64) { schedule { $0.keyRequests.append((request, number)) } }
 
     /// A caller's slot operation, queued for the loop.
@@ -180,6 +187,10 @@ final class ClientDriver: @unchecked Sendable {
         guard !isStopped else { return }
         // The clock is read after the requests have been taken from the inbox.
         let now = SystemClock.now()
+        runtime.submit(taken.ends, sink: Self.ends, now: now)
+        for request in taken.requests {
+            if case .reserve(let id, _, _) = request.joint?.kind { reserving[request.number] = id }
+        }
         runtime.submit(taken.requests, sink: Self.callers, now: now)
         runtime.submit(taken.trials, sink: Self.trials, now: now)
         for (request, number) in taken.keyRequests { runtime.submit(request, number: number, now: now) }
@@ -296,15 +307,8 @@ final class ClientDriver: @unchecked Sendable {
         metrics.messages(outputs.messages.count)
         link?.flush()
         for decided in outputs.decided {
-            guard decided.sink == Self.callers else {
-                path.trials.deliver([(decided.number, decided.decision)])
-                continue
-            }
-            metrics.count(decided.decision)
-            figures.add(delay: now - decided.arrived)
-            // A cancelled caller no longer waits. Its tokens are never spent, so no limit is exceeded.
-            _ = waiters.answer(
-                decided.number, DecidedRequest(decision: decided.decision, span: decided.span))
+            if decided.sink == Self.callers { answer(decided, now: now) }
+            if decided.sink == Self.trials { path.trials.deliver([(decided.number, decided.decision)]) }
         }
         for (number, answer) in outputs.keyAnswers { _ = keyWaiters.answer(number, answer) }
         for (number, request, answer) in outputs.slotAnswers where !slotWaiters.answer(number, answer) {
@@ -326,6 +330,16 @@ final class ClientDriver: @unchecked Sendable {
             left.succeed()
         }
         if let pendingMove, pendingMove.isOverdue(now: now) || runtime.canMove(now: now) { completeMove() }
+    }
+
+    private func answer(_ decided: Holder.Decided, now: ClockTime) {
+        metrics.count(decided.decision)
+        figures.add(delay: now - decided.arrived)
+        let isHeard: Bool = waiters.answer(decided.number, Call.Answer(decided.decision, joint: decided.joint))
+        // A cancelled caller no longer waits. Only reserved tokens can go back.
+        if let id = reserving.removeValue(forKey: decided.number), !isHeard, decided.decision.isAllowed {
+            submit(end: Call(ending: id, actual: 0))
+        }
     }
 
     /// An older node would close the connection for a message about accounts.
@@ -440,7 +454,7 @@ extension ClientDriver: NodeLink.Delegate {
         metrics.connected()
         logger.info("connected", metadata: ["node": "\(move.welcome.node)", "address": "\(link.address)"])
         lastHeard = SystemClock.now()
-        runtime.connected(entropy: generator.next())
+        runtime.connected(entropy: generator.next(), takesCalls: link.takesCalls)
         emptySlotCache(now: lastHeard)
         stay(for: isForced ? Self.secondsAfterForcedMove : Self.secondsWithOneNode)
         for message in move.messages where link === self.link { self.link(link, received: message) }

@@ -9,14 +9,15 @@ import Tracing
 struct ClientSpan {
     private let span: any Tracing.Span
 
-    /// Begins the span of a request for tokens.
+    /// Begins the span of a request for tokens. Of several permits, it names the first.
     init(_ request: PendingRequest, rule: @autoclosure () -> String?) {
-        let name =
-            request.purpose == .charge ? "millrace.charge" : request.cost == 0 ? "millrace.peek" : "millrace.acquire"
+        let cost: Int64 = request.joint?.permits.first?.cost ?? request.cost
+        let isPeek: Bool = cost == 0 && request.joint == nil
+        let name = request.purpose == .charge ? "millrace.charge" : isPeek ? "millrace.peek" : "millrace.acquire"
         span = startSpan(name, ofKind: .client)
         guard span.isRecording else { return }
         span.attributes["millrace.rule"] = rule()
-        span.attributes["millrace.cost"] = request.cost
+        span.attributes["millrace.cost"] = cost
     }
 
     /// Begins the span of a request for a slot.

@@ -68,6 +68,9 @@ final class NodeLink: ChannelInboundHandler {
     /// Whether the node supports the messages about accounts and keys.
     var knowsAccounts: Bool { hello.version >= ClientHello.versionWithAccounts }
 
+    /// Whether the node decides whole calls.
+    var takesCalls: Bool { hello.version >= ClientHello.versionWithCalls }
+
     /// Whether the node reads what it is sent.
     var isWritable: Bool { context?.channel.isWritable ?? false }
 

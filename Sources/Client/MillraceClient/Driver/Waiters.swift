@@ -1,11 +1,4 @@
-import LimiterCore
 import Synchronization
-
-/// A decision, and the tokens that were gathered for it.
-struct DecidedRequest: Sendable {
-    var decision: LimiterCore.Decision
-    var span: HeldSpan?
-}
 
 /// Tasks that wait for an answer of the event loop, each by the number of its request.
 ///

@@ -58,6 +58,10 @@ extension Holder {
         if let span = permit.taken?.span, let bucket = permit.bucket {
             HeldTokens(span, of: bucket, for: request, since: since)
                 .settle(used: used, returns: true, on: store, drift: drift, now: now)
+            callEvents?.append(
+                .settled(
+                    span, used: used, bucket: bucket, reservation: reservation,
+                    isReported: store.withTable(for: bucket.id) { $0.isSettled(span, of: bucket.id) }))
         } else if knowsCalls, permit.taken != nil {
             refund(part(for: permit), used: used, as: reservation, for: nil, store: store, now: now)
         }

@@ -9,7 +9,8 @@ extension Holder {
     func reserved(by call: OpenCalls.Call) -> Reserved {
         let (id, life, caller) = call.reservation!
         return Reserved(
-            id: id, life: life, caller: caller, cost: call.steps.permits.map(\.request.cost).max() ?? 0,
+            id: id, life: min(life, JointCall.maximumLife), caller: caller,
+            cost: call.steps.permits.map(\.request.cost).max() ?? 0,
             parts: call.steps.permits.filter { $0.takes && $0.outcome == .allowed }.map { part(for: $0) })
     }
 
@@ -126,7 +127,7 @@ extension Holder {
         let local = LocalReservation(id: id, permits: call.steps.permits, since: call.steps.askedAt)
         let entry = ReservationTable.Entry(
             local, keys: local.permits.map(\.request.bucket.id), rule: local.permits[0].request.bucket.ruleHash,
-            address: caller, deadline: now.ns + life)
+            address: caller, deadline: (Amount(now.ns) + life).value)
         if calls.reservations.add(entry, as: id) { return true }
         settle(local, actual: 0, store: store, now: now)
         return false

@@ -18,7 +18,7 @@ struct OpenCalls {
         /// The reservation that it makes.
         var reservation: (id: UInt64, life: Int64, caller: UInt64)? {
             guard case .reserve(let id, let life, let caller)? = waiting.request.joint?.kind else { return nil }
-            return (id, min(max(0, life), JointCall.maximumLife), caller)
+            return (id, max(0, life), caller)
         }
     }
 

@@ -31,6 +31,8 @@ public enum ClientCodec {
         case keyRequest = 77
         case keyAnswer = 78
         case keyBlocked = 79
+        case call = 80
+        case callReply = 81
     }
 
     /// The message as bytes. Cost: one pass over it, and usually one allocation.
@@ -102,6 +104,16 @@ public enum ClientCodec {
             writer.write(number)
             writer.write(answer)
             return writer.bytes
+        case .call(let number, let call):
+            var writer = writer(.call, bytes: 128)
+            writer.write(number)
+            call.encode(into: &writer)
+            return writer.bytes
+        case .callReply(let number, let reply):
+            var writer = writer(.callReply, bytes: 256)
+            writer.write(number)
+            reply.encode(into: &writer)
+            return writer.bytes
         case .keyBlocked(let request):
             var writer = writer(.keyBlocked, bytes: 128)
             writer.write(request)
@@ -171,6 +183,8 @@ public enum ClientCodec {
                 })
         case .keyRequest: message = .keyRequest(number: try reader.read(), try reader.readKeyRequest())
         case .keyAnswer: message = .keyAnswer(number: try reader.read(), try reader.readKeyAnswer())
+        case .call: message = .call(number: try reader.read(), try NamedCall(from: &reader))
+        case .callReply: message = .callReply(number: try reader.read(), try CallReply.read(from: &reader))
         case .keyBlocked: message = .keyBlocked(try reader.readKeyRequest())
         }
         try reader.finish()

@@ -105,6 +105,10 @@ public enum ClientMessage: Hashable, Sendable {
     case keyAnswer(number: UInt64, KeyAnswer)
     /// From the node: these keys of a rule without accounts were blocked, so their allowances are void.
     case keyBlocked(KeyRequest)
+    /// From the client, if its node takes calls. The reply has the same number.
+    case call(number: UInt64, NamedCall)
+    /// From the node.
+    case callReply(number: UInt64, CallReply)
     /// From the node: it is about to stop, and the client should go to another node.
     case goodbye
 }
@@ -113,7 +117,7 @@ extension ClientMessage {
     /// Whether only clients and nodes that know accounts can read it.
     package var needsAccounts: Bool {
         switch self {
-        case .accountOperations, .accountAnswers, .keyRequest, .keyAnswer, .keyBlocked: true
+        case .accountOperations, .accountAnswers, .keyRequest, .keyAnswer, .keyBlocked, .call, .callReply: true
         case .rules, .report, .answer, .verdicts, .slotRequest, .slotAnswer, .slotWanted, .record, .recorded, .figures,
             .goodbye:
             false
@@ -126,6 +130,7 @@ extension ClientMessage {
         if case .recorded = self { return }
         if case .figures = self { return }
         if case .keyRequest = self { return }
+        if case .call = self { return }
         if case .accountOperations(let first, let operations) = self {
             guard first <= .max / 2, operations.allSatisfy(\.isOfClient) else {
                 throw InvalidValue("an operation on an account that only nodes may make")
@@ -181,8 +186,8 @@ extension ClientMessage {
             guard lease <= Rule.maximumDelay + Concurrency.leases.upperBound else {
                 throw InvalidValue("a lease of \(lease) ns")
             }
-        case .slotAnswer, .slotWanted, .record, .goodbye, .accountAnswers, .keyAnswer, .keyBlocked: break
-        case .report, .slotRequest, .recorded, .figures, .accountOperations, .keyRequest:
+        case .slotAnswer, .slotWanted, .record, .goodbye, .accountAnswers, .keyAnswer, .keyBlocked, .callReply: break
+        case .report, .slotRequest, .recorded, .figures, .accountOperations, .keyRequest, .call:
             throw InvalidValue("a node must not send a client's messages")
         }
     }

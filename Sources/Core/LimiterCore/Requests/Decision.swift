@@ -62,6 +62,13 @@ public struct Decision: Equatable, Sendable {
 
     public var isAllowed: Bool { outcome == .allowed }
 
+    /// After a charge, how long the key refuses requests, in nanoseconds. A quota's debt ends with its window.
+    package var debt: Int64 {
+        (account?.limits ?? []).filter { $0.kind == .quota && $0.used > $0.limit }.reduce(dueIn) {
+            max($0, $1.resetAfter)
+        }
+    }
+
     /// Says that this refusal blocks its key for `time` nanoseconds. `start` is about now by the cluster's clock.
     package mutating func block(for time: Int64, from start: Int64) {
         (remaining, retryAfter) = (0, max(retryAfter, time))

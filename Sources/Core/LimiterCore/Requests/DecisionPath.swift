@@ -19,6 +19,8 @@ public struct PendingRequest: Sendable {
     public var gathers = false
     /// Whether it counts as demand, by which its holder sizes allowances.
     public var isDemand = true
+    /// What its decision means for its caller.
+    package var question: Question = .take
     /// The part of the bucket that it cannot use, in nanoseconds of virtual time, because it comes from a client that
     /// has had more than its share.
     public var closed: Int64 = 0
@@ -62,16 +64,16 @@ public struct PendingRequest: Sendable {
 public protocol DecisionSink: AnyObject, Sendable {
     /// Called on the runtime's thread with a batch. It must return at once: hand the batch over to your own event loop.
     func deliver(_ decisions: [(number: UInt64, decision: Decision)])
-    /// Called just before ``deliver(_:)``, with the spans that were gathered for requests that asked for them.
-    func deliver(spans: [(number: UInt64, span: HeldSpan)])
+    /// Called just before ``deliver(_:)``, with the rest of the answers to joint calls.
+    func deliver(joint answers: [(number: UInt64, answer: JointAnswer)])
 }
 
 extension DecisionSink {
-    /// Does nothing by default: only sinks that gather receive spans.
-    public func deliver(spans: [(number: UInt64, span: HeldSpan)]) {}
+    /// Does nothing by default: most sinks make no joint calls.
+    public func deliver(joint answers: [(number: UInt64, answer: JointAnswer)]) {}
 }
 
-/// Decides what the table cannot: the node's runtime, or a stand-in in tests.
+/// Decides what the table cannot: the node's runtime.
 public protocol PendingRequestHandler: AnyObject, Sendable {
     /// Safe to call from any thread. Every request gets exactly one decision, sooner or later.
     func submit(_ requests: [PendingRequest], to sink: any DecisionSink)

@@ -42,7 +42,10 @@ package struct HeldTokens: Sendable {
     private func settle(
         used: Int64, of rate: RequestedBucket, returns: Bool, on store: some AllowanceStore, scaled: Int64
     ) {
-        if used > 0, let takenAt { store.spent(used, of: rate, at: takenAt) }
+        if used > 0, let takenAt {
+            store.spent(used, of: rate, at: takenAt)
+            if let span { store.spent(span, of: rate) }
+        }
         store.withTable(for: rate.id) { table in
             if used > 0, takenAt != nil { table.noteUse(of: used, rate.id) }
             guard let span, let time = rate.time(of: used), !table.wasForgotten(rate.id, since: since) else { return }
@@ -53,9 +56,6 @@ package struct HeldTokens: Sendable {
             if returns || !settled.isStored { table.settle(settled) }
         }
     }
-
-    /// Whether unused tokens can go back.
-    var canGoBack: Bool { span != nil || decision?.account?.view?.hasQuotas == true }
 }
 
 extension HeldTokens {

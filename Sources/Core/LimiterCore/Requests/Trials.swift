@@ -49,8 +49,8 @@ extension DecisionPath {
         else { return }
         let now = clock()
         if request.purpose == .charge {
-            let charge = charge(request.cost, to: bucket, key: request.key, drift: directory.drift, now: now)
-            if case .owed(let owed) = charge { trials.submit(owed) }
+            let call = Call(charging: request.cost, to: bucket, key: request.key)
+            if case .pending(let owed) = submit(call, drift: directory.drift, now: now) { trials.submit(owed) }
         } else if decide(bucket, cost: request.cost, drift: directory.drift, now: now) == nil {
             trials.submit(
                 PendingRequest(

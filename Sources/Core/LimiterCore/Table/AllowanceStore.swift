@@ -1,7 +1,6 @@
 /// The place where a process keeps allowances: locked shards in a node or a client, one plain table in the simulator.
 ///
-/// RESP, HTTP, the embedded client and the simulator decide with the same values: a ``Question`` for a single request,
-/// a ``Gathering`` for several permits, and a ``Reservation`` for tokens whose use is known afterwards.
+/// Every caller submits a ``Call`` to it first.
 public protocol AllowanceStore {
     /// Runs `body` on the table that holds the bucket.
     func withTable<Result>(for id: BucketID, _ body: (inout AllowanceTable) -> Result) -> Result
@@ -10,15 +9,18 @@ public protocol AllowanceStore {
     /// Records that tokens were spent from an allowance. `clock` is the reading used for the decision. Only the tests'
     /// decision log needs this.
     func spent(_ cost: Int64, of bucket: borrowing RequestedBucket, at clock: ClockTime)
+    /// Records which span those tokens had, if they were held first. Only the simulator needs this.
+    func spent(_ span: HeldSpan, of bucket: RequestedBucket)
     /// Reports a decided request to its bucket's watchers.
     func tell(_ request: WatchedRequest)
 }
 
 extension AllowanceStore {
     public func spent(_ cost: Int64, of bucket: borrowing RequestedBucket, at clock: ClockTime) {}
+    public func spent(_ span: HeldSpan, of bucket: RequestedBucket) {}
     public func tell(_ request: WatchedRequest) {}
 
-    /// Decides from the allowances if that is possible; nil means that the owner has to be asked, with a ``Question``.
+    /// Decides from the allowances if that is possible; nil means that the owner has to be asked, with a ``Call``.
     ///
     /// `now` must be read after the request arrives. A cost of 0, or above the burst, is never decided here.
     public func decide(_ bucket: borrowing RequestedBucket, cost: Int64, drift: DriftBound, now: ClockTime) -> Decision?

@@ -167,15 +167,12 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
         while true {
             let steps = table.takeSteps()
             messages += steps.messages
-            if steps.requests.isEmpty { break }
+            if steps.calls.isEmpty { break }
             let now = path.clock()
-            for request in steps.requests {
-                // The node may have enough tokens itself.
-                if let decision = path.decide(request.bucket, cost: request.cost, drift: drift, now: now) {
-                    table.decided(request.number, decision, at: now)
-                    path.tell(decision, about: request.bucket, key: request.key, cost: request.cost, at: now)
-                } else {
-                    undecided.append(request)
+            for call in steps.calls {
+                switch path.submit(call, drift: drift, now: now) {
+                case .answered(let answer): table.decided(call.request.number, answer.decision, at: now)
+                case .pending(let request): undecided.append(request)
                 }
             }
         }

@@ -47,7 +47,7 @@ struct SubscriptionTable {
     private var lastPlane: UInt64 = 0
     private var lastPurchase: UInt64 = 0
     private var messages: [Message] = []
-    private var requests: [PendingRequest] = []
+    private var calls: [Call] = []
     /// The buckets whose demand must be sent to the other nodes.
     private var reported: [BucketID] = []
     /// All statistics except the number of streams.
@@ -74,9 +74,9 @@ struct SubscriptionTable {
     func bytes(of stream: QuotaStreamID) -> Int { streamBytes[stream] ?? 0 }
 
     /// What has to be sent and bought since the last call.
-    mutating func takeSteps() -> (messages: [Message], requests: [PendingRequest]) {
-        defer { (messages, requests) = ([], []) }
-        return (messages, requests)
+    mutating func takeSteps() -> (messages: [Message], calls: [Call]) {
+        defer { (messages, calls) = ([], []) }
+        return (messages, calls)
     }
 
     // MARK: Other nodes
@@ -240,10 +240,7 @@ struct SubscriptionTable {
             lastPurchase += 1
             purchases[lastPurchase] = id
             buckets[id]?.purchase = lastPurchase
-            var request = PendingRequest(bucket: bucket.requested, key: bucket.key, cost: cost, number: lastPurchase)
-            // The cost is a guess. If it is too high, it must not use up a window that counts refused hits.
-            request.isDemand = !bucket.requested.isAccount
-            requests.append(request)
+            calls.append(Call(buying: cost, from: bucket.requested, key: bucket.key).numbered(lastPurchase))
         }
     }
 

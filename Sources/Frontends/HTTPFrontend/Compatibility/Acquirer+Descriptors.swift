@@ -13,9 +13,8 @@ extension Acquirer {
         do {
             let bytes = try await body(RateLimitJSON.maximumBytes)
             var check = try RateLimitJSON(Array(bytes.readableBytesView), on: path)
-            await decide(check.missing, of: &check)
-            await decide(check.returnIfRefused(on: path), of: &check)
-            verdict = try check.finish(on: path)
+            while case let requests = check.proceed(on: path), !requests.isEmpty { await decide(requests, of: &check) }
+            verdict = try check.verdict()
         } catch let failure as RateLimitJSON.Failure {
             verdict = try Acquirer.verdict(after: failure)
         } catch is NIOTooManyBytesError, is Problem {
@@ -28,15 +27,12 @@ extension Acquirer {
     }
 
     private func decide(_ requests: [PendingRequest], of check: inout RateLimitJSON) async {
-        await withTaskGroup(of: (UInt64, Decision, HeldSpan?).self) { group in
+        await withTaskGroup(of: (UInt64, Call.Answer).self) { group in
             for request in requests {
                 let (pending, handler) = (pending, handler)
-                group.addTask {
-                    let (decision, span) = await pending.decide(request, by: handler)
-                    return (request.number, decision, span)
-                }
+                group.addTask { (request.number, await pending.decide(request, by: handler)) }
             }
-            for await (number, decision, span) in group { check.answer(number, decision, span) }
+            for await (number, answer) in group { check.take(answer, to: number) }
         }
     }
 

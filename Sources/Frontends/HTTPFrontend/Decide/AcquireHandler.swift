@@ -35,7 +35,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     /// The request that is being read, if it may be answered here.
     private var request: PlainRequest?
     /// The request that the runtime decides.
-    private var asked: (question: Question, answer: DecisionAnswer, form: ResponseText.Form)?
+    private var asked: (answer: DecisionAnswer, form: ResponseText.Form)?
     /// The number of requests that Hummingbird has not answered yet.
     private var passed = 0
     /// Whether Hummingbird gets all further requests, because it may close the connection.
@@ -288,8 +288,8 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
         switch step {
         case .decided(let decision, let answer):
             write(answer.text(decision, form: request.form, date: date.now))
-        case .undecided(let question, let pending, let answer) where pending.maximumWait == 0:
-            asked = (question, answer, request.form)
+        case .undecided(let pending, let answer) where pending.maximumWait == 0:
+            asked = (answer, request.form)
             mailbox.submit(pending, for: self)
         case .undecided, .permits, nil:
             // Nothing has been spent, so it may be decided again.
@@ -301,8 +301,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     /// Answers the request that the runtime has decided.
     func decided(_ decision: Decision) {
         // The client may have disconnected meanwhile.
-        guard let context, let (question, answer, form) = asked.take() else { return }
-        let decision = question.answer(decision)
+        guard let context, let (answer, form) = asked.take() else { return }
         if decision.outcome == .unavailable {
             write(answer.problem(decision.cause).text(form: form, date: date.now))
         } else {

@@ -20,15 +20,14 @@ struct Acquirer: Sendable {
     /// The state of a request after all synchronous steps.
     enum Step {
         case decided(Decision, DecisionAnswer)
-        case undecided(Question, PendingRequest, DecisionAnswer)
+        case undecided(PendingRequest, DecisionAnswer)
         /// The request is for several permits.
         case permits([ResolvedRequest])
     }
 
     /// One of several permits, or a reservation.
     struct ResolvedRequest {
-        var permit: Gathering.Permit
-        var drift: DriftBound
+        var permit: JointCall.Permit
         var answer: DecisionAnswer
     }
 
@@ -42,8 +41,8 @@ struct Acquirer: Sendable {
         switch step {
         case .decided(let decision, let answer):
             return answer.response(decision, to: head)
-        case .undecided(let question, let request, let answer):
-            let decision = question.answer(await pending.decide(request, by: handler).0)
+        case .undecided(let request, let answer):
+            let decision = await pending.decide(request, by: handler).decision
             if decision.outcome == .unavailable { throw answer.problem(decision.cause) }
             let waited = try await waitForTurn(decision, client: channel)
             return answer.response(decision, to: head, waited: waited)
@@ -54,27 +53,19 @@ struct Acquirer: Sendable {
 
     /// Takes the tokens of all permits, or none.
     private func acquire(_ requests: [ResolvedRequest], for head: HTTPRequest) async throws -> Response {
-        let gathering = await gather(requests.map(\.permit), drift: requests[0].drift)
-        let (index, decision) = gathering.finish(on: path, now: path.clock())
-        if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }
-        return requests[index].answer.response(decision, to: head, rule: requests[index].answer.rule)
+        let answer: Call.Answer = await submit(Call(taking: requests.map(\.permit)))
+        if answer.decision.outcome == .unavailable { throw Acquirer.problem(answer.decision.cause) }
+        let deciding: DecisionAnswer = requests[answer.deciding].answer
+        return deciding.response(answer.decision, to: head, rule: deciding.rule)
     }
 
-    /// Gathers permits from this node's allowances, or else from their owners.
-    func gather(_ permits: [Gathering.Permit], drift: DriftBound) async -> Gathering {
-        var gathering = Gathering(permits, from: path, drift: drift, now: path.clock())
-        await withTaskGroup(of: (Int, Decision, HeldSpan?).self) { group in
-            for i in gathering.missing {
-                let request = gathering.request(for: i, number: 0)
-                let (pending, handler) = (pending, handler)
-                group.addTask {
-                    let (decision, span) = await pending.decide(request, by: handler)
-                    return (i, decision, span)
-                }
-            }
-            for await (i, decision, span) in group { gathering.answer(i, decision, span) }
+    /// Submits a call, and waits for its answer.
+    func submit(_ call: Call) async -> Call.Answer {
+        guard let drift = path.directory?.drift else { return Call.Answer(.unavailable(.starting, limit: 0)) }
+        switch path.submit(call, drift: drift, now: path.clock()) {
+        case .answered(let answer): return answer
+        case .pending(let request): return await pending.decide(request, by: handler)
         }
-        return gathering
     }
 
     /// Parses the request and decides it from the table if possible, without suspension.
@@ -107,26 +98,21 @@ struct Acquirer: Sendable {
     /// Takes tokens of the answer's bucket from the table, or says what to ask its owner.
     @inline(__always)
     func step(taking cost: Int64, key: @autoclosure () -> [UInt8], drift: DriftBound, answer: DecisionAnswer) -> Step {
-        let bucket = answer.bucket
+        let call = Call(taking: cost, from: answer.bucket, key: [])
         // The request is admitted at this instant, so the clock must be read after the request has arrived.
-        let now = path.clock()
-        if let decision = path.decide(bucket, cost: cost, drift: drift, now: now) {
-            path.tell(decision, about: bucket, key: key(), cost: cost, at: now)
-            return .decided(decision, answer)
+        switch path.submit(call, key: key(), drift: drift, now: path.clock()) {
+        case .answered(let given): return .decided(given.decision, answer)
+        case .pending(let request): return .undecided(request, answer)
         }
-        let question = Question(of: cost, from: bucket)
-        let pending = question.request(for: cost, from: bucket, key: key(), maximumWait: bucket.maximumWait, number: 0)
-        return .undecided(question, pending, answer)
     }
 
     /// Checks one permit. All permits are checked first, so that a request that can never pass takes no tokens.
     func resolve(
         _ request: borrowing AcquireBody, priority: Priority, in bytes: Span<UInt8>
     ) throws(Problem) -> ResolvedRequest {
-        let (bucket, directory, answer) = try resolve(request, priority: priority, in: bytes)
+        let (bucket, _, answer) = try resolve(request, priority: priority, in: bytes)
         return ResolvedRequest(
-            permit: .init(bucket: bucket, key: request.key.bytes(in: bytes), cost: request.cost),
-            drift: directory.drift, answer: answer)
+            permit: .init(bucket: bucket, key: request.key.bytes(in: bytes), cost: request.cost), answer: answer)
     }
 
     /// Finds the bucket of a request. Throws if the request is invalid.

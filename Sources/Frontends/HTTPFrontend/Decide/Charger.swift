@@ -9,27 +9,17 @@ struct Charger: Sendable {
 
     func charge(_ body: ByteBuffer, for head: HTTPRequest) async throws -> Response {
         let (resolved, request) = try resolve(body)
-        let (path, permit) = (acquirer.path, resolved.permit)
-        let charge = path.charge(
-            request.cost, to: permit.bucket, key: permit.key, drift: resolved.drift, now: path.clock())
-        let decision =
-            switch charge {
-            case .paid(let decision): decision
-            case .owed(let request): await acquirer.pending.decide(request, by: acquirer.handler).0
-            }
+        let call = Call(charging: request.cost, to: resolved.permit.bucket, key: resolved.permit.key)
+        let decision: Decision = await acquirer.submit(call).decision
         if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }
         // The debt would be too large.
         guard decision.isAllowed else { return resolved.answer.response(decision, to: head) }
-        // A quota's debt ends with its window.
-        let overdrawn: [LimitStanding] =
-            decision.account?.limits.filter { $0.kind == .quota && $0.used > $0.limit } ?? []
-        let debt: Int64 = overdrawn.reduce(decision.dueIn) { max($0, $1.resetAfter) }
         var json = JSONText()
         json.object { json in
             json.field("charged", request.cost)
             json.field("limit", decision.limit)
             json.field("remaining", decision.remaining)
-            json.field("debtMs", DecisionAnswer.ceiling(debt, 1_000_000))
+            json.field("debtMs", DecisionAnswer.ceiling(decision.debt, 1_000_000))
             json.field("resetAfterMs", DecisionAnswer.ceiling(decision.resetAfter, 1_000_000))
         }
         return AdminRoutes.ok(json)

@@ -3,14 +3,14 @@ import Synchronization
 
 /// The HTTP requests that wait for a decision of the runtime.
 ///
-/// Their number is limited by the number of connections: each has one request with at most
-/// ``AcquireBody/maximumPermits`` permits.
+/// Their number is limited by the number of connections: each has one request, which makes one call, or one
+/// for each descriptor.
 final class PendingDecisions: DecisionSink {
     private struct State {
         var nextNumber: UInt64 = 1
-        var waiting: [UInt64: CheckedContinuation<(Decision, HeldSpan?), Never>] = [:]
-        /// The spans of requests that gather. They arrive just before the decisions.
-        var spans: [UInt64: HeldSpan] = [:]
+        var waiting: [UInt64: CheckedContinuation<Call.Answer, Never>] = [:]
+        /// The answers to joint calls. They arrive just before the decisions.
+        var joint: [UInt64: JointAnswer] = [:]
     }
 
     private let state = Mutex(State())
@@ -18,9 +18,9 @@ final class PendingDecisions: DecisionSink {
     /// The number of waiting requests.
     var count: Int { state.withLock { $0.waiting.count } }
 
-    /// Submits a request, with a number of its own, and waits for the decision; what it gathered comes with it. It
+    /// Submits a request, with a number of its own, and waits for the answer. It
     /// ignores cancellation, because the handler always decides in the end.
-    func decide(_ request: PendingRequest, by handler: any PendingRequestHandler) async -> (Decision, HeldSpan?) {
+    func decide(_ request: PendingRequest, by handler: any PendingRequestHandler) async -> Call.Answer {
         var request = request
         return await withCheckedContinuation { continuation in
             request.number = state.withLock { state in
@@ -37,17 +37,17 @@ final class PendingDecisions: DecisionSink {
         let ready = state.withLock { state in
             decisions.compactMap { number, decision in
                 state.waiting.removeValue(forKey: number).map {
-                    ($0, decision, state.spans.removeValue(forKey: number))
+                    ($0, Call.Answer(decision, joint: state.joint.removeValue(forKey: number)))
                 }
             }
         }
         // Outside the lock, because resuming may run other code.
-        for (continuation, decision, span) in ready { continuation.resume(returning: (decision, span)) }
+        for (continuation, answer) in ready { continuation.resume(returning: answer) }
     }
 
-    func deliver(spans: [(number: UInt64, span: HeldSpan)]) {
+    func deliver(joint answers: [(number: UInt64, answer: JointAnswer)]) {
         state.withLock { state in
-            for (number, span) in spans where state.waiting[number] != nil { state.spans[number] = span }
+            for (number, answer) in answers where state.waiting[number] != nil { state.joint[number] = answer }
         }
     }
 }

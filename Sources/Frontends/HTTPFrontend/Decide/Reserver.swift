@@ -1,39 +1,28 @@
-import FrontendBudget
 import HTTPTypes
 import HummingbirdCore
 import LimiterCore
 import NIOCore
 
-/// Makes, commits and cancels reservations. The node holds the tokens until it learns how many were used.
-final class Reserver: Sendable {
-    private let acquirer: Acquirer
-    private let open: OpenReservations
-
-    init(acquirer: Acquirer) {
-        self.acquirer = acquirer
-        open = OpenReservations(path: acquirer.path)
-    }
-
-    /// The number of open reservations.
-    var count: Int { open.count }
+/// Makes, commits and cancels reservations. The cluster holds the tokens until it learns how many were used.
+struct Reserver: Sendable {
+    let acquirer: Acquirer
 
     // MARK: Reserving
 
     /// Makes a reservation. Throws `Problem`.
     func reserve(_ body: ByteBuffer, for head: HTTPRequest, from address: String) async throws -> Response {
         let (resolved, ttl) = try resolve(body)
-        let path = acquirer.path
-        let gathering = await acquirer.gather([resolved.permit.forReservation], drift: resolved.drift)
-        let now = path.clock()
-        let (decision, reservation) = gathering.reserve(until: now + ttl * 1_000_000, on: path, now: now)
-        if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }
-        guard let reservation else { return resolved.answer.response(decision, to: head) }
-        guard let id = open.add([reservation], from: address, until: reservation.deadline) else {
+        let id: UInt64 = .random(in: 1 ... .max)
+        let call = Call(reserving: [resolved.permit], id: id, life: ttl * 1_000_000, from: address)
+        let decision: Decision = await acquirer.submit(call).decision
+        if decision.cause == .overloaded {
             throw Problem.unavailable(
-                "too many reservations are open at this node",
-                remedy: "commit or cancel some, or send the request to another node")
+                "too many reservations are open, or too many requests are waiting at this node",
+                remedy: "commit or cancel some, or try again later")
         }
-        return resolved.answer.response(decision, to: head, reservation: id)
+        if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }
+        return resolved.answer.response(
+            decision, to: head, reservation: decision.isAllowed ? String(id, radix: 16) : nil)
     }
 
     /// Checks the body of a reservation, and finds its bucket.
@@ -48,46 +37,53 @@ final class Reserver: Sendable {
         guard request.cost > 0 else {
             throw .malformed("a reservation of 0 tokens holds nothing", remedy: "reserve at least 1")
         }
-        let ttl = request.ttlMs ?? OpenReservations.defaultTTL
-        guard (1...OpenReservations.maximumTTL).contains(ttl) else {
-            throw .malformed("'ttlMs' is \(ttl)", remedy: "use 1 to \(OpenReservations.maximumTTL) milliseconds")
+        let ttl = request.ttlMs ?? Call.defaultTTL
+        guard (1...Call.maximumTTL).contains(ttl) else {
+            throw .malformed("'ttlMs' is \(ttl)", remedy: "use 1 to \(Call.maximumTTL) milliseconds")
         }
         return (try acquirer.resolve(request, priority: request.priority, in: bytes), ttl)
     }
 
     // MARK: Settling
 
-    /// Ends a reservation of which `actual` tokens were used. The others return to this node's allowances.
-    func commit(_ id: String, _ body: ByteBuffer) throws(Problem) -> Response {
+    /// Ends a reservation of which `actual` tokens were used. The others go back.
+    func commit(_ id: String, _ body: ByteBuffer) async throws(Problem) -> Response {
         let actual: Int64
         do { actual = try AcquireScanner.scanActual(body.readableBytesUInt8Span) } catch {
             throw Acquirer.problem(error)
         }
-        return try settle(id, actual: actual)
+        return try await settle(id, actual: actual)
     }
 
-    func cancel(_ id: String) throws(Problem) -> Response { try settle(id, actual: 0) }
+    func cancel(_ id: String) async throws(Problem) -> Response { try await settle(id, actual: 0) }
 
-    private func settle(_ id: String, actual: Int64) throws(Problem) -> Response {
-        let path = acquirer.path
-        let reservation = open.take(id)?.first
+    private func end(_ id: String, actual: Int64) async throws(Problem) -> JointAnswer.End {
+        guard let number = UInt64(id, radix: 16), number != 0 else { return .notOpen }
+        let answer: Call.Answer = await acquirer.submit(Call(ending: number, actual: actual))
+        guard let end = answer.joint?.end else {
+            throw .unavailable(
+                "the cluster has not confirmed the end of the reservation",
+                remedy: "try again, at any node: a reservation ends only once")
+        }
+        return end
+    }
+
+    private func settle(_ id: String, actual: Int64) async throws(Problem) -> Response {
         let returned: Int64
-        switch reservation?.end(actual: actual, on: path, now: path.clock()) {
+        switch try await end(id, actual: actual) {
         case .returned(let tokens): returned = tokens
-        case .exceeded:
-            let cost = reservation?.cost ?? 0
+        case .exceeded(let cost):
             throw Problem(
                 status: .unprocessableContent, name: "actual-above-reserved", title: "More was used than was reserved",
                 detail: "\(actual) tokens were used of \(cost) reserved; all \(cost) count as used",
                 remedy:
                     "POST the rest to \(Route.charge.rawValue), and reserve the most that the work can cost: what is "
                     + "not used goes back")
-        case .expired, nil:
+        case .notOpen:
             throw Problem(
                 status: .notFound, name: "no-open-reservation", title: "There is no such open reservation",
-                detail: "'\(String(id.prefix(40)))' has been settled, has expired, or was made at another node",
-                remedy:
-                    "settle a reservation once, in time, and at the node that made it; an expired one counts as used")
+                detail: "'\(String(id.prefix(40)))' has been settled, has expired, or was never made",
+                remedy: "settle a reservation once, and in time; an expired one counts as used")
         }
         var json = JSONText()
         json.object { json in

@@ -144,8 +144,8 @@ struct Router: Sendable {
         case .reserve:
             let address = channel.remoteAddress?.countedAddress ?? ""
             return try await reserver.reserve(try await body(AcquireBody.maximumBytes), for: head, from: address)
-        case .commit: return try reserver.commit(id, try await body(AcquireBody.maximumBytes))
-        case .cancel: return try reserver.cancel(id)
+        case .commit: return try await reserver.commit(id, try await body(AcquireBody.maximumBytes))
+        case .cancel: return try await reserver.cancel(id)
         case .charge:
             return try await Charger(acquirer: acquirer).charge(try await body(AcquireBody.maximumBytes), for: head)
         case .descriptors: return try await acquirer.shouldRateLimit(body)

@@ -31,7 +31,7 @@ struct Deletion {
             let window: RequestedBucket = directory.bucket(window: .look, key: key.span.bytes)
             for target in [bucket, window] {
                 let number: UInt64 = UInt64(connection) << 32 | UInt64(place &+ UInt32(unsent.count))
-                unsent.append(PendingRequest(bucket: target, key: key, cost: 0, purpose: .reset, number: number))
+                unsent.append(Call(resetting: target, key: key).numbered(number).request)
             }
         }
     }

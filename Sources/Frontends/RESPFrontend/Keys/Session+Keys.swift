@@ -13,15 +13,14 @@ extension Session {
         withStoredKey(parser.argument(1, in: bytes)) { session, key in
             guard !increment.isTooLarge else {
                 let window: RequestedBucket = session.directory!.bucket(window: .look, key: key.bytes)
-                return session.submit(.neverPasses, to: window, key: key, cost: 0, form: .increment)
+                return session.submit(to: window, key: key, cost: .max, form: .increment)
             }
             let window: RequestedBucket = session.directory!.bucket(window: increment.window, key: key.bytes)
             let counter: WindowCounter? = session.decideHere(
                 window, key: key, cost: increment.cost, drift: session.directory!.drift
             ) { WindowCounter($0, cost: increment.cost) }
             guard let counter else {
-                let question: Question = Question(of: increment.cost, from: window)
-                return session.submit(question, to: window, key: key, cost: increment.cost, form: .increment)
+                return session.submit(to: window, key: key, cost: increment.cost, form: .increment)
             }
             if session.replies.isEmpty {
                 session.output.increment(value: counter.value, added: counter.added)
@@ -36,7 +35,7 @@ extension Session {
         track(parser.argument(1, in: bytes))
         withStoredKey(parser.argument(1, in: bytes)) { session, key in
             session.submit(
-                .look, to: session.directory!.bucket(window: .look, key: key.bytes), key: key, cost: 0, form: form)
+                to: session.directory!.bucket(window: .look, key: key.bytes), key: key, cost: 0, form: form)
         }
     }
 

@@ -429,17 +429,17 @@ final class NodeDriver: @unchecked Sendable {
             let id = decided[start].sink
             var batch: [(number: UInt64, decision: Decision)] = []
             batch.reserveCapacity((start..<decided.count).prefix { decided[$0].sink == id }.count)
-            var spans: [(number: UInt64, span: HeldSpan)] = []
+            var joint: [(number: UInt64, answer: JointAnswer)] = []
             while start < decided.count, decided[start].sink == id {
                 batch.append((decided[start].number, decided[start].decision))
-                if let span = decided[start].span { spans.append((decided[start].number, span)) }
+                if let answer = decided[start].joint { joint.append((decided[start].number, answer)) }
                 start += 1
             }
             guard let entry = sinks[id] else { preconditionFailure("a decision for a batch that was decided") }
             // Nobody waits for a trial.
             if entry.sink !== path.trials { observer.decided(batch.count, after: now - entry.since) }
             if entry.left == batch.count { sinks[id] = nil } else { sinks[id]!.left -= batch.count }
-            if !spans.isEmpty { entry.sink.deliver(spans: spans) }
+            if !joint.isEmpty { entry.sink.deliver(joint: joint) }
             entry.sink.deliver(batch)
         }
     }

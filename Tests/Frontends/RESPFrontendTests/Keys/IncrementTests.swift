@@ -140,7 +140,7 @@ import Testing
         var answer: AccountAnswer = AccountAnswer()
         answer.windows = [.init(limit: 5, used: 3, previousUsed: 0, end: 60_000_000_000, length: 1, unit: nil)]
         let view: AccountView = AccountView(
-            of: account, rate: nil, plan: nil, answer: answer, heardAt: node.clock.now)
+            of: account, rate: nil, tier: nil, answer: answer, heardAt: node.clock.now)
         node.path.withTable(for: account.id) {
             $0.accounts.byAccount[account.id] = .init(view: view, until: ClockTime(ns: .max), tokens: tokens, spent: 0)
         }

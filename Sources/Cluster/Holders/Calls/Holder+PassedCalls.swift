@@ -1,0 +1,33 @@
+import Accounts
+import LimiterCore
+
+// What the holder of an embedded client does for the calls that its node decides.
+
+extension Holder {
+    /// The call by its names, if a node decides it better: the log keeps reservations, and only a node knows enough
+    /// to block the right key of several.
+    func named(_ call: JointCall) -> NamedCall? {
+        guard let directory else { return nil }
+        switch call.kind {
+        case .end(let id, let actual):
+            return calls.reservations.contains(id) ? nil : NamedCall(ending: id, actual: actual)
+        case .acquire where call.permits.allSatisfy({ directory.policy(of: $0.bucket)?.blockFor == nil }): return nil
+        case .acquire, .reserve: return NamedCall(call, in: directory)
+        }
+    }
+
+    /// Returns what it has borrowed of a call's quotas, and forgets what it has heard of its keys. The node must find
+    /// those tokens, and its decision may block a key or return tokens to it.
+    mutating func makeWay(for request: PendingRequest, store: some AllowanceStore, now: ClockTime) {
+        let permits: [JointCall.Permit] = request.joint?.permits ?? []
+        for bucket in permits.isEmpty ? [request.bucket] : permits.map(\.bucket) where bucket.id != .none {
+            if permits.isEmpty {
+                let rate: BucketID = accounts.open[bucket.id]?.loan?.view.rate?.id ?? bucket.id
+                store.withTable(for: rate) { $0.doubtRefusals(of: rate, scaled: drift.longest(now.ns)) }
+            }
+            guard accounts.open[bucket.id] != nil else { continue }
+            returnAll(of: bucket.id, store: store, now: now)
+            accounts.due.append(bucket.id)
+        }
+    }
+}

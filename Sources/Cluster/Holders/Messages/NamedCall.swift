@@ -1,0 +1,98 @@
+import Basics
+package import LimiterCore
+
+/// A joint call on its way from an embedded client to its node. It names rules, since the two may know different
+/// versions of them.
+public struct NamedCall: Hashable, Sendable {
+    fileprivate struct Permit: Hashable, Sendable {
+        var rule: [UInt8]
+        var key: [UInt8]
+        var plan: PlanID
+        var priority: Priority
+        var cost: Int64
+    }
+
+    package let kind: JointCall.Kind
+    private var permits: [Permit] = []
+
+    /// The maximum number of permits.
+    package static let maximumPermits: Int = 16
+
+    init(ending id: UInt64, actual: Int64) { kind = .end(id: id, actual: max(0, actual)) }
+
+    /// Nil if no message can express the call.
+    package init?(_ call: JointCall, in directory: RuleDirectory) {
+        guard call.permits.count <= NamedCall.maximumPermits else { return nil }
+        if case .reserve(_, let life, _) = call.kind, !(0...JointCall.maximumLife).contains(life) { return nil }
+        kind = call.kind
+        for permit in call.permits {
+            let bucket: RequestedBucket = permit.bucket
+            guard permit.need == .required, !bucket.isOfCaller, let rule = directory.rule(of: bucket) else {
+                return nil
+            }
+            permits.append(
+                Permit(
+                    rule: Array(rule.name.utf8), key: permit.key, plan: bucket.plan, priority: bucket.priority,
+                    cost: permit.cost))
+        }
+    }
+
+    /// The call under the node's rules; nil if they lack one of its rules or plans. `caller` stands for the client.
+    package func resolved(in directory: RuleDirectory, caller: UInt64) -> JointCall? {
+        var resolved: [JointCall.Permit] = []
+        for permit in permits {
+            let (rule, key) = (permit.rule, permit.key)
+            guard var bucket = directory.bucket(rule: rule.span.bytes, key: key.span.bytes) else { return nil }
+            if permit.plan != .none {
+                guard bucket.isAccount, directory.policy(of: bucket)?.index(of: permit.plan) != nil else { return nil }
+                bucket.plan = permit.plan
+            }
+            bucket.listsLimits = true
+            resolved.append(JointCall.Permit(bucket: bucket.with(permit.priority), key: key, cost: permit.cost))
+        }
+        guard case .reserve(let id, let life, _) = kind else { return JointCall(kind, permits: resolved) }
+        return JointCall(.reserve(id: id, life: life, caller: caller), permits: resolved)
+    }
+
+    // MARK: Encoding
+
+    func encode(into writer: inout ByteWriter) {
+        switch kind {
+        case .acquire: writer.write(UInt8(0))
+        case .reserve(let id, let number, _), .end(let id, let number):
+            writer.write(UInt8(permits.isEmpty ? 2 : 1))
+            writer.write(id)
+            writer.write(varying: number)
+        }
+        writer.write(each: permits) { writer, permit in
+            writer.write(counted: permit.rule)
+            writer.write(counted: permit.key)
+            writer.write(permit.plan.rawValue)
+            writer.write(permit.priority == .critical)
+            writer.write(varying: permit.cost)
+        }
+    }
+
+    init(from reader: inout ByteReader) throws(DecodingFailure) {
+        let tag: UInt8 = try reader.read()
+        let id: UInt64 = tag == 0 ? 0 : try reader.read()
+        switch tag {
+        case 0: kind = .acquire
+        case 1 where id != 0:
+            kind = .reserve(id: id, life: try reader.readVarying(upTo: JointCall.maximumLife), caller: 0)
+        case 2 where id != 0: kind = .end(id: id, actual: try reader.readVarying())
+        default: throw DecodingFailure("a call of kind \(tag) for the reservation \(id)")
+        }
+        for _ in 0..<(try reader.readCount(limit: NamedCall.maximumPermits, bytesEach: 18)) {
+            permits.append(
+                Permit(
+                    rule: Array(try reader.readCounted(limit: Rule.maximumNameLength)),
+                    key: Array(try reader.readCounted(limit: Rule.maximumKeyBytes)),
+                    plan: PlanID(rawValue: try reader.read()), priority: try reader.readBool() ? .critical : .normal,
+                    cost: try reader.readVarying()))
+        }
+        guard permits.isEmpty == (tag == 2), !permits.contains(where: \.key.isEmpty) else {
+            throw DecodingFailure("a call of kind \(tag) with \(permits.count) permits, or with an empty key")
+        }
+    }
+}

@@ -1,0 +1,98 @@
+import Basics
+
+/// What a caller asks of the limiter. Front ends, the embedded client and the simulator make a call, submit it, and
+/// render its answer (design, section 8).
+///
+///     switch store.submit(Call(taking: 1, from: bucket, key: key), drift: drift, now: now) {
+///     case .answered(let answer): render(answer)
+///     case .pending(let request): mailbox.submit([request])      // the answer comes to the mailbox
+///     }
+public struct Call: Sendable {
+    /// The answer to a call.
+    public struct Answer: Equatable, Sendable {
+        public var decision: Decision
+        /// For several permits, a reservation or its end. A call that fails as a whole may have none.
+        public var joint: JointAnswer?
+
+        public init(_ decision: Decision, joint: JointAnswer? = nil) { (self.decision, self.joint) = (decision, joint) }
+
+        /// The permit whose decision is that of the call.
+        public var deciding: Int { joint?.deciding ?? 0 }
+    }
+
+    /// The call as the runtime gets it.
+    public internal(set) var request: PendingRequest
+    /// Whether a refusal must say where each permit stands.
+    private(set) var describesAll: Bool = false
+
+    /// The life of a reservation whose caller names none, in milliseconds.
+    package static let defaultTTL: Int64 = 60_000
+    /// The longest life of a reservation, in milliseconds.
+    package static let maximumTTL: Int64 = JointCall.maximumLife / 1_000_000
+
+    /// Takes tokens of one key. A cost of 0 only looks, and a negative one gives tokens back. A cost that can never
+    /// pass takes nothing, and is refused.
+    ///
+    /// `wait` replaces the time for which the rule lets a caller wait for its turn, in nanoseconds.
+    public init(taking cost: Int64, from bucket: RequestedBucket, key: [UInt8], within wait: Int64? = nil) {
+        self.init(taking: cost, from: bucket, key: KeyBytes(key), number: 0)
+        if let wait, cost >= 0 { request.maximumWait = wait }
+    }
+
+    package init(taking cost: Int64, from bucket: RequestedBucket, key: KeyBytes, number: UInt64) {
+        let question = Question(of: cost, from: bucket)
+        request = PendingRequest(
+            bucket: bucket, key: key, cost: question == .neverPasses ? 0 : Int64(clamping: cost.magnitude),
+            purpose: cost < 0 ? .giveBack : .take, maximumWait: cost < 0 ? 0 : bucket.maximumWait, number: number)
+        request.question = question
+    }
+
+    /// Takes tokens for requests that are only expected. If they are too many, that does not use up a window that
+    /// counts refused tokens.
+    public init(buying cost: Int64, from bucket: RequestedBucket, key: [UInt8]) {
+        request = PendingRequest(bucket: bucket, key: key, cost: cost, number: 0)
+        request.isDemand = !bucket.isAccount
+    }
+
+    /// Counts tokens that were used without asking, such as those of a language model's answer.
+    ///
+    /// It is only refused if the debt would be too large (``BucketTerms/maximumDebt``).
+    public init(charging cost: Int64, to bucket: RequestedBucket, key: [UInt8]) {
+        // Debt applies to the whole bucket, including the part for critical requests.
+        request = PendingRequest(
+            bucket: bucket.with(.critical), key: key, cost: cost, purpose: .charge,
+            maximumWait: bucket.terms.maximumDebt, number: 0)
+    }
+
+    /// Forgets what a key has used. The decision describes the key before.
+    public init(resetting bucket: RequestedBucket, key: [UInt8]) {
+        request = PendingRequest(bucket: bucket, key: key, cost: 0, purpose: .reset, number: 0)
+    }
+
+    /// Takes the tokens of all permits, or none. Without `describesAll`, a refusal may describe only those that refuse.
+    public init(taking permits: [JointCall.Permit], describesAll: Bool = false) {
+        self.describesAll = describesAll
+        request = PendingRequest(JointCall(.acquire, permits: permits), number: 0)
+    }
+
+    /// Holds the tokens of all permits, or none, for `life` nanoseconds. `id` is random and not 0.
+    public init(reserving permits: [JointCall.Permit], id: UInt64, life: Int64, from address: String = "") {
+        var caller = FNV1a()
+        for byte in address.utf8 { caller.combine(UInt64(byte)) }
+        let kind: JointCall.Kind = .reserve(id: id, life: life, caller: caller.value)
+        request = PendingRequest(JointCall(kind, permits: permits), number: 0)
+    }
+
+    /// Ends a reservation of which `actual` tokens were used. An embedded client names the bucket, so that its later
+    /// calls for that key do not overtake this one.
+    public init(ending id: UInt64, actual: Int64, of bucket: RequestedBucket? = nil) {
+        request = PendingRequest(JointCall(.end(id: id, actual: actual)), number: 0)
+        if let bucket { request.bucket = bucket }
+    }
+
+    /// The same call with the number under which its answer comes to the mailbox.
+    public consuming func numbered(_ number: UInt64) -> Call {
+        request.number = number
+        return self
+    }
+}

@@ -1,0 +1,40 @@
+import GRPCMessages
+import LimiterCore
+import SwiftProtobuf
+
+/// `Reservations/Commit`.
+struct CommitExchange: Exchange {
+    private var unsent: Call?
+    /// Nil unless it is confirmed.
+    private var end: JointAnswer.End?
+
+    init(_ message: [UInt8]) throws(CallFailure) {
+        let request = try CommitRequest(message: message)
+        if let id = UInt64(request.reservationID, radix: 16), id != 0 {
+            unsent = Call(ending: id, actual: Int64(clamping: request.actualAmount))
+        } else {
+            end = request.reservationID.utf8.elementsEqual(ReserveExchange.emptyID.utf8) ? .returned(0) : .notOpen
+        }
+    }
+
+    mutating func proceed(on path: DecisionPath) -> [PendingRequest] { unsent.take().map { [$0.request] } ?? [] }
+
+    mutating func take(_ answer: Call.Answer, to number: UInt64) { end = answer.joint?.end }
+
+    /// The reservation ends all the same.
+    func abandon() {}
+
+    func reply() throws(CallFailure) -> [UInt8] {
+        switch end {
+        case .returned(let tokens):
+            var response = CommitResponse()
+            response.returned = UInt64(clamping: tokens)
+            return response.encoded
+        case .exceeded:
+            throw CallFailure(
+                .invalidArgument, "more was used than was reserved: all reserved tokens count as used; charge the rest")
+        case .notOpen: throw CallFailure(.notFound, "there is no such open reservation: commit it once, and in time")
+        case nil: throw CallFailure(.unavailable, "the cluster has not confirmed the commit: try again, at any node")
+        }
+    }
+}

@@ -1,0 +1,158 @@
+import Basics
+import Holders
+import LimiterCore
+import Simulator
+import TestSupport
+import Testing
+
+/// The calls that an embedded client passes to its node whole.
+struct PassedCallTests {
+    private final class Client {
+        var runtime = ClientRuntime(ClientConfiguration(), seed: 1, store: TableStore(capacity: 16))
+        var now = ClockTime(ns: second)
+        private(set) var calls: [(number: UInt64, call: NamedCall)] = []
+        /// Whether its own holder has asked for tokens.
+        private(set) var hasAsked: Bool = false
+        private(set) var outcomes: [Decision.Outcome] = []
+
+        init(takesCalls: Bool = true) throws { try connect(takesCalls: takesCalls) }
+
+        func connect(takesCalls: Bool = true) throws {
+            runtime.disconnected()
+            runtime.connected(entropy: 1, takesCalls: takesCalls)
+            let rate: Limit = try limit(1, burst: 10)
+            let rules: [Rule] = [
+                try Rule(name: "api", limit: rate), try Rule(name: "lax", limit: rate, onIsolation: .allow),
+                try Rule(name: "login", limit: rate).with(quotas: [], blockFor: second),
+            ]
+            let message = ClientRules(
+                node: Tenant(node: NodeID(1), incarnation: 5),
+                cluster: .init(id: 1, secretHigh: 2, secretLow: 3, rho: 0),
+                version: 9, part: 0, parts: 1, rules: rules.map { VersionedRule(rule: $0, version: 1) })
+            try runtime.receive(.rules(message), now: now)
+            pass(0)
+        }
+
+        func permit(_ rule: String) -> JointCall.Permit {
+            let (name, key): ([UInt8], [UInt8]) = (Array(rule.utf8), [1])
+            return .init(
+                bucket: runtime.directory!.bucket(rule: name.span.bytes, key: key.span.bytes)!, key: key, cost: 2)
+        }
+
+        func submit(_ call: Call) {
+            runtime.submit([call.request], sink: 0, now: now)
+            pass(0)
+        }
+
+        func reserve(_ rule: String = "api", life: Int64 = second) {
+            submit(Call(reserving: [permit(rule)], id: 7, life: life))
+        }
+
+        func reply(_ reply: CallReply) throws {
+            try runtime.receive(.callReply(number: calls.last!.number, reply), now: now)
+            pass(0)
+        }
+
+        func pass(_ time: Int64) {
+            now = now + time
+            runtime.tick(now: now)
+            let outputs: ClientOutputs = runtime.finish(now: now)
+            outcomes += outputs.decided.map(\.decision.outcome)
+            for case .call(let number, let call) in outputs.messages { calls.append((number, call)) }
+            for case .report(let report) in outputs.messages where !report.items.isEmpty { hasAsked = true }
+        }
+
+        var ends: [Int64] { calls.compactMap { if case .end(7, let actual) = $0.call.kind { actual } else { nil } } }
+        var hasLeft: Bool { runtime.hasLeft }
+    }
+
+    private static let allowed = Decision(outcome: .allowed, limit: 10)
+    private static let admitted: CallReply = .answered(allowed, JointAnswer(decisions: [allowed]))
+    private static let ended: CallReply = .answered(allowed, JointAnswer(end: .returned(1)))
+
+    @Test(arguments: ["lax", "login"]) func permitsArePassedIfARuleBlocks(rule: String) throws {
+        let client = try Client()
+        client.submit(Call(taking: [client.permit("api"), client.permit(rule)]))
+        #expect(client.calls.count == (rule == "login" ? 1 : 0) && client.hasAsked == (rule != "login"))
+    }
+
+    @Test func itsOwnHolderDecidesWhatTheNodeCannot() throws {
+        let (old, declined, long) = (try Client(takesCalls: false), try Client(), try Client())
+        old.reserve()
+        long.reserve(life: JointCall.maximumLife + 1)
+        declined.reserve()
+        #expect(old.calls.isEmpty && old.hasAsked && long.calls.isEmpty && long.hasAsked && !declined.hasAsked)
+        try declined.reply(.declined)
+        #expect(declined.hasAsked && declined.outcomes.isEmpty)
+    }
+
+    @Test func aReservationWithoutAReplyIsCancelledAtTheNextNode() throws {
+        let client = try Client()
+        client.reserve()
+        try client.connect()
+        #expect(client.calls.count == 2 && client.ends == [0] && client.hasAsked)
+    }
+
+    @Test(arguments: ["api", "lax"]) func aReservationThatComesTooLateIsCancelled(rule: String) throws {
+        let client = try Client()
+        client.reserve(rule)
+        client.pass(2 * second)
+        try client.reply(Self.admitted)
+        #expect(client.outcomes == [rule == "lax" ? .allowed : .unavailable] && client.ends == [0])
+    }
+
+    @Test func anEndIsRepeatedUntilANodeConfirmsIt() throws {
+        let client = try Client()
+        client.submit(Call(ending: 7, actual: 1))
+        try client.reply(.answered(.unavailable(.timeout, limit: 0), JointAnswer()))
+        client.pass(2 * second)
+        try client.connect(takesCalls: false)
+        #expect(client.ends == [1, 1])
+        try client.connect()
+        client.runtime.leave(now: client.now)
+        #expect(client.ends == [1, 1, 1] && !client.hasLeft)
+        try client.reply(Self.ended)
+        #expect(client.hasLeft)
+    }
+
+    @Test func aRequestDoesNotOvertakeAnEndOfItsKey() throws {
+        let client = try Client()
+        let bucket: RequestedBucket = client.permit("api").bucket
+        client.submit(Call(ending: 7, actual: 1, of: bucket))
+        client.submit(Call(taking: 1, from: bucket, key: [1]))
+        #expect(!client.hasAsked)
+        try client.reply(Self.ended)
+        #expect(client.hasAsked)
+    }
+
+    @Test func aReplyCannotNameAPermitThatWasNotAsked() throws {
+        let client = try Client()
+        client.reserve()
+        let joint = JointAnswer(decisions: [Self.allowed, Self.allowed], deciding: 1)
+        #expect(throws: ClientViolation.self) { try client.reply(.answered(Self.allowed, joint)) }
+    }
+
+    @Test func changedMessagesAreRefusedOrKeepTheirBytes() throws {
+        let client = try Client()
+        client.reserve()
+        client.submit(Call(taking: [client.permit("api"), client.permit("login")]))
+        client.submit(Call(ending: 7, actual: 1))
+        var blocked = Decision(outcome: .limited, limit: 3, retryAfter: 5)
+        let limits: [LimitStanding] = [.init(kind: .quota, limit: 3, used: 4, resetAfter: 5, window: 6)]
+        blocked.account = AccountDetails(plan: "pro", limits: limits, blockedUntil: 9)
+        let replies: [ClientMessage] = [.declined, Self.ended, .answered(blocked, JointAnswer(decisions: [blocked]))]
+            .map { (reply: CallReply) in .callReply(number: 1, reply) }
+        #expect(try replies.map { try ClientCodec.decode(ClientCodec.encode($0)[...]) } == replies)
+        let originals: [[UInt8]] = (replies + client.calls.map { .call(number: $0, $1) }).map { ClientCodec.encode($0) }
+        var (generator, valid) = (SplitMix64(seed: 1), 0)
+        for n in FuzzRun("calls of clients", usually: 1_200) {
+            var bytes: [UInt8] = originals[n % originals.count]
+            generator.change(&bytes)
+            guard let message = try? ClientCodec.decode(bytes[...]) else { continue }
+            #expect(ClientCodec.encode(message) == bytes)
+            guard case .call(_, let call) = message else { continue }
+            if call.resolved(in: client.runtime.directory!, caller: 1) != nil { valid += 1 }
+        }
+        #expect(valid > 0)
+    }
+}
