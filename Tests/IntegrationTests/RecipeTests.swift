@@ -53,6 +53,11 @@ extension SystemTests {
             #expect(answers[1].headers["ratelimit"] == nil, "\(proxy)")
             guard proxy.kind != .lenientEnvoy else { return }
             #expect(try (0..<2).map { _ in try proxy.ask(from: visitor, "/login").status } == [200, 429], "\(proxy)")
+            #expect(try proxy.ask(from: visitor, "/Login").status == 429, "\(proxy)")
+            if [.caddy, .debianCaddy].contains(proxy.kind) {
+                let statuses: [Int] = try ["/private", "/account"].map { try proxy.ask(from: visitor, $0).status }
+                #expect(statuses == [401, 502], "\(proxy)")
+            }
             let preflight: HTTPAnswer = try proxy.ask(
                 from: visitor, "/", origin + ["-X", "OPTIONS", "-H", "Access-Control-Request-Method: POST"])
             #expect(preflight.status / 100 == 2 && preflight.headers["access-control-allow-headers"] != nil, "\(proxy)")

@@ -82,6 +82,10 @@ final class ReverseProxy: CustomStringConvertible {
             add(1, 2, after: "vars rule web")
             add(3, after: "transport http {")
             add(4, after: ":8000 {")
+            // The site's own authentication: one that refuses, and one that is down.
+            text.replace(
+                "request_header -X-Plan",
+                with: "request_header -X-Plan\nerror /private 401\nforward_auth /account unix/none {\nuri /\n}")
             text.replace("lb_try_duration 5s", with: "lb_try_duration 500ms")
         case .traefik:
             text.replace("service: millrace", with: "service: lenient")
