@@ -60,6 +60,21 @@ extension SystemTests {
             }
         }
 
+        @Test func aCommandThatIsTooLargeIsSkipped() throws {
+            try ClusterHarness.run(nodes: 1) { cluster in
+                let error: String = "-ERR a command can have 1024 arguments and 65536 bytes at most: split it|"
+                for (count, key) in [
+                    (1_025, "k"), (30_000, "\r\nPING\r\n"), (1_000, String(repeating: "k", count: 70)),
+                ] {
+                    let command: String =
+                        "*\(count + 1)\r\n$3\r\nDEL"
+                        + String(repeating: "\r\n$\(key.utf8.count)\r\n\(key)", count: count)
+                    let text: String = try replies(cluster.nodes[0], "GET k", command, "PING", "MULTI", command, "EXEC")
+                    #expect(text.hasPrefix("$-1|\(error)+PONG|+OK|\(error)-EXECABORT"))
+                }
+            }
+        }
+
         @Test func everyIntegerFitsItsFormat() throws {
             func formats(in value: Any) -> [String] {
                 guard let object = value as? [String: Any] else { return (value as? [Any] ?? []).flatMap(formats) }

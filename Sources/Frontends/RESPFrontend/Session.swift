@@ -144,6 +144,15 @@ package struct Session: ~Copyable {
                 taken += length
             case .incomplete: return taken
             case .failed(let error):
+                if let length = parser.skip(rest, after: error) {
+                    counts.add(.commands)
+                    reject(
+                        .badArguments,
+                        "ERR a command can have \(parser.limits.arguments - 1) arguments and "
+                            + "\(parser.limits.command) bytes at most: split it")
+                    taken += length
+                    continue
+                }
                 counts.add(.protocolErrors)
                 reply { $0.error("ERR Protocol error: \(error)") }
                 isEnding = true

@@ -10,7 +10,7 @@ public struct CommandParser: ~Copyable {
         case command(length: Int)
         /// More bytes are needed.
         case incomplete
-        /// The input is malformed. Nothing after it can be parsed.
+        /// The input is malformed. Nothing after it can be parsed, unless the command can be skipped.
         case failed(ProtocolError)
     }
 
@@ -41,6 +41,8 @@ public struct CommandParser: ~Copyable {
     private var capacity: Int = CommandParser.usualArguments
     /// The number of arguments that are still missing from the current array; -1 outside of an array.
     private var missing = -1
+    /// The number of arguments that are still to come of a command that is skipped.
+    private var unwanted: Int = 0
     /// The number of bytes of the current command that have been parsed.
     var position = 0
     /// The arguments of an inline command without quotes and escapes. Allocated when the first one arrives.
@@ -76,6 +78,7 @@ public struct CommandParser: ~Copyable {
         let base = start.assumingMemoryBound(to: UInt8.self)
         let count = bytes.count
         if missing < 0 {
+            if unwanted > 0 { return skipArgument(base, count) }
             guard base[0] == UInt8(ascii: "*") else { return nextInline(bytes) }
             switch CommandParser.length(base, at: 1, count: count) {
             case .found(let value, let end):
@@ -130,6 +133,26 @@ public struct CommandParser: ~Copyable {
         }
         (position, missing) = (0, -1)
         return .command(length: at)
+    }
+
+    /// Skips the command at the beginning of `bytes`, if its only fault is its size. Returns the number of bytes to
+    /// drop now. ``next(_:)`` then reports each of its arguments as an empty command, so that none must be kept.
+    mutating func skip(_ bytes: UnsafeRawBufferPointer, after error: ProtocolError) -> Int? {
+        guard error == .arrayTooLong(maximum: limits.arguments) || error == .commandTooLong(maximum: limits.command),
+            let base = bytes.baseAddress?.assumingMemoryBound(to: UInt8.self),
+            case .found(let arguments, let end) = CommandParser.length(base, at: 1, count: bytes.count)
+        else { return nil }
+        (unwanted, position, missing) = (arguments, 0, -1)
+        return end
+    }
+
+    @inline(never)
+    private mutating func skipArgument(_ base: UnsafePointer<UInt8>, _ count: Int) -> Outcome {
+        (argumentCount, missing) = (0, 1)
+        let outcome: Outcome = nextArguments(base, count)
+        (argumentCount, missing) = (0, -1)
+        if case .command = outcome { unwanted -= 1 }
+        return outcome
     }
 
     /// Adds an argument. The caller has checked the limit.
