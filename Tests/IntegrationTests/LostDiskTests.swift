@@ -25,6 +25,13 @@ extension SystemTests {
             }
         }
 
+        private func expectBackup(fromReadOnly folder: String, in file: String) throws {
+            try #require(try Binary.run(program: "/bin/mount", ["-o", "bind,ro", folder, folder]).code == 0)
+            defer { _ = try? Binary.run(program: "/bin/umount", [folder]) }
+            let saved = try Binary.run("backup", file, "--from-data", folder)
+            #expect(saved.code == 0, "\(saved)")
+        }
+
         @Test("One of three folders is enough for three healthy nodes with the rules, plans and usage")
         func oneFolder() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
@@ -56,7 +63,11 @@ extension SystemTests {
                     #expect(try FileManager.default.attributesOfItem(atPath: name)[.posixPermissions] as? Int == 0o600)
                 }
 
+                try expectBackup(fromReadOnly: first.dataFolder, in: cluster.folder.file("second"))
+
                 let folder: String = cluster.folder.file("restored")
+                try FileManager.default.createDirectory(
+                    atPath: folder + "/lost+found", withIntermediateDirectories: true)
                 #expect(
                     try Binary.run("restore", file, "--node", "1", "--address", first.address, "--data", folder).code
                         == 0)

@@ -25,13 +25,19 @@ public final class FileDisk: Disk {
     }
 
     private let state: Mutex<State>
+    /// `O_RDWR` or `O_RDONLY`.
+    private let access: CInt
     private let removed: RemovedFiles = RemovedFiles()
 
     /// Opens the folder, creates it if needed, and locks it (`flock`) until ``close()`` or the end of the process.
     ///
     /// - Throws: ``DiskError`` with the code `locked` if another process has locked it.
-    public init(path: String) throws(DiskError) {
+    public convenience init(path: String) throws(DiskError) { try self.init(path: path, onlyReads: false) }
+
+    /// With `onlyReads`, the folder may be on a read-only volume.
+    package init(path: String, onlyReads: Bool) throws(DiskError) {
         self.path = path
+        access = onlyReads ? O_RDONLY : O_RDWR
         try Self.makeDirectory(path)
         let directory = Glibc.open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard directory >= 0 else { throw Self.error("opening the folder", path) }
@@ -198,7 +204,7 @@ public final class FileDisk: Disk {
 
     private func descriptor(_ file: String, create: Bool) throws(DiskError) -> CInt {
         if let descriptor = state.withLock({ $0.open[file] }) { return descriptor }
-        let descriptor = try openFile(file, O_RDWR | O_CLOEXEC | (create ? O_CREAT : 0))
+        let descriptor = try openFile(file, access | O_CLOEXEC | (create ? O_CREAT : 0))
         state.withLock { $0.open[file] = descriptor }
         return descriptor
     }

@@ -14,7 +14,7 @@ extension LogInspection {
             throw StartFailure(.configuration, "there is no log in '\(folder)': name a node's --data folder")
         }
         do {
-            let disk = try FileDisk(path: folder)
+            let disk = try FileDisk(path: folder, onlyReads: true)
             defer { disk.close() }
             self = try LogInspection(disk)
         } catch {

@@ -46,7 +46,9 @@ struct RestoreCommand: AsyncParsableCommand {
             do { backup = try Backup(decoding: Array(bytes)) } catch {
                 throw StartFailure(.configuration, "\(file): \(error)")
             }
-            guard (try? FileManager.default.contentsOfDirectory(atPath: data))?.isEmpty ?? true else {
+            // A new volume has this folder.
+            let names: [String] = (try? FileManager.default.contentsOfDirectory(atPath: data)) ?? []
+            guard names.allSatisfy({ $0 == "lost+found" }) else {
                 throw StartFailure(
                     .configuration, "'\(data)' is not empty: name a new folder, so that nothing is lost")
             }
