@@ -72,7 +72,7 @@ extension SystemTests {
         }
 
         @Test func theTerminalAndThePageWarnOfChangesThatDoNotHelp() throws {
-            try withRule(#""blockFor":"1h""#) { node throws in
+            try withRule(#""blockFor":"1h","methods":["POST"]"#) { node throws in
                 func key(_ words: String...) throws -> String {
                     let result = try Binary.run(
                         program: Binary.path(), ["key"] + words + ["--http", "127.0.0.1:\(node.httpPort)"])
@@ -90,6 +90,8 @@ extension SystemTests {
                 #expect(try passed(node, "192.0.2.1") == 1)
                 #expect(try key("unblock", "r", "192.0.2.1").contains("blocks it again"))
                 #expect(try key("reset", "r", "192.0.2.1").contains("in r: reset"))
+                #expect(try key("grant", "r", "typo", "5").contains("check its spelling"))
+                #expect(try key("grant", "r", "2001:db8:9:0::/64", "5").contains("still blocked"))
                 try Browser.open("http://127.0.0.1:\(node.httpPort)/") { browser in
                     try browser.wait(for: "per day", in: "#rules")
                     try browser.type("192.0.2.2\n", into: "#follow-key")
@@ -99,6 +101,11 @@ extension SystemTests {
                     try browser.type("\n", into: "#key-actions summary")
                     try browser.type("\n", into: "#unblock")
                     try browser.wait(for: "blocks it again", in: "#key-result")
+                    #expect(try passed(node, "192.0.2.2") == 0)
+                    try browser.wait(for: "Blocked until", in: "#followed-tokens")
+                    try browser.type("5\n", into: "#grant-tokens")
+                    try browser.wait(for: "still blocked", in: "#key-result")
+                    try browser.wait(for: "only POST at proxies", in: "#rules")
                     #expect(try browser.console() == [])
                 }
             }

@@ -14,12 +14,13 @@ struct VisitorFieldTests {
         #expect(
             try set.rules[0].visitors == VisitorOptions(addressField: "A", ipv6Prefix: 56, methods: ["POST", "PUT"]))
         #expect(set.rules[0].keySource == .header("K") && set.warnings.isEmpty)
+        #expect(set.rules[0].summary.hasSuffix("only POST, PUT at proxies"))
     }
 
     @Test(arguments: [
         ("key: {header: K}, plans: {a: {addresses: 10.0.0.0/8}}", "{addressFrom: K}"),
         ("key: {header: CF-Connecting-IP}", "{addressFrom: CF-Connecting-IP}"),
-        ("methods: POSTS", "did you mean 'POST'"),
+        ("methods: POSTS", "did you mean 'POST'"), ("methods: [get, POST]", "add HEAD"),
         ("quota: {tokens: 10.000, per: day}", "'10.000' counts as 10"), ("burst: 1.000", "write 1 or 1000"),
     ])
     func warnings(fields: String, text: String) throws {

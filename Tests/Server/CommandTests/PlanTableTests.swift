@@ -13,6 +13,11 @@ struct PlanTableTests {
         #expect(rows.map(\.key) == [Array("voilà".utf8)] && rows.map(\.plan) == ["pro"])
     }
 
+    @Test func blanksInQuotesAreNoticed() throws {
+        let table: PlanTable = try PlanTable("\"a b\",pro\n\"a\u{A0}\",pro\n\"\u{200B}a\",pro\nvoilà ,pro")
+        #expect(table.rowsWithBlanks.map(\.line) == [2, 3])
+    }
+
     @Test func aNamedColumnMustExistOnce() {
         func message(_ text: String, key: String? = nil, plan: String? = nil) -> String {
             #expect(throws: CSVReader.Fault.self) { try PlanTable(text, keyColumn: key, planColumn: plan) }?.message

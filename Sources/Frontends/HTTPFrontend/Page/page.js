@@ -329,6 +329,7 @@ function limitOf(rule) {
   const parts = limitsOf(rule);
   if (rule.blockFor) parts.push(`a refusal blocks for ${period(rule.blockFor).replace(/^(?=[a-z])/, '1 ')}`);
   if (rule.concurrency) parts.push(`${exact(rule.concurrency)} at a time`);
+  if (rule.methods) parts.push(`only ${rule.methods.join(' and ')} at proxies`);
   const overrides = Object.keys(rule.overrides ?? {}).length;
   if (overrides > 0) parts.push(plural(overrides, 'override'));
   if (rule.shadow && !rule.tries) parts.push('only counts what it would refuse');
@@ -821,7 +822,8 @@ on('plan-form', 'submit', () => {
 });
 on('grant-form', 'submit', () => {
   const tokens = Number($('grant-tokens').value);
-  changeKey('POST', '/grant', {tokens}, `Granted ${plural(tokens, 'token')}.`);
+  changeKey('POST', '/grant', {tokens}, `Granted ${plural(tokens, 'token')}.`
+    + (followedStatus()?.blockedUntil ? ' It is still blocked: choose “Unblock”.' : ''));
 });
 on('trial', 'submit', () => changeTrial(beginTrial));
 on('end-trial', 'click', () => changeTrial(endTrial));

@@ -2,7 +2,7 @@ public import LimiterCore
 
 /// A rule in words.
 extension Rule {
-    /// One line for a list: the name, the rate, the quotas, the slots, the plans' names and the lock-out.
+    /// One line for a list: the name, the rate, the quotas, the slots, the plans' names, the lock-out and the methods.
     public var summary: String {
         let padding = String(repeating: " ", count: max(0, 24 - name.count))
         let parts: [String?] = [
@@ -11,6 +11,7 @@ extension Rule {
             concurrency.map { "\($0.slots) at a time, lease \(DurationText.render($0.lease))" },
             plans.isEmpty ? nil : "plan\(plans.count == 1 ? "" : "s") \(plans.map(\.name).joined(separator: ", "))",
             blockFor.map { "blocks for \(DurationText.render($0))" },
+            visitors.methods.isEmpty ? nil : "only \(visitors.methods.joined(separator: ", ")) at proxies",
         ]
         return "\(name)\(padding)  " + parts.compactMap { $0 }.joined(separator: "; ")
     }

@@ -84,6 +84,11 @@ extension RuleReader {
                 "\(path): field 'methods': '\(Document.excerpt(other))' is not a usual method"
                     + hint(other.uppercased(), among: RuleReader.usualMethods))
         }
+        if Set(names.map { $0.uppercased() }).intersection(["GET", "HEAD"]) == ["GET"] {
+            warn(
+                node.position,
+                "\(path): field 'methods': HEAD passes uncounted, and most servers do the work of GET for it: add HEAD")
+        }
         return names
     }
 

@@ -65,6 +65,12 @@ extension KeyCommand {
             }
             // An export that has failed leaves an empty file.
             guard !table.rows.isEmpty else { throw StartFailure(.failed, "\(text.name) has no keys") }
+            let odd: [PlanTable.Row] = table.rowsWithBlanks
+            if let first = odd.first {
+                warn(
+                    "\(text.name):\(first.line): a blank inside the quotes is part of the key "
+                        + "(\(KeyStatusText.count(odd.count, "such key")))")
+            }
             return (text.name, table)
         }
 

@@ -45,13 +45,13 @@ struct KeyCommand: AsyncParsableCommand {
         /// the key looks mistyped.
         func send(
             _ method: String, _ suffix: String = "", body: String? = nil, done: String? = nil,
-            expectsUsage: Bool = false
+            expectsUsage: Bool = false, isGrant: Bool = false
         ) async throws {
             try await withExitCodes {
                 try RulesCommand.checkName(rule)
                 let bytes: [UInt8] = KeyText.key(of: key)
                 let path: String = KeyCommand.path(rule: rule, key: bytes, suffix, plan: requestedPlan)
-                let before: KeyStatus? = expectsUsage && done != nil && !json ? await look() : nil
+                let before: KeyStatus? = (expectsUsage || isGrant) && done != nil && !json ? await look() : nil
                 let data: Data = try await HTTPClient(target.http).get(method, path, body: body.map { Data($0.utf8) })
                 if json { return print(String(decoding: data, as: UTF8.self)) }
                 // After a change, the node may not have been able to read the state.
@@ -62,7 +62,7 @@ struct KeyCommand: AsyncParsableCommand {
                 say(KeyStatusText.name(of: key, in: rule) + (result.map { ": " + $0 } ?? ""))
                 guard let status else { return }
                 say(KeyStatusText.lines(status, now: Date()).joined(separator: "\n"))
-                KeyStatusText.warnings(status, before: before).forEach(warn)
+                KeyStatusText.warnings(status, before: before, isGrant: isGrant).forEach(warn)
             }
         }
 
@@ -160,7 +160,7 @@ struct KeyCommand: AsyncParsableCommand {
         func run() async throws {
             try await subject.send(
                 "POST", "/grant", body: #"{"tokens":\#(tokens)}"#,
-                done: "granted \(KeyStatusText.count(tokens, "token"))")
+                done: "granted \(KeyStatusText.count(tokens, "token"))", isGrant: true)
         }
     }
 

@@ -9,11 +9,16 @@ enum KeyStatusText {
     static let blank: String = "no usage, plan or block is stored for this key: check its spelling"
 
     /// Why a command may not have the effect that its user expects.
-    static func warnings(_ status: KeyStatus, before: KeyStatus?) -> [String] {
+    static func warnings(_ status: KeyStatus, before: KeyStatus?, isGrant: Bool) -> [String] {
         var warnings: [String] = []
         if let key = status.visitorKey {
             warnings.append(
-                "behind a reverse proxy, visitors from this address have the key '\(key.visible)': use that for them")
+                "this key does not apply to a reverse proxy's visitors from this address: repeat the command with "
+                    + "the key '\(key.visible)'")
+        }
+        if isGrant, before?.isBlank == true { warnings.append("this key has used nothing: check its spelling") }
+        if isGrant, status.blockedUntil != nil {
+            warnings.append("the key is still blocked: use 'millrace key unblock'")
         }
         if before?.blockedUntil != nil, status.blockedUntil == nil, status.remaining == 0 {
             warnings.append(

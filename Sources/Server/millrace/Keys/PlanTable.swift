@@ -83,6 +83,16 @@ struct PlanTable {
         rows.append(row)
     }
 
+    /// Quotes keep the blanks around a key, and many programs quote every cell.
+    var rowsWithBlanks: [Row] {
+        rows.filter { row in
+            let key: String.UnicodeScalarView = String(decoding: row.key, as: UTF8.self).unicodeScalars
+            return [key.first, key.last].contains {
+                $0?.properties.isWhitespace == true || $0?.properties.generalCategory == .format
+            }
+        }
+    }
+
     static let headingHint: String = "If this line has headings, name the plans' with --plan-column"
 
     /// The rows in parts that each fit into one request.
