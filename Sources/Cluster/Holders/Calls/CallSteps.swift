@@ -171,8 +171,15 @@ struct CallSteps {
 
     /// Refusals that would block a key or lengthen the wait, and that tokens held by other calls may have caused.
     private var suspects: [Int] {
-        let count: Int = refusing.count
-        return all { $0.isOverRate && $0.account?.isRefused != true && ($0.deservesBlock || count > 1) }
+        // The number of such calls that the quotas have room for. Further ones hold their rates in vain.
+        let room: Int64? = permits.compactMap { permit in
+            permit.takes ? permit.account.map { $0.view.remaining(after: $0.spent) / permit.request.cost } : nil
+        }.min()
+        let hasOthers: Bool = refusing.count > 1
+        return all { permit in
+            guard permit.isOverRate, permit.account?.isRefused != true else { return false }
+            return permit.deservesBlock || hasOthers || room ?? .max < permit.rate!.limit / permit.request.cost
+        }
     }
 
     private mutating func tryAgain() -> [Action] {
