@@ -39,9 +39,8 @@ final class QuotaAudit {
         let keys = cluster.quotaCallers.ledgers.filter { $0.change == nil && !$0.tariff.isBucket }
         judge(keys, "in the run") { key in
             guard !isCalm else { return 0 }
-            // Tokens on their way back count as in flight: those of reservations, and those that a rate has refused.
-            let refused = key.tariff.rate == nil ? [] : key.requests.filter { !$0.isAdmitted }
-            let returning = key.requests.reduce(0) { $0 + $1.returned } + refused.reduce(0) { $0 + $1.cost }
+            // The rest of a reservation is in flight on its way back.
+            let returning = key.requests.reduce(0) { $0 + $1.returned }
             guard key.requests.count(where: { $0.cost > 0 }) > QuotaDriver.quietRequests else { return returning }
             return returning + faults * key.busiest(2 * QuotaAudit.second)
         }

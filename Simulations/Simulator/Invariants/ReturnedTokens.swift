@@ -13,7 +13,7 @@ final class ReturnedTokens: Invariant {
         // Only the owner knows the spans of a receipt. ``Promise`` judges them.
         guard span.receipt == nil else { return }
         let common = kept[id, default: HandedOut()].add(span.start.ns, span.end.ns)
-        if common > 0, !cluster.books.mayReturnToVersion(of: id), !cluster.books.hasRateAgain(id) {
+        if common > 0, !cluster.books.mayReturnToVersion(of: id) {
             violated(
                 "[\(span.start.ns), \(span.end.ns)) of \(id) was taken for a request, but \(common) ns of it are used or kept for another",
                 at: cluster.time)

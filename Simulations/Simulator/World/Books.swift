@@ -74,14 +74,6 @@ struct Books {
         return directories.contains { $0.index > change.number && $0.directory.bucket(of: ledger) == nil }
     }
 
-    /// Whether the key's rate had changed and changed back before this bucket's version. That shifts its usage, but
-    /// earlier reservations come back in their old places.
-    func hasRateAgain(_ id: BucketID) -> Bool {
-        guard let ledger = places[id].map({ ledgers[$0] }) else { return false }
-        let earlier: [Version] = versions(of: ledger).filter { $0.number < ledger.version }
-        return earlier.map { $0.terms.hasSameRate(as: ledger.terms) }.drop { !$0 }.contains(false)
-    }
-
     private func record(of id: BucketID) -> BucketID { places[id].flatMap { ledgers[$0].record } ?? id }
 
     /// The indexes of a key's ledgers.

@@ -32,7 +32,7 @@ extension Mutant {
             "charges.confirmed-when-isolated",
             "A node that cannot reach the owner says that the bucket was charged.",
             .expression(
-                ".unavailable(canSettle ? cause : .notUpgraded, limit: bucket.burst)",
+                ".unavailable(cause, limit: waiting.request.bucket.burst)",
                 becomes: "Decision(outcome: .allowed, limit: bucket.burst)", in: requests)),
         Mutant(
             "charges.allowance-pays-nothing",

@@ -53,7 +53,6 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             .client(weight: configuration.weight), seed: seed, requestTimeout: configuration.requestTimeout,
             isolationAfter: configuration.isolation)
         passed = PassedCalls(timeout: configuration.requestTimeout)
-        holder.canSettle = true
     }
 
     // MARK: Events

@@ -7,7 +7,7 @@ package import LimiterCore
 extension Holder {
     /// Whether the owner should hear what is spent of a bucket's allowances, however soon they expire.
     func reportsSpending(of bucket: RequestedBucket) -> Bool {
-        canReportSpent && directory?.mayGetTokensBack(bucket) == true
+        !role.isClient && directory?.mayGetTokensBack(bucket) == true
     }
 
     /// The loan that a new allowance begins or continues; nil if it is left to expire.
@@ -18,7 +18,7 @@ extension Holder {
             return known
         }
         // The bracket is ahead of the axis, and the owner must not count on a settlement that never comes.
-        let isLong = allowance.isLong(at: axis - HeldSpan.longLife / 8) && (canReportSpent || role.isClient)
+        let isLong = allowance.isLong(at: axis - HeldSpan.longLife / 8)
         guard let bucket = keys.bucket(id), isLong || reportsSpending(of: bucket) else { return nil }
         return Loans.Loan(bucket: bucket, key: keys[id]!.key.array, due: due)
     }

@@ -67,9 +67,7 @@ extension Holder {
 
     /// The owner to ask for this request; nil if none is available.
     func owner(for waiting: Waiting) -> Tenant? {
-        // A new cluster needs a moment to learn that all its nodes support charges.
-        guard waiting.request.purpose == .take || canSettle else { return nil }
-        return owners[waiting.request.bucket.range.index]
+        owners[waiting.request.bucket.range.index]
     }
 
     /// The conversation with an owner. A new process of the same node begins a new one.
@@ -99,7 +97,7 @@ extension Holder {
         counters.isolated += 1
         // Only the owner can charge a bucket or take tokens back.
         guard waiting.request.purpose == .take else {
-            return decide(waiting, .unavailable(canSettle ? cause : .notUpgraded, limit: bucket.burst))
+            return decide(waiting, .unavailable(cause, limit: waiting.request.bucket.burst))
         }
         switch bucket.onIsolation {
         case .deny:

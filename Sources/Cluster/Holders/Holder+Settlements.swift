@@ -11,7 +11,7 @@ extension Holder {
     }
 
     mutating func settle(_ reservation: SettledReservation, now: ClockTime) {
-        guard canSettle, let owner = owners[reservation.bucket.range.index] else { return }
+        guard let owner = owners[reservation.bucket.range.index] else { return }
         let i = conversation(with: owner, now: now)
         // Spans that were used up leave room for those that bring tokens back.
         let limit = reservation.rest.time > 0 ? Holder.maximumSettled : Holder.maximumSettled / 2

@@ -130,10 +130,6 @@ public struct Holder: ~Copyable {
     /// For each range, a client's requests until this time may have been refused because of a crash.
     var doubtUntil: [ClockTime] = Array(repeating: ClockTime(ns: .min), count: RangeID.count)
     var brackets = Array(repeating: Bracket(), count: RangeID.count)
-    /// Whether the other side supports settlements, charges and requests that give back.
-    public package(set) var canSettle = false
-    /// Whether the other side wants to know which parts of allowances were spent.
-    package var canReportSpent = false
     /// Whether owners keep one record for each key, and so need to know its ``KeyIdentity``.
     package var namesKeys = false
     /// Whether the log counts a call at once and keeps reservations, and owners know plans and refunds.

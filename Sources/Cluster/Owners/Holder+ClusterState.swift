@@ -7,8 +7,6 @@ public import LimiterCore
 extension Holder {
     /// Lets it say what all owners understand once the log has this format.
     package mutating func enableFeatures(of format: Format) {
-        canSettle = format >= .members
-        canReportSpent = format >= .offers
         namesKeys = format >= .keys
         knowsCalls = format >= .calls
     }

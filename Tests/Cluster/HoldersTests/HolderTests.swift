@@ -109,7 +109,6 @@ struct HolderTests {
     @Test("Tokens are given back once, even if the report is given up and its requests are asked again")
     func givingBackIsNotRepeated() throws {
         let test = TestHolder()
-        test.holder.canSettle = true
         let bucket = test.bucket(try Limit(tokens: 1, per: Self.second, burst: 5))
         let request = PendingRequest(bucket: bucket, key: [], cost: 2, purpose: .giveBack, number: 9)
         test.holder.submit(request, sink: 0, now: test.now)

@@ -86,7 +86,10 @@ extension Owner {
             for group in item.waiting { turnAway(waiter(group), opening, in: range, now: now) }
             return nil
         }
-        for span in settled { tenures[range].takeBack(span, to: &bucket, axis: axis) }
+        // If the rate has changed and changed back, these places belong to other tokens.
+        for span in settled where item.key.map(rules.hasKeptRate) != false {
+            tenures[range].takeBack(span, to: &bucket, axis: axis)
+        }
         var turn = tenures[range].shares.begin(item, of: bucket.id, for: conversation, now: now)
         let closed = turn.share.closed
         let before = tenures[range].shownTat(of: bucket, axis: axis)
@@ -112,7 +115,7 @@ extension Owner {
         let mayFall = bucket.record.mayFall || item.key != nil && shown - axis > Owner.longestRefusal
         return AnswerItem(
             range: range, id: item.id, tat: shown + closed,
-            mayFall: mayFall && state.format >= .members, allowance: allowance)
+            mayFall: mayFall, allowance: allowance)
     }
 
     /// Decides a group of requests, and queues those that must wait for the log. Returns whether any were refused.
@@ -204,7 +207,7 @@ extension Owner {
         let axis = tenures[range].axis(at: now)
         while waiter.group.count > 0 {
             let reuse = tenures[range].reuse(
-                waiter.group, of: &bucket, closed: closed, mayScatter: state.format >= .offers, log: state[range],
+                waiter.group, of: &bucket, closed: closed, log: state[range],
                 axis: axis)
             if case .uncovered(let end) = reuse {
                 wait(waiter, in: range, &bucket, upTo: end, state: state, now: now)

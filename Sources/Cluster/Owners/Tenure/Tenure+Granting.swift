@@ -42,7 +42,7 @@ extension Tenure {
     /// use.
     ///
     /// Requests use returned spans first, because those expire sooner. For those that need spans of their own, see
-    /// ``reuse(_:of:closed:mayScatter:log:axis:)`` and ``dueAtOnce(_:of:closed:axis:)``.
+    /// ``reuse(_:of:closed:log:axis:)`` and ``dueAtOnce(_:of:closed:axis:)``.
     mutating func admit(
         _ group: WaitingGroup, to bucket: inout OwnedBucket, closed: Int64, log: borrowing RangeState, axis: AxisTime
     ) -> GroupRuling {

@@ -117,7 +117,7 @@ extension Tenure {
     /// Takes a returned span for the first request of a gathering group. If none is long enough, and the end of the
     /// bucket is too short for the group, it takes several and issues a receipt.
     mutating func reuse(
-        _ group: WaitingGroup, of bucket: inout OwnedBucket, closed: Int64, mayScatter: Bool,
+        _ group: WaitingGroup, of bucket: inout OwnedBucket, closed: Int64,
         log: borrowing RangeState, axis: AxisTime
     ) -> Reuse {
         guard !returned.isEmpty else { return .nothing }
@@ -128,7 +128,7 @@ extension Tenure {
         if let single = returned.take(group.time, of: bucket.id, upTo: min(allowed, covered), at: axis) {
             return .admitted(end: single + group.time)
         }
-        guard mayScatter, receipts.hasRoom, (allowed - start) / group.time < Int64(group.count) else { return .nothing }
+        guard receipts.hasRoom, (allowed - start) / group.time < Int64(group.count) else { return .nothing }
         let last = AxisSpan(start: start, end: start + max(0, group.time - free))
         guard last.end <= covered else { return .uncovered(end: last.end) }
         let pieces = returned.takePieces(group.time, of: bucket.id, upTo: allowed, at: axis)
