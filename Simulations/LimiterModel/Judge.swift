@@ -47,9 +47,10 @@ package struct Judge {
     }
 
     /// Judges the answers to equal calls that were made at once. Returns what is wrong, or nil.
-    package mutating func check(_ call: Model.Call, _ answers: [Model.Answer], at time: Double) -> String? {
+    package mutating func check(_ call: Model.Call, _ answers: [Model.Answer], isAlone: Bool = true, at time: Double)
+        -> String?
+    {
         advance(to: time)
-        let before: Model = model
         for name in names(of: call) { doubts[name] = doubt(of: name) }
         // Calls at once have no order, so the judge takes the one that is easiest to explain.
         let ordered: [Model.Answer] = answers.sorted { $0.rank < $1.rank }
@@ -58,12 +59,72 @@ package struct Judge {
             for other in answers where other.blocked.count == answer.blocked.count {
                 answer.blocked = zip(answer.blocked, other.blocked).map { $0 || $1 }
             }
-            guard let expected = follow(call, answer, isAlone: answers.count == 1) else { continue }
+            let before: Model = model
+            guard let expected = follow(call, answer, isAlone: isAlone && answers.count == 1) else {
+                addDoubts(after: call, before: before)
+                continue
+            }
             let which: String = answers.count > 1 ? "answer \(number + 1) of \(answers.count)" : "the answer"
             return "at @\(Int(time)), \(which) is: \(answer)\nthe model says: \(expected)"
         }
-        addDoubts(after: call, times: answers.count, before: before)
+        for name in names(of: call) where answers.count > 1 {
+            doubts[name]!.more += Judge.shortLife * model[name].bucket.perSecond
+        }
         return nil
+    }
+
+    /// Notes that a fault has met a call, whose tokens its rates may have lost.
+    mutating func mayLoseTokens(of call: Model.Call) {
+        let permits: [Model.Permit] =
+            switch call {
+            case .acquire(let permits, _): permits
+            case .reserve(_, let permit, _), .charge(let permit): [permit]
+            case .commit(let id, _): model.reservations[id].map { [$0.permit] } ?? []
+            case .throttle(let key, _, let cost): [Model.Permit("", key, cost: abs(cost))]
+            case .put, .delete, .key, .count: []
+            }
+        for permit in permits { doubts[permit.name, default: Doubt()].more += Double(permit.cost) }
+    }
+
+    /// The judges for all that a call without an answer may have done: nothing, some of its steps, or all.
+    func afterUnanswered(_ call: Model.Call) -> [Judge] {
+        readings(of: names(of: call)).flatMap { reading in
+            var done: Judge = self
+            done.model = reading
+            _ = done.model.apply(call, at: model.now)
+            done.addDoubts(after: call, before: model)
+            var (uncounted, returned) = (done, done)
+            for (name, key) in done.model.keys {
+                (uncounted.model[name].windows, uncounted.model[name].blockedUntil) = (
+                    model[name].windows, model[name].blockedUntil
+                )
+                // Tokens that were counted too late go back, and leave their window open.
+                for (counter, window) in key.windows {
+                    let old: Model.Window? = model[name].windows[counter]
+                    returned.model[name].windows[counter]!.used = old?.opened == window.opened ? old!.used : 0
+                }
+            }
+            return [self]
+                + [done, uncounted, returned].map { judge in
+                    var judge: Judge = judge
+                    for name in names(of: call) {
+                        judge.doubts[name, default: Doubt()].fewer += max(
+                            0, done.model[name].bucket.used - model[name].bucket.used)
+                    }
+                    return judge
+                }
+        }
+    }
+
+    /// Takes in another judge if that differs only in its doubts. Returns whether it did.
+    mutating func merge(_ other: Judge) -> Bool {
+        guard Set(model.reservations.keys) == Set(other.model.reservations.keys),
+            Set(model.keys.keys).union(other.model.keys.keys).allSatisfy({ model[$0] == other.model[$0] })
+        else { return false }
+        doubts.merge(other.doubts) {
+            Doubt(fewer: max($0.fewer, $1.fewer), more: max($0.more, $1.more), seconds: max($0.seconds, $1.seconds))
+        }
+        return true
     }
 
     /// Goes on with a reading of the model that explains the answer. If there is none, it returns the model's own.
@@ -137,7 +198,8 @@ package struct Judge {
         }
     }
 
-    private mutating func advance(to time: Double) {
+    mutating func advance(to time: Double) {
+        guard time > model.now else { return }
         for (name, doubt) in doubts {
             let bucket: Model.Bucket = model[name].bucket
             guard bucket.perSecond > 0 else {
@@ -153,7 +215,7 @@ package struct Judge {
         model.advance(to: time)
     }
 
-    private mutating func addDoubts(after call: Model.Call, times: Int, before: Model) {
+    private mutating func addDoubts(after call: Model.Call, before: Model) {
         for name in doubts.keys {
             let (old, new) = (before[name].bucket, model[name].bucket)
             guard old.perSecond != new.perSecond, old.used > 0 else { continue }
@@ -161,9 +223,6 @@ package struct Judge {
             let tokens: Double = precision * (old.perSecond + new.perSecond) + doubts[name]!.seconds * old.perSecond
             doubts[name]!.fewer += tokens
             doubts[name]!.more += tokens
-        }
-        for name in names(of: call) where times > 1 {
-            doubts[name]!.more += Judge.shortLife * model[name].bucket.perSecond
         }
         for (id, reservation) in model.reservations {
             fastest[id] = max(fastest[id] ?? 0, model[reservation.permit.name].bucket.perSecond)

@@ -17,14 +17,34 @@ package struct ScriptGenerator {
         unit = pick([.month, .month, .day, .week, .hour])
     }
 
-    package mutating func script(steps: Int) -> [ScriptStep] {
+    /// With `hasRaces`, some calls race each other and a fault.
+    package mutating func script(steps: Int, hasRaces: Bool = false) -> [ScriptStep] {
         // A script leaves some kinds of steps out, so that the others come close together.
         let kinds: [Kind] = Kind.allCases.flatMap {
             Array(repeating: $0, count: $0 == .acquire || chance(65) ? $0.weight : 0)
         }
         let first: [ScriptStep] = ["r", "s"].map { .call(.put(rule($0))) }
         let looks: [ScriptStep] = ["r", "s"].map { .call(.key(rule: $0, key: "k", .look)) }
-        return first + (0..<steps).map { _ in step(pick(kinds)) } + looks
+        return first + (0..<steps).flatMap { _ in hasRaces && chance(12) ? [race()] + looks : [step(pick(kinds))] }
+            + looks
+    }
+
+    private mutating func race() -> ScriptStep {
+        // Nobody can end a reservation before it was confirmed.
+        let confirmed: Int = lastReservation
+        var calls: [Model.Call] = []
+        while calls.count < 3 {
+            guard
+                case .call(let call, _, _) = step(
+                    pick([.acquire, .acquire, .permits, .reservation, .charge, .callersLimit]))
+            else { continue }
+            if case .commit(let id, _) = call, id > confirmed { continue }
+            calls.append(call)
+        }
+        let fault = ScriptStep.Fault(
+            kind: pick(ScriptStep.Fault.Kind.allCases), node: pick([0, 1, 2]),
+            microseconds: Int(random.next(below: 8_000)))
+        return .race(calls, chance(65) ? fault : nil)
     }
 
     private enum Kind: CaseIterable {

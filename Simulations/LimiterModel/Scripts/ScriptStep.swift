@@ -9,6 +9,21 @@ package enum ScriptStep: Hashable, Sendable {
     case crash([Int])
     /// Moves all wall clocks by so many days for three seconds.
     case wrongClocks(days: Int)
+    /// Makes a call at each node at the same time, and lets a fault strike while they are under way.
+    case race([Model.Call], Fault?)
+
+    /// It lasts for a second and a half.
+    package struct Fault: Hashable, Sendable {
+        package enum Kind: String, CaseIterable, Sendable {
+            case kill, pause
+            case cutOff = "cut off"
+        }
+
+        package var kind: Kind
+        package var node: Int
+        /// How long after the calls it strikes.
+        package var microseconds: Int
+    }
 }
 
 extension ScriptStep: CustomStringConvertible {
@@ -16,6 +31,10 @@ extension ScriptStep: CustomStringConvertible {
         func names(_ nodes: [Int]) -> String { nodes.map { "\($0 + 1)" }.joined(separator: ", ") }
         return switch self {
         case .call(let call, let node, let times): "node \(node + 1)\(times > 1 ? ", \(times) at once" : ""): \(call)"
+        case .race(let calls, let fault):
+            "at the same time"
+                + (fault.map { ", and \($0.kind.rawValue) node \($0.node + 1) after \($0.microseconds) µs" } ?? "")
+                + calls.enumerated().map { "\n        node \($0 + 1): \($1)" }.joined()
         case .wait(let seconds): "wait \(seconds.text)"
         case .restart(let nodes): "stop and start node \(names(nodes))"
         case .crash(let nodes): "kill and start node \(names(nodes))"

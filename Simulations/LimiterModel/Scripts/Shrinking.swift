@@ -31,6 +31,11 @@ extension ScriptStep {
                 .call(.acquire([$0], isCritical: isCritical), node: node, times: times)
             }
                 + (times > 1 ? [.call(.acquire(permits, isCritical: isCritical), node: node)] : [])
+        case .race(let calls, let fault):
+            (fault == nil ? [] : [.race(calls, nil)])
+                + calls.indices.filter { _ in calls.count > 1 }.map {
+                    .race(Array(calls[..<$0] + calls[($0 + 1)...]), fault)
+                }
         case .crash(let nodes): [.restart(nodes)]
         case .call, .wait, .restart, .wrongClocks: []
         }

@@ -1,6 +1,6 @@
 extension Model {
     /// What a key has used of its rate. Tokens drain in the order in which they were taken.
-    struct Bucket {
+    struct Bucket: Equatable {
         private(set) var used: Double = 0
         /// The rate in force, and the plan that it belongs to.
         private(set) var perSecond: Double = 0
@@ -33,7 +33,7 @@ extension Model {
     }
 
     /// What a key has used of a quota.
-    struct Window {
+    struct Window: Equatable {
         var used: Int = 0
         var granted: Int = 0
         private(set) var previousUsed: Int = 0
@@ -43,7 +43,8 @@ extension Model {
         /// It never moves.
         private(set) var end: Double
         /// Its length, and that of a whole window.
-        private var share: (part: Int, whole: Int) = (1, 1)
+        private var length: Int = 1
+        private var wholeLength: Int = 1
         private var isReset: Bool = false
 
         /// The window at `now`: the last one if that is still open, or else the next one by `period`.
@@ -59,13 +60,13 @@ extension Model {
                 now < last.end ? (last.previousUsed, last.previousOpened) : (last.used, last.opened)
             // It does not begin before the last one has ended, and has tokens in proportion to its length.
             guard !last.isReset, whole.lowerBound < last.end else { return }
-            share = (Int(end - last.end), Int(end - whole.lowerBound))
-            if tokens.map(limit) == 0 || 10 * share.part < share.whole {
-                (end, share) = (period.window(at: end).upperBound, (1, 1))
+            (length, wholeLength) = (Int(end - last.end), Int(end - whole.lowerBound))
+            if tokens.map(limit) == 0 || 10 * length < wholeLength {
+                (end, length) = (period.window(at: end).upperBound, wholeLength)
             }
         }
 
-        func limit(_ tokens: Int) -> Int { tokens * share.part / share.whole + granted }
+        func limit(_ tokens: Int) -> Int { tokens * length / wholeLength + granted }
 
         mutating func giveBack(_ tokens: Int, toWindowOpened time: Double) {
             if time == opened { used -= tokens } else if time == previousOpened { previousUsed -= tokens }

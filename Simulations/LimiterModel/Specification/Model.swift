@@ -11,7 +11,7 @@ package struct Model {
     }
 
     /// All that is known of a key. It outlasts its rule, so deleting a rule and adding it again refills nothing.
-    struct Key {
+    struct Key: Equatable {
         var storedPlan: String?
         var blockedUntil: Double = 0
         var bucket = Bucket()

@@ -5,14 +5,14 @@ package import NodeRuntime
 
 /// What nodes have answered to a script, whose calls no ledger knows.
 package struct ScriptAnswers {
-    fileprivate var decided: [Holder.Decided] = []
+    package var decided: [Int: (decision: Decision, joint: JointAnswer?)] = [:]
     fileprivate var keyAnswers: [KeyAnswer] = []
     fileprivate var completions: [Completion] = []
 
     package init() {}
 
     mutating func take(from outputs: inout Outputs) {
-        decided += outputs.decided.takeAll()
+        for answer in outputs.decided.takeAll() { decided[Int(answer.number)] = (answer.decision, answer.joint) }
         keyAnswers += outputs.keyAnswers.takeAll().map(\.answer)
         completions += outputs.completions.takeAll()
     }
@@ -22,25 +22,30 @@ package struct ScriptAnswers {
 extension SimulatedCluster {
     /// Makes calls at once. The answers have their order.
     package func answers(to requests: [PendingRequest], at i: Int) -> [(decision: Decision, joint: JointAnswer?)] {
-        let (store, now) = (nodes[i].process!.store, nodes[i].clock(at: time))
-        var answers: [(decision: Decision, joint: JointAnswer?)?] = requests.map { request in
-            if let joint = request.joint {
-                return store.decide(joint, drift: parameters.drift, now: now).map { ($0, $1) }
-            }
-            guard request.purpose == .take else { return nil }
-            return store.decide(request.bucket, cost: request.cost, drift: parameters.drift, now: now).map { ($0, nil) }
-        }
+        for (number, request) in requests.enumerated() { scriptAnswers!.decided[number] = decide(request, at: i) }
         var missing: [PendingRequest] = []
-        for k in requests.indices where answers[k] == nil {
-            missing.append(requests[k])
-            missing[missing.count - 1].number = UInt64(k)
+        for number in requests.indices where scriptAnswers!.decided[number] == nil {
+            missing.append(requests[number])
+            missing[missing.count - 1].number = UInt64(number)
         }
         act(i) { runtime, now in runtime.submit(missing, sink: i, now: now) }
-        wait { $0.decided.count == missing.count }
-        for decided in scriptAnswers!.decided.takeAll() {
-            answers[Int(decided.number)] = (decided.decision, decided.joint)
-        }
-        return answers.map { $0! }
+        wait { $0.decided.count == requests.count }
+        return requests.indices.map { scriptAnswers!.decided.removeValue(forKey: $0)! }
+    }
+
+    /// Makes a call without waiting. Its answer will have the number of its node.
+    package func begin(_ request: PendingRequest, at i: Int) {
+        var request: PendingRequest = request
+        request.number = UInt64(i)
+        scriptAnswers!.decided[i] = decide(request, at: i)
+        if scriptAnswers!.decided[i] == nil { act(i) { runtime, now in runtime.submit([request], sink: i, now: now) } }
+    }
+
+    private func decide(_ request: PendingRequest, at i: Int) -> (decision: Decision, joint: JointAnswer?)? {
+        let (store, now) = (nodes[i].process!.store, nodes[i].clock(at: time))
+        if let joint = request.joint { return store.decide(joint, drift: parameters.drift, now: now).map { ($0, $1) } }
+        guard request.purpose == .take else { return nil }
+        return store.decide(request.bucket, cost: request.cost, drift: parameters.drift, now: now).map { ($0, nil) }
     }
 
     package func answer(to request: KeyRequest, at i: Int) -> KeyAnswer {

@@ -43,11 +43,11 @@ extension ModelRun {
     }
 
     /// A call that its front end answers with an error.
-    private struct Rejection: Error {
+    struct Rejection: Error {
         var status: Model.Answer.Status
     }
 
-    private func request(for call: Model.Call, in directory: RuleDirectory) throws(Rejection) -> PendingRequest {
+    func request(for call: Model.Call, in directory: RuleDirectory) throws(Rejection) -> PendingRequest {
         func single(_ bucket: RequestedBucket, _ key: [UInt8], cost: Int64) throws(Rejection) -> PendingRequest {
             guard cost < 0 || bucket.time(of: cost) != nil else { throw Rejection(status: .neverPasses) }
             return PendingRequest(
@@ -112,9 +112,10 @@ extension KeyRequest.Action {
 }
 
 extension Model.Answer {
-    fileprivate init(_ decision: Decision, _ joint: JointAnswer?, isOfCharge: Bool) {
+    init(_ decision: Decision, _ joint: JointAnswer?, isOfCharge: Bool) {
         switch (decision.outcome, joint?.end) {
-        case (.unavailable, _): self.init(.unavailable)
+        case _ where decision.isIsolated || joint?.decisions.contains(where: \.isIsolated) == true, (.unavailable, _):
+            self.init(.unavailable)
         case (_, .notOpen?): self.init(.invalid)
         case (_, .exceeded?): self.init(.neverPasses)
         case (.allowed, _): self.init(.ok)

@@ -7,9 +7,11 @@ package import Simulator
 /// A script on three simulated nodes, judged by the model.
 package final class ModelRun {
     package let cluster: SimulatedCluster
-    private var judge = Judge(precision: 0.1)
+    var judge: Histories
+    /// The reservations whose callers never got an id.
+    var unconfirmed: Set<Int> = []
     /// The first answer that the model does not allow.
-    package private(set) var disagreement: String?
+    package internal(set) var disagreement: String?
     /// The true time at the start, and how much of it was skipped since, in nanoseconds.
     private let start: Int64
     private var skipped: Int64 = 0
@@ -17,7 +19,9 @@ package final class ModelRun {
     static let second: Int64 = 1_000_000_000
 
     /// `start` is in seconds since 1970; by default, the seed chooses a time in 2027.
-    package init(seed: UInt64, start: Int64? = nil) {
+    package init(seed: UInt64, start: Int64? = nil, hasRaces: Bool = false) {
+        // A call may wait for as long as a fault lasts.
+        judge = Histories(precision: hasRaces ? 1.5 : 0.1)
         self.start = (start ?? 1_798_761_600 + Int64(seed &* 7_368_787 % 31_536_000)) * ModelRun.second
         var options = SimulatedCluster.Options()
         // A month of drift would hide most of a slow rate's mistakes.
@@ -32,9 +36,11 @@ package final class ModelRun {
     /// The true time, in seconds since 1970.
     package var now: Double { Double(start + skipped + cluster.time) / 1e9 }
 
+    private static func hasRaces(_ seed: UInt64) -> Bool { seed % 3 == 0 }
+
     /// Runs a script up to the first disagreement. Returns it, with the steps that lead to it.
     package static func failure(of script: [ScriptStep], seed: UInt64) -> (steps: [ScriptStep], reason: String)? {
-        let run = ModelRun(seed: seed)
+        let run = ModelRun(seed: seed, hasRaces: hasRaces(seed))
         for (i, step) in script.enumerated() {
             run.perform(step)
             if let reason = run.disagreement ?? run.cluster.failures.first { return (Array(script[...i]), reason) }
@@ -45,7 +51,9 @@ package final class ModelRun {
     /// Runs the script of a seed. If it fails, this returns the few lines that show it.
     package static func report(seed: UInt64, steps: Int, shrinks: Bool = true) -> String? {
         var generator = ScriptGenerator(seed: seed)
-        guard var found = failure(of: generator.script(steps: steps), seed: seed) else { return nil }
+        guard var found = failure(of: generator.script(steps: steps, hasRaces: hasRaces(seed)), seed: seed) else {
+            return nil
+        }
         if shrinks { found = failure(of: found.steps.shrunk { failure(of: $0, seed: seed) != nil }, seed: seed)! }
         return (["seed \(seed):"] + found.steps.map { "    \($0)" } + [found.reason]).joined(separator: "\n")
     }
@@ -54,6 +62,8 @@ package final class ModelRun {
     @discardableResult
     package func perform(_ step: ScriptStep) -> [Model.Answer] {
         switch step {
+        case .call(.commit(let id, _), _, _) where unconfirmed.contains(id): break
+        case .race(let calls, let fault): race(calls, fault)
         case .call(let call, let node, let times):
             while judge.isNearAnEnd(now) { wait(1) }
             let time: Double = now
@@ -83,13 +93,13 @@ package final class ModelRun {
         return []
     }
 
-    private func wait(_ seconds: Double) {
+    func wait(_ seconds: Double) {
         skipped += Int64(seconds * 1e9)
         cluster.skip(Int64(seconds * 1e9))
         cluster.run(for: 7 * ModelRun.second / 100)
     }
 
-    private func start(_ nodes: [Int], afterCrash: Bool) {
+    func start(_ nodes: [Int], afterCrash: Bool) {
         for node in nodes { cluster.start(node) }
         _ = cluster.run(atMost: 10 * ModelRun.second) { $0.isServedOnce && $0.servedCounts.allSatisfy { $0 >= 21 } }
         cluster.run(for: ModelRun.second / 5)

@@ -1,0 +1,73 @@
+/// All that may have happened. Calls at the same time have no known order, and one without an answer may or may not
+/// have counted. So each possible history has a judge, and later answers must agree with one of them.
+package struct Histories {
+    /// One of several calls at the same time.
+    package struct Concurrent {
+        var call: Model.Call
+        /// Nil if it got no verdict.
+        var answer: Model.Answer?
+        /// Whether a fault has struck before all its effects were in the log.
+        var metFault: Bool
+
+        package init(_ call: Model.Call, answer: Model.Answer?, metFault: Bool) {
+            (self.call, self.answer, self.metFault) = (call, answer, metFault)
+        }
+    }
+
+    private var judges: [Judge]
+
+    package init(precision: Double) { judges = [Judge(precision: precision)] }
+
+    package func isNearAnEnd(_ time: Double) -> Bool { judges.contains { $0.isNearAnEnd(time) } }
+
+    package mutating func restarted(at time: Double, afterCrash: Bool) {
+        for i in judges.indices { judges[i].restarted(at: time, afterCrash: afterCrash) }
+    }
+
+    /// See ``Judge/check(_:_:isAlone:at:)``.
+    package mutating func check(_ call: Model.Call, _ answers: [Model.Answer], at time: Double) -> String? {
+        let reasons: [String?] = judges.indices.map { judges[$0].check(call, answers, at: time) }
+        guard reasons.contains(nil) else { return reasons[0] }
+        judges = zip(judges, reasons).filter { $1 == nil }.map(\.0).merged
+        return nil
+    }
+
+    /// Looks for orders of the calls in which the model gives their answers.
+    package mutating func check(_ calls: [Concurrent], at time: Double) -> String? {
+        for i in judges.indices {
+            judges[i].advance(to: time)
+            for call in calls where call.metFault { judges[i].mayLoseTokens(of: call.call) }
+        }
+        // By the calls that they have seen, one bit each.
+        var reached: [[Judge]] = [judges]
+        for seen in 1..<1 << calls.count {
+            let last: [Int] = calls.indices.filter { seen & 1 << $0 != 0 }
+            reached.append(last.flatMap { i in reached[seen ^ 1 << i].flatMap { $0.after(calls[i], at: time) } }.merged)
+        }
+        guard let all = reached.last, !all.isEmpty else {
+            let answers: [String] = calls.map { $0.answer?.description ?? "no verdict" }
+            return
+                "at @\(Int(time)), the answers are: \(answers.joined(separator: "; "))\nthe model gives them in no order"
+        }
+        judges = all
+        return nil
+    }
+}
+
+extension Judge {
+    fileprivate func after(_ call: Histories.Concurrent, at time: Double) -> [Judge] {
+        guard let answer = call.answer else { return afterUnanswered(call.call) }
+        var judge: Judge = self
+        guard judge.check(call.call, [answer], isAlone: false, at: time) == nil else { return [] }
+        // A refusal does not wait until the log has its block.
+        return [judge] + (call.metFault && answer.status == .refused ? afterUnanswered(call.call) : [])
+    }
+}
+
+extension [Judge] {
+    fileprivate var merged: [Judge] {
+        reduce(into: []) { kept, judge in
+            if !kept.indices.contains(where: { kept[$0].merge(judge) }) { kept.append(judge) }
+        }
+    }
+}
