@@ -17,7 +17,6 @@ package struct Judge {
     /// The fastest rate that each reservation's key has had since.
     private var fastest: [Int: Double] = [:]
     private var crashedAt: Double = -.infinity
-    private var restartedAt: Double = -.infinity
     /// How far a call's time may be from the one that the judge is told, in seconds.
     private let precision: Double
 
@@ -41,7 +40,6 @@ package struct Judge {
     /// Notes that nodes were stopped or killed, and serve again at `time`.
     package mutating func restarted(at time: Double, afterCrash: Bool) {
         advance(to: time)
-        restartedAt = time
         for name in doubts.keys { doubts[name]!.seconds += afterCrash ? Judge.crashCost : precision }
         if afterCrash { crashedAt = time }
     }
@@ -233,9 +231,9 @@ package struct Judge {
         // What has drained of it depends on what was ahead of it.
         doubt.fewer += precision * fastest[id]! + doubt.more
         doubt.more += precision * fastest[id]!
-        if restartedAt > reservation.takenAt {
-            // A new owner counts it as the first to drain.
-            let kept: Double = max(0, max(restartedAt + Judge.shortLife, crashedAt + Judge.crashDoubt) - model.now)
+        if crashedAt + Judge.crashDoubt > reservation.takenAt {
+            // After a crash, it counts as the first to drain.
+            let kept: Double = max(0, crashedAt + Judge.crashDoubt - model.now)
             doubt.more += min(Double(reservation.permit.cost), (model.now - reservation.takenAt + kept) * fastest[id]!)
         }
         doubts[name] = doubt

@@ -142,6 +142,8 @@ public struct ReleaseChunk: Hashable, Sendable {
     public var tats: [Bound]
     /// Where forgotten buckets start, by tolerance class. Only in the last part; empty if none were forgotten.
     public var floors: [AxisTime]
+    /// Only in the last part, and from log format 12 on.
+    package var handover: Handover?
 
     public init(
         range: RangeID, epoch: UInt64, chunk: (number: UInt32, of: UInt32), stamp: AxisTime, tats: [Bound],

@@ -165,7 +165,9 @@ extension NodeRuntime {
                     events, batch: isOwn ? request?.number : nil, at: entry.index, table: state.slots, now: now)
             case .accounts(let outcomes):
                 if case .accounts(let batch) = command { applied(batch, outcomes: outcomes, now: now) }
-            case .done, .assigned, .covered, .stamped, .released:
+            case .released:
+                if case .release(let chunk) = command { owner.released(by: chunk) }
+            case .done, .assigned, .covered, .stamped:
                 continue
             }
         }

@@ -26,6 +26,20 @@ struct BlockTests {
         #expect(run.take(5 - left).status == .ok && run.disagreement == nil)
     }
 
+    @Test func requestsThatTheQuotaRefusesCauseNoLongWaitForTheRate() {
+        let run = ModelRun(Model.Rule("r", rate: .init(10, per: 30 * 86_400), quotas: quota(1, in: hour)))
+        #expect(run.perform(.call(one, times: 30)).allSatisfy { $0.retryAfter <= hour })
+        #expect(run.look()?.rateRemaining == 9)
+    }
+
+    @Test(arguments: [nil, daily(1_000)])
+    func refusalsCountOnlyUntilTheWindowIsUsedUp(rate: Model.Rate?) {
+        let run = ModelRun(
+            Model.Rule("r", rate: rate, quotas: [Model.Quota(40, per: .duration(hour), countsRefused: true)]))
+        run.perform(.call(.acquire([Model.Permit("r", "k", cost: 25)]), times: 12))
+        #expect(run.look()?.quotas.first?.used == 50)
+    }
+
     @Test func aFastCallerIsBlockedLikeASlowOne() {
         let run = ModelRun(Model.Rule("r", quotas: quota(100, in: 60), blockFor: hour))
         let answers = (0..<110).flatMap { _ in run.answers(to: one, at: 0) }

@@ -26,6 +26,16 @@ struct ClusterReservationTests {
         #expect(run.look()?.quotas.first?.used == 10 && run.look()?.rateRemaining == 9_990)
     }
 
+    @Test func aCleanRestartKeepsItsPlaceBehindOtherTokens() {
+        let run = ModelRun(Model.Rule("r", rate: .init(100, per: 1_000)))
+        run.take(90)
+        run.reserve(10, as: 1)
+        run.perform(.wait(seconds: 200))
+        run.perform(.restart([0, 1, 2]))
+        run.call(.commit(id: 1, actual: 0))
+        #expect(run.look()?.rateRemaining == 30)
+    }
+
     @Test func itsRestComesBackUnderAnotherRate() {
         let run = ModelRun(Model.Rule("r", rate: daily(10_000)))
         run.reserve(9_000, as: 1)

@@ -65,6 +65,7 @@ extension Command {
             writer.write(chunk.stamp.ns)
             writer.write(chunk.tats, as: format)
             writer.write(floors: chunk.floors)
+            if format >= .calls { writer.write(handover: chunk.handover) }
         case .members(let changes, let request):
             writer.write(UInt8(6))
             writer.write(request)
@@ -125,11 +126,12 @@ extension Command {
             let request = try reader.readRequestID()
             self = .covers(try reader.readCovers(format), request)
         case 5:
-            self = .release(
-                ReleaseChunk(
-                    range: try reader.readRange(), epoch: try reader.read(),
-                    chunk: (try reader.read(), of: try reader.read()), stamp: try reader.readPoint(),
-                    tats: try reader.readBounds(format, limit: Command.maximumBounds), floors: try reader.readFloors()))
+            var chunk = ReleaseChunk(
+                range: try reader.readRange(), epoch: try reader.read(),
+                chunk: (try reader.read(), of: try reader.read()), stamp: try reader.readPoint(),
+                tats: try reader.readBounds(format, limit: Command.maximumBounds), floors: try reader.readFloors())
+            if format >= .calls { chunk.handover = try reader.readHandover() }
+            self = .release(chunk)
         case 6:
             let request = try reader.readRequestID()
             let changes = try reader.readEach(limit: Command.maximumMemberChanges, bytesEach: 5) {

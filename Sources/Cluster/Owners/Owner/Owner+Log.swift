@@ -255,12 +255,13 @@ extension Owner {
         stopServing(range)
         let (tats, floors) = tenures[range].exactState(log: state[range], axis: axis)
         let count = max(1, (tats.count + maximumBounds - 1) / maximumBounds)
-        let chunks = (0..<count).map { k in
+        var chunks = (0..<count).map { k in
             ReleaseChunk(
                 range: range, epoch: tenures[range].epoch, chunk: (UInt32(k), of: UInt32(count)), stamp: axis,
                 tats: Array(tats.dropFirst(k * maximumBounds).prefix(maximumBounds)),
                 floors: k == count - 1 ? floors : [])
         }
+        chunks[count - 1].handover = tenures[range].handover
         for waiter in tenures[range].waiting { give(Verdict(.notOwner, for: waiter.group), to: waiter.conversation) }
         waitingCount -= tenures[range].waiting.count
         tenures[range].waiting = []

@@ -28,6 +28,8 @@ public struct Owner: ~Copyable {
     /// Proposals besides covers.
     var proposals: [Command] = []
     var releases: [RangeID: Release] = [:]
+    /// Those of the ranges that no owner has used since their release.
+    private var handovers: [RangeID: Handover] = [:]
     var inFlight: [CoverBatch] = []
     var nextBatch: UInt64 = 1
     /// How long a commit takes, in nanoseconds: a slowly falling maximum.
@@ -207,6 +209,7 @@ public struct Owner: ~Copyable {
                 if isOurs(state.owner(of: range)) { takeOver(range, state: state, now: now) }
                 mayHaveNewPeers = true
             case .covered(let range):
+                if !handovers.isEmpty { handovers[range] = nil }
                 anchors.covered(
                     range, epoch: state.epoch(of: range), stamp: state.stamp(of: range), clock: now, drift: drift)
                 // Only covers of the current epoch take effect. So this one is for our tenure, if we have one.
@@ -229,6 +232,9 @@ public struct Owner: ~Copyable {
         }
     }
 
+    /// Takes the part that has completed a release.
+    package mutating func released(by chunk: ReleaseChunk) { handovers[chunk.range] = chunk.handover }
+
     /// Records how long this tenure had to wait before it could grant.
     private mutating func noteCover(of range: RangeID, now: ClockTime) {
         guard !tenures[range].isCovered else { return }
@@ -238,6 +244,7 @@ public struct Owner: ~Copyable {
 
     /// Handles a snapshot that replaced the log's entries: tenures of other epochs are over.
     public mutating func restored(state: borrowing ReplicatedState, now: ClockTime) {
+        handovers = [:]
         parameters = state.parameters
         drift = parameters.drift
         for range in RangeID.all {
@@ -277,7 +284,7 @@ public struct Owner: ~Copyable {
         let axis = anchors.axis(of: range, stamp: state.stamp(of: range), at: now, drift: drift)
         tenures[range] = Tenure(
             epoch: epoch, isLegacy: state[range].isLegacy, parameters: parameters, axis: axis, now: now)
-        tenures[range].doubtEarlierTenures(log: state[range])
+        tenures[range].inherit(handovers[range], log: state[range])
         lastEpochs[range.index] = epoch
         served |= range.bit
         unsearched |= range.bit

@@ -4,27 +4,28 @@ import LimiterCore
 /// When the tokens of a tenure's open reservations will have drained. A key's tokens drain in the order in which they
 /// were taken.
 struct ReservedTokens {
-    private struct Entry {
-        var id: UInt64
-        /// When they would have drained if nothing were ahead of them.
-        var soonest: AxisTime
-        var end: AxisTime
-        /// When the reservation has certainly ended.
-        var expiry: AxisTime
-    }
+    private typealias Entry = Handover.Reservation
 
     /// By the key's identity, oldest first.
     private var entries: [BucketID: [Entry]] = [:]
     private var count: Int = 0
 
     /// Further reservations of a range count as if nothing were ahead of them.
-    static let maximumCount: Int = 16_384
+    static let maximumCount: Int = Handover.maximumReservations
+
+    init(_ known: [Handover.Reservation] = []) {
+        (entries, count) = (Dictionary(grouping: known, by: \.key), known.count)
+    }
+
+    var all: [Handover.Reservation] { entries.keys.sorted().flatMap { entries[$0]! } }
 
     /// Notes tokens that take `time` to drain, at the end of `usage`.
     mutating func add(_ id: UInt64, time: Int64, of key: BucketID, usage: Int64, axis: AxisTime) {
         guard count < ReservedTokens.maximumCount else { return }
         entries[key, default: []].append(
-            Entry(id: id, soonest: axis + time, end: axis + max(time, usage), expiry: axis + JointCall.maximumLife))
+            Entry(
+                key: key, id: id, soonest: axis + time, end: axis + max(time, usage),
+                expiry: axis + JointCall.maximumLife))
         count += 1
     }
 

@@ -115,6 +115,7 @@ extension Tenure {
         // The part of an allowance that the axis passes never comes back.
         if start - axis < Tenure.uncertainty { bucket.record.isEstimate = true }
         bucket.tat = allowance.end
+        lentUntil = axis + Loans.longestLife
         wasUsed = true
         return .allowance(allowance)
     }

@@ -6,11 +6,15 @@ import LimiterCore
 // back"). So they leave no gaps, and survive changes of the rate and of the owner.
 
 extension Tenure {
-    /// Works out how long the allowances of earlier tenures can still be spent. Only a crash raises the floor.
-    mutating func doubtEarlierTenures(log: borrowing RangeState) {
+    /// What the next owner needs for refunds.
+    var handover: Handover { Handover(reservations: reserved.all, lentUntil: max(lentUntil, inheritsAt)) }
+
+    /// Takes what is known of earlier tenures. Only a crash raises the floor.
+    mutating func inherit(_ handover: Handover?, log: borrowing RangeState) {
         crashedUntil = log.floor + parameters.grace + Loans.longestLife
         // A release has waited for the allowances of all holders that run.
-        inheritsAt = max(crashedUntil, axis(at: since) + HeldSpan.longLife)
+        inheritsAt = max(crashedUntil, handover?.lentUntil ?? axis(at: since) + HeldSpan.longLife)
+        reserved = ReservedTokens(handover?.reservations ?? [])
     }
 
     /// Notes that the tokens that were just admitted are reserved.
@@ -31,21 +35,16 @@ extension Tenure {
         var bucket = OwnedBucket(id: refund.key, terms: terms, record: record, bound: log.bounds.bound(refund.key))
         func time(of tokens: Int64) -> Int64 { (Amount(tokens / tag.unit) * tag.emissionInterval).value }
         let unused: Int64 = time(of: refund.unused)
-        let freed: Int64
-        if let known = reserved.end(refund.reservation, unused: unused, of: refund.key, axis: axis) {
-            freed = free(known, of: &bucket, axis: axis)
-        } else {
-            // Nobody knows what was ahead of them, so they count as the first to drain.
-            let drainTime: Int64 = min(refund.drainTime, time(of: refund.cost))
-            let age: Int64 = max(0, axis - refund.takenAt)
-            let left: Int64 = Amount(time(of: refund.cost)).share(max(0, drainTime - age), of: max(1, drainTime))
-            // An earlier tenure's allowance would move down, and may be spent after the axis has passed its new place.
-            let own: Int64 = ownSpentTime(of: bucket, axis: axis)
-            let safe: Int64 = max(own, min(unused, left) - max(0, inheritsAt - axis))
-            freed = free(min(unused, left, safe), of: &bucket, axis: axis)
-            if freed > own, let end = inherited[bucket.id] { inherited[bucket.id] = end - (freed - own) }
-            reserved.advance(of: refund.key, by: freed)
-        }
+        let known: Int64? = reserved.end(refund.reservation, unused: unused, of: refund.key, axis: axis)
+        // If nobody knows what was ahead of them, they count as the first to drain.
+        let drainTime: Int64 = min(refund.drainTime, time(of: refund.cost))
+        let left: Int64 = max(0, drainTime - max(0, axis - refund.takenAt))
+        let due: Int64 = known ?? min(unused, Amount(time(of: refund.cost)).share(left, of: max(1, drainTime)))
+        // An earlier tenure's allowance would move down, and may be spent after the axis has passed its new place.
+        let own: Int64 = ownSpentTime(of: bucket, axis: axis)
+        let freed: Int64 = free(min(due, max(own, due - max(0, inheritsAt - axis))), of: &bucket, axis: axis)
+        if freed > own, let end = inherited[bucket.id] { inherited[bucket.id] = end - (freed - own) }
+        if known == nil { reserved.advance(of: refund.key, by: freed) }
         keepSpent(of: bucket.id, in: &bucket.record, axis: axis)
         update(bucket, axis: axis)
         return (freed, terms)

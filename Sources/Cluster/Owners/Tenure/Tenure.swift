@@ -65,6 +65,8 @@ struct Tenure: ~Copyable {
     var inheritsAt: AxisTime = .never
     /// Until then: where the usage from earlier tenures ends, for each live key that was asked for.
     var inherited: [BucketID: AxisTime] = [:]
+    /// From this axis time on, nobody can spend an allowance of this tenure.
+    var lentUntil: AxisTime = .never
     var conversions: [(id: BucketID, rate: LimitTag)] = []
     /// When expired returned time and receipts are dropped next.
     var nextExpiry = AxisTime.never
