@@ -139,7 +139,7 @@ struct CommandCodingTests {
             Command.release(
                 ReleaseChunk(
                     range: RangeID(1), epoch: 1, chunk: (0, of: 1), stamp: AxisTime(ns: 1), tats: [], floors: floors)
-            ).encoded()
+            ).encoded(as: .keys)
         }
         #expect(failure(Array(chunk(floors).dropLast())).hasPrefix("8 bytes expected"))
         let never = withUnsafeBytes(of: AxisTime.never.ns.littleEndian) { Array($0) }
