@@ -225,12 +225,6 @@ extension Mutant {
             "All of an ended reservation is free again, also what was used of it (section 5).",
             .expression("span.start + span.used", becomes: "span.start", in: tenureReturns)),
         Mutant(
-            "coordination.returns-what-is-held",
-            "A holder gives back time of an ended reservation that another one has taken meanwhile (section 5).",
-            .expression(
-                "rest.start == settled.rest.start", becomes: "true",
-                in: "Sources/Cluster/Holders/Holder+Settlements.swift")),
-        Mutant(
             "coordination.reuses-without-spending",
             "Time that came back can be spent again and again (section 5).",
             .remove("list[i].free = start + taken", in: returned)),

@@ -59,9 +59,7 @@ extension Holder {
 
     /// Settles a span that is no longer in the table.
     mutating func settle(_ span: HeldSpan, used: Int64, of loan: Loans.Loan, now: ClockTime) {
-        var settled = SettledReservation(bucket: loan.bucket, key: loan.key, span: span, used: used)
-        settled.isStored = false
-        settle(settled, now: now)
+        settle(SettledReservation(bucket: loan.bucket, key: loan.key, span: span, used: used), now: now)
     }
 
     /// Returns all loans, and asks for no more, because this holder is about to leave.

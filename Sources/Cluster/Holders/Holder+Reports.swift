@@ -58,7 +58,7 @@ extension Holder {
         var items = askWaiting(i, now: now)
         conversations[i].queue.insert(contentsOf: heldBack, at: 0)
         reportUsage(i, in: &items)
-        reportSettled(i, in: &items, store: store, now: now)
+        reportSettled(i, in: &items, now: now)
         for place in items.indices {
             items[place].want = want(items[place], store: store, scaled: scaled, now: now)
             items[place].reportsSpent =

@@ -1,7 +1,6 @@
 package import LimiterCore
 
-// Tokens of ended reservations and refused requests. What was not used stays among this process's allowances until a
-// report takes it to the owner. From there, any node can use it.
+// Spans of refused calls and of allowances, on their way back to the owner. From there, any node can use them.
 
 extension Holder {
     /// Records the reservations that have ended since the last tick. Pending settlements make a report due.
@@ -57,21 +56,15 @@ extension Holder {
         guard bracket.epoch == epoch else { return }
         let held = HeldSpan(
             start: span.start, end: span.end, base: bracket.base, tag: bracket.tag, generation: generation)
-        var settled = SettledReservation(bucket: bucket, key: key, span: held, used: span.used)
-        settled.isStored = false
-        settle(settled, now: now)
+        settle(SettledReservation(bucket: bucket, key: key, span: held, used: span.used), now: now)
     }
 
     /// Adds the ended reservations that wait for this owner, as many as fit.
-    mutating func reportSettled(
-        _ i: Int, in items: inout [ReportItem], store: some AllowanceStore, now: ClockTime
-    ) {
+    mutating func reportSettled(_ i: Int, in items: inout [ReportItem], now: ClockTime) {
         conversations[i].isSettlementDue = false
         guard !conversations[i].settled.isEmpty else { return }
-        let scaled = drift.longest(now.ns)
         // An owner takes an item's settlement before its requests.
         var places = Dictionary(zip(items.map(\.id), items.indices)) { first, _ in first }
-        // The table merges adjacent spans, and can only take from the ends of a merged span.
         for settled in conversations[i].settled.takeAll().sorted(by: { $0.span.start < $1.span.start }) {
             let (bucket, range) = (settled.bucket, settled.bucket.range)
             // Only the owner that has handed out a span can take it back.
@@ -93,17 +86,7 @@ extension Holder {
                 conversations[i].settled.append(settled)
                 continue
             }
-            let rest: HeldSpan? =
-                settled.isStored
-                ? store.withTable(for: bucket.id) { $0.takeOut(settled.rest, of: bucket.id, scaled: scaled) }
-                : settled.rest
-            guard let rest else { continue }
-            // Another caller may have taken part of the remainder and still hold it. Return only the time after that
-            // part.
-            let isWhole = rest.start == settled.rest.start
-            settlement!.spans.append(
-                SettledSpan(
-                    start: isWhole ? settled.span.start : rest.start, end: rest.end, used: isWhole ? settled.used : 0))
+            settlement!.spans.append(SettledSpan(start: settled.span.start, end: settled.span.end, used: settled.used))
             items[place].settlement = settlement
         }
     }

@@ -173,7 +173,7 @@ public struct Holder: ~Copyable {
     /// The sink of the resets and looks that a node makes for operators.
     package static let operatorSink = -2
     /// The maximum number of ended reservations that wait for the next report to an owner. The unused tokens of further
-    /// reservations stay with this holder.
+    /// reservations are lost.
     static let maximumSettled = 16_384
     /// The maximum number of buckets whose usage waits for the next report to an owner.
     static let maximumUsage = Report.maximumItems

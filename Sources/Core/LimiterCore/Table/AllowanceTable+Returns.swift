@@ -41,14 +41,12 @@ extension AllowanceTable {
         let span = spent.span
         guard span.end.ns - (span.base &+ scaled) > HeldSpan.longLife else { return }
         // The requests for a busy key take one span after the other.
-        for i in settled.indices.suffix(4) where settled[i].bucket.id == spent.bucket.id && !settled[i].isStored {
+        for i in settled.indices.suffix(4) where settled[i].bucket.id == spent.bucket.id {
             let last = settled[i].span
             guard last.end == span.start, last.tag == span.tag, settled[i].used == last.time else { continue }
             (settled[i].span.end, settled[i].used) = (span.end, last.time + span.time)
             return
         }
-        var spent = spent
-        spent.isStored = false
         if settled.count < AllowanceTable.maximumSettled / 2 { settle(spent) }
     }
 

@@ -101,7 +101,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
     /// Reservations that have ended, for the next report.
     var settled: [SettledReservation] = []
     /// The maximum number of ended reservations that wait for the next report. The unused tokens of further
-    /// reservations stay with this holder.
+    /// reservations are lost.
     public static let maximumSettled = 1_024
 
     /// An empty shard for at most `capacity` buckets. It grows when records are installed, never during a decision.

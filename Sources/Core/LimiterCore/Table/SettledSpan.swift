@@ -21,9 +21,6 @@ public struct SettledReservation: Sendable {
     public var span: HeldSpan
     /// The virtual time that was used, in nanoseconds.
     public var used: Int64
-    /// Whether the unused part is stored in the table until the report. If there was no room, no local caller can use
-    /// it.
-    public var isStored = true
 
     public init(bucket: RequestedBucket, key: [UInt8], span: HeldSpan, used: Int64) {
         self.bucket = bucket
