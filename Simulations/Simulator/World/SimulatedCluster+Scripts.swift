@@ -5,14 +5,16 @@ package import NodeRuntime
 
 /// What nodes have answered to a script, whose calls no ledger knows.
 package struct ScriptAnswers {
-    package var decided: [Int: (decision: Decision, joint: JointAnswer?)] = [:]
+    package var decided: [Int: Call.Answer] = [:]
     fileprivate var keyAnswers: [KeyAnswer] = []
     fileprivate var completions: [Completion] = []
 
     package init() {}
 
     mutating func take(from outputs: inout Outputs) {
-        for answer in outputs.decided.takeAll() { decided[Int(answer.number)] = (answer.decision, answer.joint) }
+        for answer in outputs.decided.takeAll() {
+            decided[Int(answer.number)] = Call.Answer(answer.decision, joint: answer.joint)
+        }
         keyAnswers += outputs.keyAnswers.takeAll().map(\.answer)
         completions += outputs.completions.takeAll()
     }
@@ -21,31 +23,23 @@ package struct ScriptAnswers {
 /// Calls that run the cluster until they are answered. They need ``scriptAnswers``.
 extension SimulatedCluster {
     /// Makes calls at once. The answers have their order.
-    package func answers(to requests: [PendingRequest], at i: Int) -> [(decision: Decision, joint: JointAnswer?)] {
-        for (number, request) in requests.enumerated() { scriptAnswers!.decided[number] = decide(request, at: i) }
-        var missing: [PendingRequest] = []
-        for number in requests.indices where scriptAnswers!.decided[number] == nil {
-            missing.append(requests[number])
-            missing[missing.count - 1].number = UInt64(number)
-        }
-        act(i) { runtime, now in runtime.submit(missing, sink: i, now: now) }
-        wait { $0.decided.count == requests.count }
-        return requests.indices.map { scriptAnswers!.decided.removeValue(forKey: $0)! }
+    package func answers(to calls: [Call], at i: Int) -> [Call.Answer] {
+        begin(calls, from: 0, at: i)
+        wait { $0.decided.count == calls.count }
+        return calls.indices.map { scriptAnswers!.decided.removeValue(forKey: $0)! }
     }
 
-    /// Makes a call without waiting. Its answer will have the number of its node.
-    package func begin(_ request: PendingRequest, at i: Int) {
-        var request: PendingRequest = request
-        request.number = UInt64(i)
-        scriptAnswers!.decided[i] = decide(request, at: i)
-        if scriptAnswers!.decided[i] == nil { act(i) { runtime, now in runtime.submit([request], sink: i, now: now) } }
-    }
-
-    private func decide(_ request: PendingRequest, at i: Int) -> (decision: Decision, joint: JointAnswer?)? {
+    /// Makes calls without waiting. Their answers are numbered from `first`.
+    package func begin(_ calls: [Call], from first: Int, at i: Int) {
         let (store, now) = (nodes[i].process!.store, nodes[i].clock(at: time))
-        if let joint = request.joint { return store.decide(joint, drift: parameters.drift, now: now).map { ($0, $1) } }
-        guard request.purpose == .take else { return nil }
-        return store.decide(request.bucket, cost: request.cost, drift: parameters.drift, now: now).map { ($0, nil) }
+        var pending: [PendingRequest] = []
+        for (number, call) in zip(first..., calls) {
+            switch store.submit(call.numbered(UInt64(number)), drift: parameters.drift, now: now) {
+            case .answered(let answer): scriptAnswers!.decided[number] = answer
+            case .pending(let request): pending.append(request)
+            }
+        }
+        act(i) { runtime, now in runtime.submit(pending, sink: i, now: now) }
     }
 
     package func answer(to request: KeyRequest, at i: Int) -> KeyAnswer {

@@ -24,9 +24,9 @@ extension ModelRun {
             return [Model.Answer(cluster.answer(to: request, at: node))]
         default:
             do throws(Rejection) {
-                let request: PendingRequest = try request(for: call, in: directory)
+                let request: Call = try request(for: call, in: directory)
                 return cluster.answers(to: Array(repeating: request, count: times), at: node).map {
-                    Model.Answer($0.decision, $0.joint, isOfCharge: request.purpose == .charge)
+                    Model.Answer($0.decision, $0.joint, isOfCharge: request.request.purpose == .charge)
                 }
             } catch {
                 return Array(repeating: Model.Answer(error.status), count: times)
@@ -47,42 +47,34 @@ extension ModelRun {
         var status: Model.Answer.Status
     }
 
-    func request(for call: Model.Call, in directory: RuleDirectory) throws(Rejection) -> PendingRequest {
-        func single(_ bucket: RequestedBucket, _ key: [UInt8], cost: Int64) throws(Rejection) -> PendingRequest {
-            guard cost < 0 || bucket.time(of: cost) != nil else { throw Rejection(status: .neverPasses) }
-            return PendingRequest(
-                bucket: bucket, key: key, cost: abs(cost), purpose: cost < 0 ? .giveBack : .take,
-                maximumWait: bucket.maximumWait, number: 0)
-        }
+    func request(for call: Model.Call, in directory: RuleDirectory) throws(Rejection) -> Call {
         switch call {
         case .acquire(let asked, let isCritical):
             let permits = try asked.map { one throws(Rejection) in
                 try permit(one, isCritical ? .critical : .normal, in: directory)
             }
-            guard permits.count > 1 else { return try single(permits[0].bucket, permits[0].key, cost: permits[0].cost) }
-            return PendingRequest(JointCall(.acquire, permits: permits), number: 0)
+            guard permits.count > 1 else {
+                return Call(taking: permits[0].cost, from: permits[0].bucket, key: permits[0].key)
+            }
+            return Call(taking: permits)
         case .reserve(let id, let asked, let life):
-            let kind: JointCall.Kind = .reserve(id: UInt64(id), life: Int64(life * 1e9), caller: 0)
-            return PendingRequest(JointCall(kind, permits: [try permit(asked, .normal, in: directory)]), number: 0)
-        case .commit(let id, let actual):
-            return PendingRequest(JointCall(.end(id: UInt64(id), actual: Int64(actual))), number: 0)
+            return Call(reserving: [try permit(asked, .normal, in: directory)], id: UInt64(id), life: Int64(life * 1e9))
+        case .commit(let id, let actual): return Call(ending: UInt64(id), actual: Int64(actual))
         case .charge(let asked):
             let look = try permit(
                 Model.Permit(asked.rule, asked.key, cost: 0, plan: asked.plan), .critical, in: directory)
             guard look.bucket.terms.time(ofCharge: Int64(asked.cost)) != nil else { throw Rejection(status: .refused) }
-            return PendingRequest(
-                bucket: look.bucket, key: look.key, cost: Int64(asked.cost), purpose: .charge,
-                maximumWait: look.bucket.terms.maximumDebt, number: 0)
+            return Call(charging: Int64(asked.cost), to: look.bucket, key: look.key)
         case .throttle(let name, let rate, let cost):
             let key: [UInt8] = Array(name.utf8)
             let limit = try! Limit(
                 tokens: Int64(rate.tokens), per: Int64(rate.seconds) * ModelRun.second, burst: Int64(rate.burst))
-            return try single(directory.bucket(limit: limit, key: key.span.bytes), key, cost: Int64(cost))
+            return Call(taking: Int64(cost), from: directory.bucket(limit: limit, key: key.span.bytes), key: key)
         case .count(let name, let tokens, let seconds, let cost):
             let key: [UInt8] = Array(name.utf8)
             let window = try! CallerWindow(
                 tokens: Int64(tokens), end: .after(Int64(seconds * 1e9)), options: .isBounded)
-            return try single(directory.bucket(window: window, key: key.span.bytes), key, cost: Int64(cost))
+            return Call(taking: Int64(cost), from: directory.bucket(window: window, key: key.span.bytes), key: key)
         case .put, .delete, .key: preconditionFailure("\(call) asks for no tokens")
         }
     }

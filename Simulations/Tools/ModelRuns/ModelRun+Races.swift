@@ -11,8 +11,8 @@ extension ModelRun {
         for (node, call) in calls.enumerated() {
             if case .commit(let id, _) = call, unconfirmed.contains(id) { continue }
             guard let request = try? request(for: call, in: cluster.nodes[node].process!.directory!) else { continue }
-            cluster.begin(request, at: node)
-            requests.append((node, request.purpose == .charge))
+            cluster.begin([request], from: node, at: node)
+            requests.append((node, request.request.purpose == .charge))
         }
         if let fault {
             judge.restarted(at: time, afterCrash: true)

@@ -35,7 +35,7 @@ struct WrongClockTests {
         let key = Array("k".utf8)
         let bucket = run.cluster.nodes[0].process!.directory!.bucket(window: window, key: key.span.bytes)
         let answers = (0..<50).flatMap { _ in
-            run.cluster.answers(to: [PendingRequest(bucket: bucket, key: key, cost: 1, number: 0)], at: 0)
+            run.cluster.answers(to: [Call(taking: 1, from: bucket, key: key)], at: 0)
         }
         #expect(answers.count { $0.decision.isAllowed } == 5)
     }
