@@ -28,6 +28,10 @@ extension Holder {
             let waiting = conversations[i].queue[k]
             let (id, range) = (waiting.request.bucket.id, waiting.request.bucket.range)
             for settled in store.withTable(for: id, { $0.takeSettled() }) { settle(settled, now: now) }
+            // Only the owner reserves, so it needs even a short allowance back.
+            if waiting.reservation != 0, loans[id] == nil {
+                loans[id] = Loans.Loan(bucket: waiting.request.bucket, key: waiting.request.key, due: now)
+            }
             if waiting.request.purpose == .giveBack || waiting.reservation != 0 {
                 settleSpent(of: id, returnsRest: true, store: store, now: now)
             }
