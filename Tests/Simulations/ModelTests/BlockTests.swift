@@ -46,6 +46,11 @@ struct BlockTests {
         #expect(answers.count { $0.status == .ok } == 100 && answers.suffix(10).allSatisfy { $0.blocked == [true] })
     }
 
+    @Test func aRefusalByTheRateDoesNotHideAQuotaThatWasJustUsedUp() {
+        let run = ModelRun(Model.Rule("r", rate: .init(1, per: 1), quotas: quota(1, in: hour)))
+        #expect(run.perform(.call(one, times: 3)).map { $0.retryAfter > 3_590 } == [false, true, true])
+    }
+
     @Test func aCostThatCanNeverPassBlocksNobody() {
         let run = ModelRun(
             Model.Rule("r", quotas: monthly(100), plans: ["pro": Model.Plan(quotas: monthly(1_000))], blockFor: hour))

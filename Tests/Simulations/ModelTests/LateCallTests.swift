@@ -39,6 +39,22 @@ struct LateCallTests {
         #expect(state(after: charge, then: charge, at: 1)?.quotas.first?.used == 4)
     }
 
+    @Test(arguments: 0..<3)
+    func aReservationThatTimedOutComesBackOnce(node: Int) {
+        let run = ModelRun(Model.Rule("r", quotas: quota(100, in: day)))
+        run.take(50)
+        // A fresh look lets the node read the account without the log.
+        _ = run.answers(to: .key(rule: "r", key: "k", .look), at: node)
+        for other in 0..<3 where other != node { run.cluster.pause(other, for: 1_100_000_000) }
+        #expect(
+            run.answers(to: .reserve(id: 1, Model.Permit("r", "k", cost: 20)), at: node) == [Model.Answer(.unavailable)]
+        )
+        run.cluster.run(for: 2_000_000_000)
+        // An embedded client cancels what has timed out.
+        _ = run.answers(to: .commit(id: 1, actual: 0), at: node)
+        #expect(run.look()?.quotas.first?.used == 50)
+    }
+
     @Test func theLogIgnoresAMessageThatWasLongOnItsWay() throws {
         let run = ModelRun(rule)
         let leader = try #require(run.cluster.leader)

@@ -137,6 +137,7 @@ extension Holder {
         guard let asked = accounts.takeAsked(number) else { return }
         accounts.heardAt = now
         guard let bucket = asked.account, let directory else {
+            if answer.admitted > 0, asked.timedOut > 0 { cancelReservation(of: asked.requests[0], now: now) }
             for waiting in asked.requests.dropFirst(asked.timedOut) { takeWord(answer, for: waiting, now: now) }
             return
         }
@@ -197,8 +198,8 @@ extension Holder {
                     AccountResult(view: view, spent: before, tokens: tokens, isRefused: !isAdmitted), for: waiting,
                     now: now)
             } else if isAdmitted, tokens > 0, request.purpose == .take, request.bucket.onIsolation == .deny {
-                // Its caller was told that nobody could decide.
-                accounts.unused.append((view, tokens))
+                // Its caller was told that nobody could decide. A reservation in the log is ended as a whole.
+                if waiting.step?.call?.reservation == nil || !knowsCalls { accounts.unused.append((view, tokens)) }
             }
         }
     }

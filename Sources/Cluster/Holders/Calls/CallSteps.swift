@@ -75,10 +75,15 @@ struct CallSteps {
 
     /// The log could not be asked about an account.
     mutating func decidedAlone(_ i: Int, _ decision: Decision) {
+        guard phase != .check else { return }
         (permits[i].alone, permits[i].isCounted) = (decision, true)
     }
 
-    mutating func reserved(_ decision: Decision) { (verdict, needsReservation) = (decision, false) }
+    mutating func reserved(_ decision: Decision) {
+        (verdict, needsReservation) = (decision, false)
+        // It may be in the log all the same. Then its end returns the tokens, so the call must not.
+        if decision.cause == .timeout || decision.isIsolated { for i in permits.indices { gaveBack(i) } }
+    }
 
     mutating func took(_ i: Int, _ decision: Decision, span: HeldSpan?, at axis: AxisTime, isDoubtful: Bool) {
         guard decision.outcome != .unavailable, !decision.isIsolated else {
@@ -128,7 +133,9 @@ struct CallSteps {
             return [.pause]
         case .pauseBeforeCheck:
             phase = .check
+            // Those calls may also have used up a quota meanwhile.
             return suspects.map(Action.look)
+                + all { $0.account?.view.hasQuotas == true && !$0.account!.isRefused }.map(Action.read)
         case .looks, .check: return refusing.isEmpty ? tryAgain() : finish()
         }
     }
@@ -163,7 +170,7 @@ struct CallSteps {
         return returns + all { $0.bucket != nil && $0.rate?.outcome != .limited }.map(Action.look)
     }
 
-    /// Notes that a permit's tokens are on their way back.
+    /// Notes that the call no longer has a permit's tokens.
     mutating func gaveBack(_ i: Int) {
         permits[i].taken = nil
         if permits[i].account?.isRefused == false { permits[i].account!.tokens = 0 }
@@ -178,7 +185,7 @@ struct CallSteps {
         let hasOthers: Bool = refusing.count > 1
         return all { permit in
             guard permit.isOverRate, permit.account?.isRefused != true else { return false }
-            return permit.deservesBlock || hasOthers || room ?? .max < permit.rate!.limit / permit.request.cost
+            return permit.deservesBlock || hasOthers || room ?? .max <= permit.rate!.limit / permit.request.cost
         }
     }
 

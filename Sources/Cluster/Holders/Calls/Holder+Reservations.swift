@@ -42,6 +42,12 @@ extension Holder {
         accounts.send(operation, OpenAccounts.Asked(requests: [waiting], since: now))
     }
 
+    /// Ends a reservation that the log has kept after its caller was told that nobody could decide.
+    mutating func cancelReservation(of late: Waiting, now: ClockTime) {
+        guard late.request.bucket.onIsolation == .deny, let id = late.step?.call?.reservation?.id else { return }
+        accounts.send(.end(reservation: id, actual: 0), OpenAccounts.Asked(since: now))
+    }
+
     /// Carries out the next step of a call that ends a reservation.
     mutating func end(
         reservation id: UInt64, actual: Int64, for call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime
