@@ -17,6 +17,8 @@ package struct Judge {
     /// The fastest rate that each reservation's key has had since.
     private var fastest: [Int: Double] = [:]
     private var crashedAt: Double = -.infinity
+    /// The tokens that keys have taken of their rates.
+    private var recent: [(name: Model.Name, tokens: Double, time: Double)] = []
     /// How far a call's time may be from the one that the judge is told, in seconds.
     private let precision: Double
 
@@ -39,9 +41,20 @@ package struct Judge {
 
     /// Notes that nodes were stopped or killed, and serve again at `time`.
     package mutating func restarted(at time: Double, afterCrash: Bool) {
+        // They went down soon after the last call.
+        let recent = recent.filter { $0.time > model.now - 5 }
         advance(to: time)
         for name in doubts.keys { doubts[name]!.seconds += afterCrash ? Judge.crashCost : precision }
-        if afterCrash { crashedAt = time }
+        guard afterCrash else { return }
+        // A busy key may also lose what it has spent in its busiest two seconds.
+        for name in Set(recent.map(\.name)) {
+            let own = recent.filter { $0.name == name }
+            let sums: [Double] = own.map { first in
+                own.filter { (0...2).contains($0.time - first.time) }.map(\.tokens).reduce(0, +)
+            }
+            doubts[name]?.more += sums.max()!
+        }
+        crashedAt = time
     }
 
     /// Judges the answers to equal calls that were made at once. Returns what is wrong, or nil.
@@ -216,6 +229,7 @@ package struct Judge {
     private mutating func addDoubts(after call: Model.Call, before: Model) {
         for name in doubts.keys {
             let (old, new) = (before[name].bucket, model[name].bucket)
+            if new.used > old.used, old.used > 0 { recent.append((name, new.used - old.used, model.now)) }
             guard old.perSecond != new.perSecond, old.used > 0 else { continue }
             // Nobody knows which part of a crash's cost was real usage.
             let tokens: Double = precision * (old.perSecond + new.perSecond) + doubts[name]!.seconds * old.perSecond
