@@ -180,7 +180,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     private mutating func route(_ request: PendingRequest, sink: Int, now: ClockTime) {
         // The end of a reservation waits for a node that takes it.
         guard let joint = request.joint, passesCalls || joint.permits.isEmpty && passed.isInUse,
-            let call = holder.named(joint)
+            let call = holder.named(joint, store: store, now: now)
         else { return holder.submit(request, sink: sink, now: now) }
         holder.makeWay(for: request, store: store, now: now)
         passed.add(call, for: (request, sink), now: now)

@@ -37,9 +37,14 @@ struct WholeBurstTests {
         key.requests.contains { $0.decision?.account?.blockedUntil != nil }
     }
 
-    @Test(arguments: 0...3, [0, 6])
+    @Test(arguments: 0...4, [0, 6])
     func aRateBesideAQuotaGivesItsBurst(place: Int, reservations: Int) throws {
         let cluster = try cluster(seed: 1)
+        if place == 4 {
+            // This client passes calls to its node.
+            cluster.addClient()
+            cluster.run(for: Self.second)
+        }
         for _ in 0..<6 {
             let key = cluster.newKey(besideQuota)
             try ask(10 - reservations, of: key, at: [place], in: cluster)

@@ -6,13 +6,24 @@ import LimiterCore
 extension Holder {
     /// The call by its names, if a node decides it better: the log keeps reservations, and only a node knows enough
     /// to block the right key of several.
-    func named(_ call: JointCall) -> NamedCall? {
+    func named(_ call: JointCall, store: some AllowanceStore, now: ClockTime) -> NamedCall? {
         guard let directory else { return nil }
         switch call.kind {
         case .end(let id, let actual):
             return calls.reservations.contains(id) ? nil : NamedCall(ending: id, actual: actual)
         case .acquire where call.permits.allSatisfy({ directory.policy(of: $0.bucket)?.blockFor == nil }): return nil
+        // The owner counts those tokens as used, and might refuse the node.
+        case .reserve where call.permits.contains(where: { hasAllowance(for: $0, store: store, now: now) }): return nil
         case .acquire, .reserve: return NamedCall(call, in: directory)
+        }
+    }
+
+    /// Whether it has borrowed tokens of a permit's rate, under any plan.
+    private func hasAllowance(for permit: JointCall.Permit, store: some AllowanceStore, now: ClockTime) -> Bool {
+        let plans: [PlanID] = directory?.policy(of: permit.bucket)?.tiers.map(\.id) ?? []
+        return plans.contains { plan in
+            guard let rate = directory?.rate(of: permit.bucket, key: permit.key, plan: plan) else { return false }
+            return store.withTable(for: rate.id) { $0.held(rate.id, scaled: drift.longest(now.ns)) > 0 }
         }
     }
 
