@@ -104,7 +104,7 @@ extension SystemTests {
                 // wrong clock.
                 let expected = try Self.alerts().subtracting([
                     "MillraceDiskNearlyFull", "MillraceCertificateExpiresSoon", "MillraceRulesFileNotInForce",
-                    "MillraceMixedVersions", "MillraceClusterClockAhead",
+                    "MillraceMixedVersions", "MillraceClusterClockAhead", "MillraceClusterClockOff",
                 ])
                 var fired: Set<String> = []
                 func wait(for alerts: Set<String>, _ provoke: () throws -> Void) throws {
@@ -167,7 +167,7 @@ extension SystemTests {
                 // `TLSTests` and `NodeLifeTests` find the first two at nodes with such settings.
                 let elsewhere: Set<String> = [
                     "millrace_certificate_expiry_timestamp_seconds", "millrace_rules_file_ok",
-                    #"millrace_build_info{version="0.3.0"}"#,
+                    #"millrace_build_info{version="0.2.0"}"#,
                 ]
                 #expect(invented == elsewhere, "a node has no such series")
             }

@@ -138,6 +138,18 @@ tests:
               runbook: runbook.md#millraceclusterclockahead
   - interval: 15s
     input_series:
+      - {series: 'millrace_cluster_clock_offset_seconds{instance="a"}', values: '-259200x40'}
+      - {series: 'millrace_cluster_clock_offset_seconds{instance="b"}', values: '-259200x40'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: MillraceClusterClockOff
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "the cluster's clock is 3d 0h 0m 0s away from the wall clocks"
+              runbook: runbook.md#millraceclusterclockoff
+  - interval: 15s
+    input_series:
       - {series: 'millrace_clock_bracket_seconds{instance="a"}', values: '0.2x40'}
     alert_rule_test:
       - eval_time: 6m
@@ -235,6 +247,7 @@ tests:
       - {series: 'millrace_account_budget_used_ratio{instance="a"}', values: '0.5x100'}
       - {series: 'millrace_account_no_room_total{instance="a"}', values: '3x100'}
       - {series: 'millrace_cluster_clock_ahead_seconds{instance="a"}', values: '0.5x100'}
+      - {series: 'millrace_cluster_clock_offset_seconds{instance="a"}', values: '60x100'}
       - {series: 'millrace_peer_violations_total{instance="a"}', values: '0x100'}
       - {series: 'millrace_disk_free_bytes{instance="a"}', values: '1500000000x260'}
       - {series: 'millrace_disk_size_bytes{instance="a"}', values: '2147483648x260'}
@@ -255,6 +268,7 @@ tests:
       - {eval_time: 22m, alertname: MillraceNoRoomForKeys, exp_alerts: []}
       - {eval_time: 22m, alertname: MillraceWideClocks, exp_alerts: []}
       - {eval_time: 22m, alertname: MillraceClusterClockAhead, exp_alerts: []}
+      - {eval_time: 22m, alertname: MillraceClusterClockOff, exp_alerts: []}
       - {eval_time: 22m, alertname: MillracePeerViolations, exp_alerts: []}
       - {eval_time: 22m, alertname: MillraceRuleRefusesMost, exp_alerts: []}
       - {eval_time: 62m, alertname: MillraceDiskNearlyFull, exp_alerts: []}

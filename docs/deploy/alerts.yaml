@@ -116,6 +116,13 @@ groups:
         annotations:
           summary: "the cluster's clock is {{ $value | humanizeDuration }} ahead of {{ $labels.instance }}"
           runbook: runbook.md#millraceclusterclockahead
+      - alert: MillraceClusterClockOff
+        expr: max by (job) (abs(millrace_cluster_clock_offset_seconds)) > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the cluster's clock is {{ $value | humanizeDuration }} away from the wall clocks"
+          runbook: runbook.md#millraceclusterclockoff
       - alert: MillracePeerViolations
         expr: increase(millrace_peer_violations_total[10m]) > 0
         labels: {severity: warning}

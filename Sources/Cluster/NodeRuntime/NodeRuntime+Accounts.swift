@@ -30,6 +30,8 @@ public struct AccountFigures: Equatable, Sendable {
     public var refusedKeys: UInt64
     /// How far the cluster's clock is ahead of this node's wall clock at least, in nanoseconds.
     public var clockAhead: Int64
+    /// How far it is ahead of a majority's wall clocks; negative if it is behind.
+    public var clockOffset: Int64
 
     /// The used part of the budget; 1 is all of it.
     public var budgetUsed: Double { Double(counters + blocks + plans) / Double(max(1, budget)) }
@@ -45,7 +47,8 @@ extension NodeRuntime {
         return AccountFigures(
             counters: counters, blocks: blocks, plans: plans, budget: accountBudget,
             refusedKeys: accountBatcher.refusedKeys,
-            clockAhead: ownWallClock.map { max(0, (clock ?? state.accounts.clock).time - $0.wall) } ?? 0)
+            clockAhead: ownWallClock.map { max(0, (clock ?? state.accounts.clock).time - $0.wall) } ?? 0,
+            clockOffset: clockOffset)
     }
 
     /// A counter takes less than half of the memory that is set aside for a bucket.

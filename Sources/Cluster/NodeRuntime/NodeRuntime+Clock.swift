@@ -11,8 +11,10 @@ extension NodeRuntime {
     /// Says what this machine's wall clock shows at `now`, in nanoseconds since 1970. Call it with each tick.
     public mutating func setWallClock(_ wall: Int64, now: ClockTime) {
         ownWallClock = (min(max(0, wall), Period.latestTime), now)
-        // The cluster has followed, so it was no leap after all.
-        if leapWatch.leap > 0, ownWallClock!.wall - state.accounts.clock.time < ClusterClock.longestLeap {
+        // If the cluster has followed, it was no leap after all. And a process that has started during a leap must
+        // notice the next one.
+        let lead: Int64 = ownWallClock!.wall - state.accounts.clock.time
+        if leapWatch.leap > 0 ? lead < ClusterClock.longestLeap : abs(lead) <= ClusterClock.tolerance {
             leapWatch = LeapWatch()
         }
         leapWatch.read(wall, now: now)
@@ -24,14 +26,22 @@ extension NodeRuntime {
     /// How far the cluster's clock is ahead of a majority's wall clocks, in nanoseconds; negative if it is behind.
     public var clockOffset: Int64 { state.accounts.clock.offset }
 
+    /// The cluster's clock at the last batch, in nanoseconds since 1970.
+    public var clockTime: Int64 { state.accounts.clock.time }
+
+    /// Brings ``clockTime`` and ``clockOffset`` up to date. The ``Completion`` will have the returned number.
+    public mutating func readClock(now: ClockTime) -> UInt64 { proposeForClock(.readClock, now: now) }
+
     /// Proposes to set the cluster's clock to the wall clocks. The ``Completion`` will have the returned number.
-    public mutating func setClockToWall(now: ClockTime) -> UInt64 {
+    public mutating func setClockToWall(now: ClockTime) -> UInt64 { proposeForClock(.setClock, now: now) }
+
+    private mutating func proposeForClock(_ operation: AccountOperation, now: ClockTime) -> UInt64 {
         guard state.format >= .calls else {
-            return refuse("not all nodes run this version yet, and the older ones cannot set the clock: upgrade them")
+            return refuse("some nodes run an earlier version, which cannot show or set the clock: upgrade them")
         }
         defer { nextChange += 1 }
         changes.append((nextChange, ticks + NodeRuntime.changeTimeout))
-        submit(.setClock, for: .change(nextChange), now: now)
+        submit(operation, for: .change(nextChange), now: now)
         return nextChange
     }
 

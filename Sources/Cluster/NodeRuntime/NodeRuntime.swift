@@ -388,7 +388,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         holder.distrustClock(store: store)
         slotBatcher.distrustClock(now: now)
         accountBatcher.distrustClock()
-        wallClocks.distrustClock(now: now)
+        wallClocks.distrustClock(since: ownWallClock?.readAt, now: now)
         ownWallClock = nil
     }
 

@@ -42,7 +42,7 @@ package struct AccountBatcher: Sendable {
             guard now - since > AccountBatcher.requestTimeout else { return false }
             return switch operation {
             case .request, .lockOut, .reserve, .end: true
-            case .change, .setClock: now - since > AccountBatcher.changeTimeout
+            case .change, .setClock, .readClock: now - since > AccountBatcher.changeTimeout
             case .putBack, .drains: false
             }
         }

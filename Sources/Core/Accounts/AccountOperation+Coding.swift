@@ -62,6 +62,7 @@ extension ByteWriter {
             write(varying: interval)
             write(varying: unit - 1)
         case .setClock: write(UInt8(8))
+        case .readClock: write(UInt8(9))
         }
     }
 
@@ -168,6 +169,7 @@ extension ByteReader {
         case 7:
             return .drains(try readBucketID(), interval: try readVarying(), unit: try readVarying(upTo: .max - 1) + 1)
         case 8: return .setClock
+        case 9: return .readClock
         case let kind: throw DecodingFailure("an unknown operation \(kind) on accounts")
         }
     }

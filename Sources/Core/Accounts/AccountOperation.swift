@@ -61,13 +61,15 @@ public enum AccountOperation: Hashable, Sendable {
     case drains(BucketID, interval: Int64, unit: Int64)
     /// Sets the cluster's clock to the wall clocks.
     case setClock
+    /// Does nothing, but its batch brings the cluster's clock up to date.
+    case readClock
 
     /// Neighbours in a batch with the same number count together or not at all, unless it is 0.
     package var call: UInt32 {
         switch self {
         case .request(let request): request.call
         case .reserve(_, let call): call
-        case .putBack, .lockOut, .change, .end, .drains, .setClock: 0
+        case .putBack, .lockOut, .change, .end, .drains, .setClock, .readClock: 0
         }
     }
 
@@ -75,7 +77,7 @@ public enum AccountOperation: Hashable, Sendable {
     var isOfFormat11: Bool {
         switch self {
         case .request, .putBack, .lockOut, .change: call == 0
-        case .reserve, .end, .drains, .setClock: false
+        case .reserve, .end, .drains, .setClock, .readClock: false
         }
     }
 
@@ -88,7 +90,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .request(let request): request.account
         case .putBack(let returned): returned.account
         case .lockOut(let account, _): account
-        case .change, .reserve, .end, .drains, .setClock: nil
+        case .change, .reserve, .end, .drains, .setClock, .readClock: nil
         }
     }
 
@@ -99,7 +101,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .request(let request): limits = request.limits
         case .putBack(let returned): limits = returned.limits
         case .lockOut(_, let rule): return rule
-        case .change, .reserve, .end, .drains, .setClock: return nil
+        case .change, .reserve, .end, .drains, .setClock, .readClock: return nil
         }
         return if case .rule(let rule, _) = limits { rule } else { nil }
     }

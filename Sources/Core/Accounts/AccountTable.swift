@@ -128,6 +128,7 @@ package struct AccountTable: ~Copyable {
         case .drains(let account, let interval, let unit):
             reservations.update(of: account) { $0.drain(account, interval: interval, unit: unit) }
         case .setClock: setClockToWall()
+        case .readClock: break
         case .lockOut(let account, let rule):
             guard let time = policies[rule]?.blockFor, blockedUntil(account, at: clock) == nil else { break }
             store(Block(until: clock.time + time, limit: LimitNumber(.rule(rule, plan: .none))), as: account)

@@ -47,8 +47,12 @@ package struct WallClocks: Sendable {
     /// Notes that entries have come from a leader, which may have stamped them just now.
     package mutating func receivedEntries(now: ClockTime) { (stampedBefore, hasStampedLast) = (now, false) }
 
-    /// This process's clock may have stopped or jumped.
-    package mutating func distrustClock(now: ClockTime) { (shown, believed, stampedBefore) = ([:], [:], now) }
+    /// This process's clock may have stopped or jumped since `trusted`. The time until then still counts: if the wall
+    /// clocks have gone back, nothing else says how long the cluster was idle.
+    package mutating func distrustClock(since trusted: ClockTime?, now: ClockTime) {
+        let passed: Int64 = max(0, (trusted ?? stampedBefore) - stampedBefore)
+        (shown, believed, stampedBefore) = ([:], [:], ClockTime(ns: now.ns - passed))
+    }
 
     /// The reading for the next entry of the log; nil if a majority of the voters has not been heard lately.
     package mutating func stamp(voters: [NodeID], drift: DriftBound, now: ClockTime) -> ClockReading? {

@@ -31,7 +31,7 @@ extension Node: NodeControl {
     public func keyChanges() async -> [PastKeyChange] { await driver.keyChanges() }
 
     public func clusterStatus() async -> ClusterStatus {
-        guard let view = try? await driver.withRuntime({ runtime, _ in runtime.view }),
+        guard let (view, offset) = try? await driver.withRuntime({ runtime, _ in (runtime.view, runtime.clockOffset) }),
             let (connected, history, now) = try? await driver.withObserver({ ($1.connectedPeers, $0.history, $2) })
         else { return stoppedStatus }
         var status = ClusterStatus(
@@ -57,7 +57,7 @@ extension Node: NodeControl {
         let groups: [[Int]] = [view.membership.voters, view.membership.outgoing].map { $0.map { Int($0.id.rawValue) } }
         status.condition = ClusterCondition(
             of: status, voters: view.membership.isUnknown ? [status.members.map(\.id)] : groups.filter { !$0.isEmpty },
-            abstaining: abstaining)
+            abstaining: abstaining, clockOffsetMs: offset / 1_000_000)
         status.ranges = view.ranges.map {
             ClusterStatus.Range(id: $0.range.index, owner: $0.owner.map { Int($0.rawValue) }, epoch: $0.epoch)
         }

@@ -24,7 +24,7 @@ struct Millrace: AsyncParsableCommand {
         version: Node.version,
         subcommands: [
             Dev.self, Serve.self, StatusCommand.self, TopCommand.self, RecordCommand.self, RulesCommand.self,
-            KeyCommand.self, MemberCommand.self,
+            KeyCommand.self, MemberCommand.self, ClockCommand.self,
             BackupCommand.self,
             RestoreCommand.self, LogCommand.self,
             Check.self,

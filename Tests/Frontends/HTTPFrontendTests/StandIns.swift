@@ -78,6 +78,12 @@ final class ScriptedControl: NodeControl {
 
     func transferLeadership(to target: NodeID?) async throws(ControlError) -> NodeID { target ?? NodeID(3) }
 
+    func clock() async throws(ControlError) -> ClockStatus {
+        ClockStatus(timeMs: 9, offsetMs: 2, node: 1, nodeWallTimeMs: 7)
+    }
+
+    func syncClock() async throws(ControlError) -> ClockStatus { try await clock() }
+
     func backup() async throws(ControlError) -> [UInt8] {
         if let failure = state.withLock({ $0.failure }) { throw failure }
         return Array("a backup".utf8)

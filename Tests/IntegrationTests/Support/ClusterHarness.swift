@@ -19,6 +19,8 @@ final class ClusterHarness {
         let isFounder: Bool
         /// Further arguments of `serve`, from the next start on.
         var extraArguments: [String] = []
+        /// Further variables, from the next start on.
+        var environment: [String: String] = [:]
         /// The program to start instead of the one under test.
         var program: String?
         /// Whether it goes on answering after SIGTERM for as long as it does by default.
@@ -154,8 +156,7 @@ final class ClusterHarness {
         let command = try network?.command(at: node.id, program) ?? [program]
         node.process = try ChildProcess(
             command[0], Array(command.dropFirst()) + arguments(of: node) + ["--decision-log", decisions],
-            output: node.log,
-            errors: node.log)
+            environment: node.environment, output: node.log, errors: node.log)
     }
 
     /// Kills the process with `kill -9`.

@@ -18,6 +18,15 @@ import Testing
         ClusterCondition(of: status, voters: [status.members.map(\.id)])
     }
 
+    @Test("A clock that is more than a minute off needs attention", arguments: [(1, "ahead of"), (-1, "behind")])
+    func clock(sign: Int, word: String) {
+        let conditions: [ClusterCondition] = [60_000, 60_001].map {
+            ClusterCondition(of: status(of: 3), voters: [[1, 2, 3]], clockOffsetMs: Int64(sign) * $0)
+        }
+        #expect(conditions.map(\.state) == [.healthy, .degraded])
+        #expect(conditions[1].problems.first?.hasPrefix("The cluster's clock is 60 seconds \(word) the") == true)
+    }
+
     @Test("The state follows from how many more nodes may fail", arguments: 1...7)
     func states(count: Int) {
         for deaths in 0..<count {

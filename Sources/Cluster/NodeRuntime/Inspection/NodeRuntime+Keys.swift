@@ -135,7 +135,7 @@ extension NodeRuntime {
     private func look(at bucket: RequestedBucket, key: [UInt8], now: ClockTime) -> AccountAnswer {
         guard let id = directory?.account(of: bucket, key: key).id else { return AccountAnswer() }
         var clock: ClusterClock = state.accounts.clock
-        clock.time = max(clock.time, min(Period.latestTime, wallClock(at: now) ?? 0))
+        clock.time = max(clock.time, min(Period.latestTime, (wallClock(at: now) ?? 0) + min(0, clock.offset)))
         let request = AccountRequest(account: id, limits: bucket.accountLimits, cost: 0, count: 0)
         return state.accounts.ruling(on: request, at: clock, drift: state.parameters.drift).answer
     }

@@ -63,6 +63,12 @@ public protocol NodeControl: SlotHandler, KeyHandler {
     /// Transfers leadership to `target`, or to the most up-to-date node. Returns the new leader.
     func transferLeadership(to target: NodeID?) async throws(ControlError) -> NodeID
 
+    /// The cluster's clock as it is now. It needs a majority.
+    func clock() async throws(ControlError) -> ClockStatus
+
+    /// Sets the cluster's clock to the wall clocks, and returns it.
+    func syncClock() async throws(ControlError) -> ClockStatus
+
     /// A file with the cluster's rules and what was spent, for `millrace restore`.
     func backup() async throws(ControlError) -> [UInt8]
 

@@ -25,6 +25,8 @@ enum Route: String, CaseIterable {
     case members = "/v1/members"
     case member = "/v1/members/{id}"
     case leader = "/v1/leader"
+    case clock = "/v1/clock"
+    case clockSync = "/v1/clock/sync"
     case backup = "/v1/backup"
     case cluster = "/v1/cluster"
     case keys = "/v1/keys"
@@ -44,7 +46,8 @@ enum Route: String, CaseIterable {
     /// The methods that the path takes. HEAD is possible wherever GET is.
     var methods: [HTTPRequest.Method] {
         switch self {
-        case .acquire, .reserve, .commit, .cancel, .charge, .descriptors, .rateLimits, .slots, .keyReset, .keyGrant:
+        case .acquire, .reserve, .commit, .cancel, .charge, .descriptors, .rateLimits, .slots, .keyReset, .keyGrant,
+            .clockSync:
             [.post]
         // Proxies may use any other method, too: see ``CheckRequest``.
         case .check, .authRequest: [.get]
@@ -55,7 +58,7 @@ enum Route: String, CaseIterable {
         case .key: [.get, .put]
         case .rollback, .leader, .ruleKeys: [.put]
         case .domains, .history, .members, .backup, .cluster, .keys, .keyHistory, .events, .record, .envoyHealth,
-            .healthCheck, .liveCheck, .healthz, .readyz, .metrics, .description, .page:
+            .healthCheck, .liveCheck, .healthz, .readyz, .metrics, .description, .page, .clock:
             [.get]
         }
     }

@@ -570,6 +570,12 @@ final class NodeDriver: @unchecked Sendable {
     /// Waits until this node knows everything that was committed before this call.
     func read() async -> Completion.Result { await change { $0.read() } }
 
+    /// Waits until this node knows the cluster's clock as it is now.
+    func readClock() async -> Completion.Result { await change { $0.readClock(now: SystemClock.now()) } }
+
+    /// Sets the cluster's clock to the wall clocks.
+    func setClock() async -> Completion.Result { await change { $0.setClockToWall(now: SystemClock.now()) } }
+
     /// Makes all these changes of members or none.
     func change(_ members: [MemberChange]) async -> Completion.Result { await change { $0.change(members: members) } }
 

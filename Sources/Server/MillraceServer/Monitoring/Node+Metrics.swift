@@ -92,6 +92,10 @@ extension MetricsText {
         gauge(
             "millrace_cluster_clock_ahead_seconds", "How far the cluster's clock is ahead of this node's wall clock.",
             Double(accounts.clockAhead) / 1e9)
+        gauge(
+            "millrace_cluster_clock_offset_seconds",
+            "How far the cluster's clock is ahead of a majority's wall clocks; negative if it is behind.",
+            Double(accounts.clockOffset) / 1e9)
     }
 
     fileprivate mutating func add(_ owner: Owner.Counters) {

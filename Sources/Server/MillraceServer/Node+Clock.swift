@@ -1,0 +1,34 @@
+public import AdminAPI
+public import HTTPFrontend
+import NodeRuntime
+import SystemTime
+
+/// What an operator does with the cluster's clock.
+extension Node {
+    public func clock() async throws(ControlError) -> ClockStatus {
+        let failure = ControlError(.unavailable, "a majority of the nodes did not answer in time")
+        return try await clock(after: await driver.readClock(), ifUnknown: failure)
+    }
+
+    public func syncClock() async throws(ControlError) -> ClockStatus {
+        let failure = ControlError(.timeout, "the change was not confirmed in time, so the clock may have been set")
+        return try await clock(after: await driver.setClock(), ifUnknown: failure)
+    }
+
+    private func clock(after result: Completion.Result, ifUnknown failure: ControlError) async throws(ControlError)
+        -> ClockStatus
+    {
+        switch result {
+        case .applied: break
+        case .refused(let why), .notProposed(let why): throw ControlError(.unavailable, why)
+        case .unknown: throw failure
+        }
+        guard
+            let (time, offset) = try? await driver.withRuntime({ runtime, _ in (runtime.clockTime, runtime.clockOffset)
+                })
+        else { throw failure }
+        return ClockStatus(
+            timeMs: time / 1_000_000, offsetMs: offset / 1_000_000, node: Int(options.node),
+            nodeWallTimeMs: SystemClock.wall() / 1_000_000)
+    }
+}
