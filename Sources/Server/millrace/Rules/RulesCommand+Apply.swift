@@ -76,7 +76,7 @@ extension RulesCommand {
         private func nodes(without format: Format) async throws -> [Int] {
             let body: Data = try await HTTPClient(target.http).get("GET", "/v1/cluster")
             let status: ClusterStatus = try JSONDecoder().decode(ClusterStatus.self, from: body)
-            let releases: [String?] = (format > .keys ? ["0.1.0", "0.2.0"] : ["0.1.0"]).filter { $0 != Node.version }
+            let releases: [String?] = format > .keys ? ["0.1.0", "0.2.0"] : ["0.1.0"]
             return status.members.filter { releases.contains($0.id == status.node ? status.version : $0.version) }.map(
                 \.id)
         }
