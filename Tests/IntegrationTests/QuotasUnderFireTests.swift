@@ -1,5 +1,4 @@
 import Foundation
-import Synchronization
 import TestSupport
 import Testing
 
@@ -7,46 +6,6 @@ extension SystemTests {
     /// Quotas on real processes: windows roll over while nodes are killed.
     @Suite(.timeLimit(.minutes(5)))
     struct QuotasUnderFireTests {
-        /// A round of requests, with the wall-clock times at which it began and ended.
-        private struct Round {
-            var began: Double
-            var ended: Double
-            var admitted: Int
-        }
-
-        /// Asks each node for one key, round after round, until it is stopped.
-        private final class Callers: Sendable {
-            private let state = Mutex((rounds: [Round](), isStopped: false, running: 0))
-
-            init(_ command: [String], ports: [Int], each count: Int) {
-                state.withLock { $0.running = ports.count }
-                for port in ports {
-                    Thread { [self] in run(Array(repeating: command, count: count), port: port) }.start()
-                }
-            }
-
-            private func run(_ commands: [[String]], port: Int) {
-                var client: RESPClient?
-                while !state.withLock({ $0.isStopped }) {
-                    let began = Date().timeIntervalSince1970
-                    client = client ?? (try? RESPClient(host: "127.0.0.1", port: port, timeout: 10))
-                    let replies = try? client?.ask(all: commands)
-                    if replies == nil { client = nil }
-                    let admitted = replies?.count { $0.integers?.first == 0 } ?? 0
-                    let round = Round(began: began, ended: Date().timeIntervalSince1970, admitted: admitted)
-                    state.withLock { $0.rounds.append(round) }
-                    pause(seconds: 0.01)
-                }
-                state.withLock { $0.running -= 1 }
-            }
-
-            func stop() -> [Round] {
-                state.withLock { $0.isStopped = true }
-                _ = eventually(within: 20) { state.withLock { $0.running == 0 } }
-                return state.withLock { $0.rounds }
-            }
-        }
-
         private func state(of key: String, rule: String, at node: ClusterHarness.Node) throws -> [String: Any] {
             try node.get("/v1/rules/\(rule)/keys/\(key)").json
         }
@@ -66,8 +25,8 @@ extension SystemTests {
             try ClusterHarness.run(nodes: 3) { cluster in
                 try cluster.apply(rules)
                 let ports = cluster.nodes.map(\.respPort)
-                let short = Callers(["MR.ACQUIRE", "short", "k"], ports: ports, each: 5)
-                let busy = Callers(["MR.ACQUIRE", "month", "busy"], ports: ports, each: 5)
+                let short = QuotaCallers(["MR.ACQUIRE", "short", "k"], ports: ports, each: 5)
+                let busy = QuotaCallers(["MR.ACQUIRE", "month", "busy"], ports: ports, each: 5)
                 let quiet = numberedKeys("quiet", 20).map { ["MR.ACQUIRE", "month", $0] }
                 for round in 0..<3 {
                     pause(seconds: 1.7)

@@ -1,0 +1,116 @@
+import Foundation
+import TestSupport
+import Testing
+
+extension SystemTests {
+    /// An upgrade from the last release. Its `millrace-lab` must be in the folder of `MILLRACE_OLD_BINARY`.
+    @Suite(.timeLimit(.minutes(5)), .enabled(if: Binary.oldPath != nil, "run .ci/long upgrade"))
+    struct UpgradeTests {
+        private let rules: String = """
+            {"rules":[{"name":"fast","rate":"50/s"},{"name":"ample","rate":"1000/s"},
+            {"name":"billed","quota":"1000000/720h"},
+            {"name":"api","rate":"10/720h","quota":"100/720h","plans":{"pro":{"rate":"20/720h","quota":"200/720h"}}}]}
+            """
+
+        @Test("A rolling upgrade under load keeps usage, plans, grants and blocks, and serves old embedded clients")
+        func rolling() throws {
+            try ClusterHarness.run(nodes: 3, prepare: { $0.program = Binary.oldPath }) { cluster in
+                try cluster.apply(rules)
+                let client: ChildProcess = try startOldClient(of: cluster)
+                defer { client.destroy() }
+                let callers = QuotaCallers(
+                    ["MR.ACQUIRE", "billed", "busy"], ports: cluster.nodes.map(\.respPort), each: 2)
+                defer { _ = callers.stop() }
+
+                // Each mix of releases writes keys through each node, and must show all earlier ones.
+                var keys: [String: String] = [:]
+                func check(_ stage: String) throws {
+                    for node in cluster.nodes {
+                        keys["\(stage)-\(node.id)"] = try write("\(stage)-\(node.id)", at: node)
+                        for (key, state) in keys {
+                            #expect(try self.state(of: key, at: node) == state, "\(stage): \(key)")
+                        }
+                    }
+                    try expectOldClientToWork(with: cluster, stage)
+                }
+                try check("old")
+                for node in cluster.nodes {
+                    #expect(cluster.terminate(node) == .exited(0), "\(node.logTail)")
+                    node.program = nil
+                    try cluster.startAll()
+                    try check("upgraded\(node.id)")
+                }
+                // Only the new format of the log has this call.
+                #expect(try eventually(within: 30) { try cluster.nodes[0].get("/v1/clock").status == 200 })
+                try check("switched")
+                let admitted: Int = callers.stop().reduce(0) { $0 + $1.admitted }
+                cluster.endAll(with: SIGTERM)
+                try cluster.startAll()
+                try check("restarted")
+
+                let counted: Int = try billed("busy", by: cluster)
+                print("  a busy key has got \(admitted) tokens, and \(counted) are counted")
+                #expect(admitted > 0 && counted >= admitted)
+                client.send(SIGTERM)
+                #expect(client.wait(upTo: 20) == .exited(0))
+                let local: [LoggedAdmission] = try DecisionLogReader.all([cluster.folder.file("client-decisions")])
+                #expect(try PromiseChecker.violations(cluster.admissions() + local).isEmpty)
+                #expect(!cluster.nodes.contains { $0.logText.contains("broke the protocol") })
+            }
+        }
+
+        private func startOldClient(of cluster: ClusterHarness) throws -> ChildProcess {
+            let folder: URL = URL(fileURLWithPath: try #require(Binary.oldPath)).deletingLastPathComponent()
+            let nodes: String = cluster.nodes.map { "\($0.host):\($0.clientPort)" }.joined(separator: ",")
+            return try ChildProcess(
+                folder.appendingPathComponent("millrace-lab").path,
+                [
+                    "client-load", "--nodes", nodes, "--stream", "fast:embedded:100", "--stream", "billed:embedded:50",
+                    "--stream", "ample:embedded:100", "--decision-log", cluster.folder.file("client-decisions"),
+                ], output: cluster.folder.file("client-log"), errors: cluster.folder.file("client-log"))
+        }
+
+        /// It must go on admitting from its own allowances, and counting in a quota through a node.
+        private func expectOldClientToWork(with cluster: ClusterHarness, _ stage: String) throws {
+            func progress() throws -> [Int] {
+                [
+                    try DecisionLogReader.all([cluster.folder.file("client-decisions")]).count,
+                    try billed("embedded", by: cluster),
+                ]
+            }
+            let before: [Int] = try progress()
+            let works: Bool = try eventually(within: 30, every: 0.2) {
+                try zip(progress(), before).allSatisfy { $0 > $1 + 20 }
+            }
+            #expect(works, "\(stage): \(Binary.text(of: cluster.folder.file("client-log")))")
+        }
+
+        /// Gives a key a plan, usage, a grant and a block. Returns its state.
+        private func write(_ key: String, at node: ClusterHarness.Node) throws -> String {
+            let path: String = "/v1/rules/api/keys/\(key)"
+            for (line, body) in [
+                ("PUT \(path)", #"{"plan":"pro"}"#), ("POST /v1/acquire", #"{"rule":"api","key":"\#(key)","cost":7}"#),
+                ("POST \(path)/grant", #"{"tokens":50}"#), ("PUT \(path)", #"{"blockFor":"1h"}"#),
+            ] {
+                let answer: HTTPAnswer = try HTTPCall.send(line, port: node.httpPort, body: body)
+                try #require(answer.status == 200, "\(line): \(answer)")
+            }
+            let state: String = try state(of: key, at: node)
+            #expect(state.hasPrefix("pro, 7 of 20, 7 of 250, blocked until 2"))
+            return state
+        }
+
+        private func state(of key: String, at node: ClusterHarness.Node) throws -> String {
+            let answer: HTTPAnswer = try node.get("/v1/rules/api/keys/\(key)")
+            let limits = try #require(answer.json["limits"] as? [[String: Any]], "\(answer)")
+            let usage: String = limits.map { "\($0["used"]!) of \($0["limit"]!)" }.joined(separator: ", ")
+            return "\(answer.json["plan"]!), \(usage), blocked until \(answer.json["blockedUntil"]!), "
+                + "resets at \(limits.last!["resetsAt"]!)"
+        }
+
+        private func billed(_ key: String, by cluster: ClusterHarness) throws -> Int {
+            let answer: HTTPAnswer = try cluster.nodes[0].get("/v1/rules/billed/keys/\(key)")
+            return try #require((answer.json["limits"] as? [[String: Any]])?.first?["used"] as? Int, "\(answer)")
+        }
+    }
+}
