@@ -199,8 +199,8 @@ let testTargets: [Target] = [
     tests("Simulations/StudiesTests", "Elections", "Strategies"),
     tests("Simulations/TrafficReplayTests", "TrafficReplay"),
     tests("TidyTests", "Mutants"),
-    // They run all programs, and import none. With dependencies, they would compile last and on one core.
-    tests("IntegrationTests"),
+    // They run all programs, and import none. With the server as a dependency, they would compile last and on one core.
+    tests("IntegrationTests", "AdminAPI", "GRPCMessages", "LimiterModel", "MillraceClient"),
 ]
 
 /// The targets of this package that a target depends on directly.

@@ -150,7 +150,8 @@ package struct Judge {
         // While a key is busy, borrowed tokens may come back sooner.
         let shortest: Double = isAlone ? waits.min()! - 2 * precision : -1
         guard let first = fitting.first, (left.min()!...left.max()!).contains(answer.state?.rateRemaining ?? 0),
-            answer.status != .refused || (shortest...waits.max()! + 2 * precision).contains(answer.retryAfter)
+            answer.status != .refused || answer == .bareRefusal
+                || (shortest...waits.max()! + 2 * precision).contains(answer.retryAfter)
         else { return readings[0].answer }
         model = first.model
         // A shadow rule does not say whether it has taken the tokens.
@@ -260,6 +261,7 @@ extension Model.Answer {
     /// Whether all is equal that does not depend on a rate's fractions.
     fileprivate func agrees(with expected: Model.Answer, within seconds: Double) -> Bool {
         func isNear(_ a: Double?, _ b: Double?) -> Bool { abs((a ?? 0) - (b ?? 0)) <= seconds }
+        if self == .bareRefusal, expected.status == .neverPasses { return true }
         guard status == expected.status, zip(blocked, expected.blocked).allSatisfy({ $0 == $1 }) else { return false }
         guard let state, let other = expected.state else { return state == expected.state }
         return state.plan == other.plan && isNear(state.blockedUntil, other.blockedUntil)

@@ -103,7 +103,7 @@ extension Model.Call: CustomStringConvertible {
 extension Model.Answer: CustomStringConvertible {
     package var description: String {
         var parts: [String] = ["\(status)"]
-        if status == .refused { parts.append("retry in \((retryAfter * 100).rounded() / 100) s") }
+        if status == .refused, self != .bareRefusal { parts.append("retry in \((retryAfter * 100).rounded() / 100) s") }
         parts += blocked.indices.filter { blocked[$0] }.map { "permit \($0 + 1) is blocked" }
         if let plan = state?.plan { parts.append("plan \(plan)") }
         if let end = state?.blockedUntil { parts.append("blocked until @\(Int(end))") }

@@ -45,6 +45,9 @@ extension Model {
         package var blocked: [Bool] = []
         package var state: State?
 
+        /// A refusal by a protocol that says neither when the call could pass, nor whether it ever could.
+        package static let bareRefusal = Answer(.refused, retryAfter: -.infinity)
+
         package init(_ status: Status, retryAfter: Double = 0, state: State? = nil) {
             (self.status, self.retryAfter, self.state) = (status, retryAfter, state)
         }

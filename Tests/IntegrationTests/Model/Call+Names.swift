@@ -1,0 +1,34 @@
+import LimiterModel
+
+extension Model.Call {
+    var permits: [Model.Permit] {
+        switch self {
+        case .acquire(let permits, _): permits
+        case .reserve(_, let permit, _), .charge(let permit): [permit]
+        case .put, .delete, .commit, .key, .throttle, .count: []
+        }
+    }
+
+    /// The same call with names that only the script of this seed uses. Its rules are those of a domain of Envoy.
+    func renamed(for seed: UInt64) -> Model.Call {
+        func own(_ name: String) -> String { "envoy.seed\(seed).\(name)" }
+        func own(_ id: Int) -> Int { Int(seed) * 1_000 + id }
+        func own(_ one: Model.Permit) -> Model.Permit {
+            Model.Permit(own(one.rule), one.key, cost: one.cost, plan: one.plan)
+        }
+        switch self {
+        case .put(var rule):
+            rule.name = own(rule.name)
+            return .put(rule)
+        case .delete(let rule): return .delete(rule: own(rule))
+        case .acquire(let permits, let isCritical): return .acquire(permits.map(own), isCritical: isCritical)
+        case .reserve(let id, let permit, let life): return .reserve(id: own(id), own(permit), life: life)
+        case .commit(let id, let actual): return .commit(id: own(id), actual: actual)
+        case .charge(let permit): return .charge(own(permit))
+        case .key(let rule, let key, let plan, let change): return .key(rule: own(rule), key: key, plan: plan, change)
+        case .throttle(let key, let rate, let cost): return .throttle(key: own(key), rate, cost: cost)
+        case .count(let key, let tokens, let seconds, let cost):
+            return .count(key: own(key), tokens: tokens, seconds: seconds, cost: cost)
+        }
+    }
+}

@@ -1,0 +1,115 @@
+import Foundation
+import LimiterModel
+import Logging
+import MillraceClient
+import Synchronization
+
+/// The model's calls through an embedded client, which chooses its node. Do not call it from a task, since it blocks.
+final class ClientInterface: ModelInterface {
+    let name: String = "the Swift client"
+    private let client: MillraceClient
+    private let running: Task<Void, any Error>
+    private let reservations = Mutex<[Int: MillraceClient.Reservation]>([:])
+
+    init(ports: [Int]) throws {
+        var logger = Logger(label: "model")
+        logger.logLevel = .error
+        let nodes: [String] = ports.map { "127.0.0.1:\($0)" }
+        let client = try MillraceClient(MillraceClient.Configuration(nodes: .list(nodes)), logger: logger)
+        (self.client, running) = (client, Task { try await client.run() })
+    }
+
+    deinit { running.cancel() }
+
+    func canMake(_ call: Model.Call) -> Bool {
+        switch call {
+        case .acquire, .reserve, .charge, .key(_, _, nil, _), .key(_, _, _, .look), .key(_, _, _, .grant): true
+        case .commit(let id, _): reservations.withLock { $0[id] != nil }
+        default: false
+        }
+    }
+
+    func answer(to call: Model.Call, at node: Int) throws -> Model.Answer {
+        let result = Awaited<Model.Answer>()
+        Task { do { result.set(.success(try await make(call))) } catch { result.set(.failure(error)) } }
+        do { return try result.get() } catch let error as MillraceClientError {
+            switch error.code {
+            case .costAboveBurst, .actualAboveReserved: return Model.Answer(.neverPasses)
+            case .unknownRule, .unknownPlan, .refused, .alreadySettled, .reservationExpired:
+                return Model.Answer(.invalid)
+            default: throw error
+            }
+        }
+    }
+
+    private func make(_ call: Model.Call) async throws -> Model.Answer {
+        switch call {
+        case .acquire(let permits, let isCritical):
+            let priority: MillraceClient.Priority = isCritical ? .critical : .normal
+            guard permits.count > 1 else { return Model.Answer(try await acquire(permits[0], priority)) }
+            let all: [MillraceClient.Permit] = permits.map { .init($0.rule, key: $0.key, plan: $0.plan, cost: $0.cost) }
+            var answer = Model.Answer(try await client.acquireAll(all, priority: priority))
+            answer.blocked = []
+            return answer
+        case .reserve(let id, let one, let life):
+            switch try await client.reserve(one.rule, key: one.key, plan: one.plan, cost: one.cost, for: .seconds(life))
+            {
+            case .reserved(let reservation): reservations.withLock { $0[id] = reservation }
+            case .refused(let decision): return Model.Answer(decision)
+            }
+        case .commit(let id, let actual): try reservations.withLock { $0[id]! }.commit(actual)
+        case .charge(let one):
+            if case .refused(let decision) = try await client.charge(
+                one.rule, key: one.key, plan: one.plan, cost: one.cost)
+            {
+                return Model.Answer(Model.Answer(decision).status == .unavailable ? .unavailable : .refused)
+            }
+        case .key(let rule, let key, let plan, let change):
+            switch change {
+            case .look: break
+            case .reset: try await client.reset(rule, key: key)
+            case .plan(let new): try await client.setPlan(rule, key: key, to: new)
+            case .block(let seconds?): try await client.block(rule, key: key, for: .seconds(seconds))
+            case .block(nil): try await client.unblock(rule, key: key)
+            case .grant(let tokens): try await client.grant(rule, key: key, plan: plan, tokens: tokens)
+            }
+            return Model.Answer(.ok, state: Model.State(try await client.keyState(rule, key: key, plan: plan)))
+        case .put, .delete, .throttle, .count: preconditionFailure("the client has no call for \(call)")
+        }
+        return Model.Answer(.ok)
+    }
+
+    private func acquire(_ one: Model.Permit, _ priority: MillraceClient.Priority) async throws
+        -> MillraceClient.Decision
+    {
+        guard one.cost > 0 else { return try await client.peek(one.rule, key: one.key, plan: one.plan) }
+        return try await client.tryAcquire(one.rule, key: one.key, plan: one.plan, cost: one.cost, priority: priority)
+    }
+}
+
+extension Model.Answer {
+    fileprivate init(_ decision: MillraceClient.Decision) {
+        if case .unavailable = decision.outcome {
+            self.init(.unavailable)
+        } else if let wait = decision.retryAfter {
+            self.init(.refused, retryAfter: wait / .seconds(1))
+            blocked = [decision.isBlocked]
+        } else {
+            self.init(decision.isAllowed ? .ok : .neverPasses)
+        }
+    }
+}
+
+extension Model.State {
+    fileprivate init(_ state: MillraceClient.KeyState) {
+        func time(_ wait: Duration) -> Double { Date().timeIntervalSince1970 + wait / .seconds(1) }
+        let quotas: [Quota] = state.limits.filter { $0.kind == .quota }.map {
+            Quota(
+                limit: $0.limit, used: $0.used, previousUsed: $0.previousUsed,
+                end: $0.resetAfter > .zero ? time($0.resetAfter) : nil)
+        }
+        self.init(
+            plan: state.plan, blockedUntil: state.blockedFor.map(time),
+            rateRemaining: state.limits.first { $0.kind == .rate }?.remaining, quotas: quotas)
+    }
+}

@@ -1,0 +1,79 @@
+import AdminAPI
+import Foundation
+import LimiterModel
+import Synchronization
+
+/// The model's calls over HTTP.
+final class HTTPInterface: ModelInterface {
+    let name: String = "HTTP"
+    private let ports: [Int]
+    private let reservations = Mutex<[Int: String]>([:])
+
+    init(ports: [Int]) { self.ports = ports }
+
+    func canMake(_ call: Model.Call) -> Bool {
+        switch call {
+        case .put, .delete, .acquire, .reserve, .charge, .key: true
+        case .commit(let id, _): reservations.withLock { $0[id] != nil }
+        case .throttle, .count: false
+        }
+    }
+
+    func answer(to call: Model.Call, at node: Int) throws -> Model.Answer {
+        let (line, body) = try request(for: call)
+        let reply: HTTPAnswer = try HTTPCall.send(line, port: ports[node], body: body)
+        let json: [String: Any] = reply.json
+        let problem: Substring? = (json["type"] as? String)?.split(separator: ":").last
+        switch (reply.status, call) {
+        case (200, .key):
+            let status = try JSONDecoder().decode(KeyStatus.self, from: Data(reply.body.utf8))
+            return Model.Answer(.ok, state: try Model.State(status))
+        case (200, .reserve(let id, _, _)):
+            let name: String? = json["id"] as? String
+            reservations.withLock { $0[id] = name }
+            return Model.Answer(.ok)
+        case (200, _): return Model.Answer(.ok)
+        case (429, .charge): return Model.Answer(.refused)
+        case (422, .charge) where problem != "unknown-plan": return Model.Answer(.refused)
+        case (429, _):
+            var answer = Model.Answer(.refused, retryAfter: Double(json["retryAfterMs"] as? Int ?? 0) / 1_000)
+            if call.permits.count == 1 { answer.blocked = [json["blocked"] as? Bool ?? false] }
+            return answer
+        case (422, _) where problem == "cost-above-burst" || problem == "actual-above-reserved":
+            return Model.Answer(.neverPasses)
+        case (404, _), (422, _): return Model.Answer(.invalid)
+        default: throw HarnessError("\(reply)")
+        }
+    }
+
+    private func request(for call: Model.Call) throws -> (line: String, body: String?) {
+        switch call {
+        case .put(let rule):
+            let files: Data = try JSONEncoder().encode(["files": [["name": "script.yaml", "text": rule.file]]])
+            return ("PUT /v1/rules", String(decoding: files, as: UTF8.self))
+        case .reserve(_, let permit, let life):
+            return ("POST /v1/reserve", #"{\#(permit.fields),"ttlMs":\#(Int(life * 1_000))}"#)
+        case .commit(let id, let actual):
+            return ("POST /v1/reserve/\(reservations.withLock { $0[id]! })/commit", #"{"actual":\#(actual)}"#)
+        default:
+            // The text of the others is their request.
+            let words: [String] = call.description.split(separator: " ", maxSplits: 2).map(String.init)
+            return (words[0] + " " + words[1], words.dropFirst(2).first)
+        }
+    }
+}
+
+extension Model.State {
+    fileprivate init(_ status: KeyStatus) throws {
+        // Times are rounded up to a second.
+        func time(_ text: String) throws -> Double { try Date(text, strategy: .iso8601).timeIntervalSince1970 - 0.5 }
+        let quotas: [Quota] = try status.limits.filter { $0.kind == .quota }.map {
+            Quota(
+                limit: Int($0.limit), used: Int($0.used), previousUsed: Int($0.previousUsed ?? 0),
+                end: try $0.resetsAt.map(time))
+        }
+        self.init(
+            plan: status.plan, blockedUntil: try status.blockedUntil.map(time),
+            rateRemaining: status.limits.first { $0.kind == .rate }.map { Int($0.remaining) }, quotas: quotas)
+    }
+}
