@@ -17,7 +17,7 @@ final class GRPCInterface: ModelInterface {
 
     init(ports: [Int]) { self.ports = ports }
 
-    /// A descriptor has no plan and no priority, and Envoy's service counts each of several descriptors by itself.
+    /// A descriptor has no plan and no priority, and its own hits may count although another descriptor refuses.
     /// With no hits, it asks whether anything is left, which is not the model's look.
     func canMake(_ call: Model.Call) -> Bool {
         switch call {
