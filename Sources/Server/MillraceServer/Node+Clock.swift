@@ -23,10 +23,10 @@ extension Node {
         case .refused(let why), .notProposed(let why): throw ControlError(.unavailable, why)
         case .unknown: throw failure
         }
-        guard
-            let (time, offset) = try? await driver.withRuntime({ runtime, _ in (runtime.clockTime, runtime.clockOffset)
-                })
-        else { throw failure }
+        let clock: (Int64, Int64)? = try? await driver.withRuntime { runtime, _ in
+            (runtime.clockTime, runtime.clockOffset)
+        }
+        guard let (time, offset) = clock else { throw failure }
         return ClockStatus(
             timeMs: time / 1_000_000, offsetMs: offset / 1_000_000, node: Int(options.node),
             nodeWallTimeMs: SystemClock.wall() / 1_000_000)
