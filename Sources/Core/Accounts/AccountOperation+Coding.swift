@@ -14,7 +14,6 @@ extension ByteWriter {
         guard let deadline = batch.deadline else { return }
         write(deadline)
         write(varying: batch.clock.leap)
-        write(batch.clock.isFirst)
     }
 
     mutating func write(_ tenant: Tenant) {
@@ -123,7 +122,7 @@ extension ByteReader {
         batch.operations = try readAccountOperations()
         if remaining > 0 || !batch.operations.allSatisfy(\.isOfFormat11) {
             batch.deadline = try readTime()
-            (batch.clock.leap, batch.clock.isFirst) = (try readVarying(), try readBool())
+            batch.clock.leap = try readVarying()
         }
         return batch
     }

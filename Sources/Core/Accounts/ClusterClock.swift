@@ -8,8 +8,6 @@ public struct ClockReading: Hashable, Sendable {
     public var passed: Int64
     /// How far a majority's wall clocks have leapt ahead of their monotonic ones; 0 unless that is too far to follow.
     package var leap: Int64 = 0
-    /// Whether it is this leader's first, so that ``passed`` may lack an outage.
-    package var isFirst: Bool = false
 
     public init(wall: Int64, passed: Int64) { (self.wall, self.passed) = (wall, passed) }
 }
@@ -36,13 +34,11 @@ package struct ClusterClock: Hashable, Sendable {
     /// Follows the wall clocks if they are near, and otherwise keeps running beside them.
     package mutating func advance(by reading: ClockReading) {
         let running: Int64 = (Amount(time) + reading.passed).value
-        // Across an outage, only the wall clocks have counted, even if they show the wrong time.
-        let resumed: Int64 = reading.isFirst ? max(running, (Amount(reading.wall) + offset).value) : running
         var followed: ClockReading = reading
         if running - reading.wall > ClusterClock.tolerance {
-            followed.wall = offset > ClusterClock.tolerance ? resumed : running
+            followed.wall = running
         } else if reading.wall - running > ClusterClock.longestLeap {
-            let believed: Int64 = offset < -ClusterClock.tolerance ? resumed : reading.wall - reading.leap
+            let believed: Int64 = offset < -ClusterClock.tolerance ? running : reading.wall - reading.leap
             if believed > ClusterClock.year2020 { followed.wall = believed }
         }
         follow(followed)

@@ -17,7 +17,6 @@ package struct WallClocks: Sendable {
     private var believed: [NodeID: Offset] = [:]
     /// No batch in this node's log was stamped after this.
     private var stampedBefore: ClockTime
-    private var hasStampedLast: Bool = false
 
     /// A reading counts for one or two such periods, in nanoseconds.
     private static let period: Int64 = 1_000_000_000
@@ -45,7 +44,7 @@ package struct WallClocks: Sendable {
     }
 
     /// Notes that entries have come from a leader, which may have stamped them just now.
-    package mutating func receivedEntries(now: ClockTime) { (stampedBefore, hasStampedLast) = (now, false) }
+    package mutating func receivedEntries(now: ClockTime) { stampedBefore = now }
 
     /// This process's clock may have stopped or jumped since `trusted`. The time until then still counts: if the wall
     /// clocks have gone back, nothing else says how long the cluster was idle.
@@ -57,7 +56,7 @@ package struct WallClocks: Sendable {
     /// The reading for the next entry of the log; nil if a majority of the voters has not been heard lately.
     package mutating func stamp(voters: [NodeID], drift: DriftBound, now: ClockTime) -> ClockReading? {
         guard let reading = reading(voters: voters, drift: drift, now: now) else { return nil }
-        (stampedBefore, hasStampedLast) = (now, true)
+        stampedBefore = now
         return reading
     }
 
@@ -73,7 +72,7 @@ package struct WallClocks: Sendable {
         guard let agreed = majority(of: shown) else { return nil }
         var reading = ClockReading(wall: agreed + now.ns, passed: max(0, drift.shortest(max(0, now - stampedBefore))))
         let leap: Int64 = agreed - (majority(of: believed) ?? agreed)
-        (reading.leap, reading.isFirst) = (leap > ClusterClock.longestLeap ? leap : 0, !hasStampedLast)
+        reading.leap = leap > ClusterClock.longestLeap ? leap : 0
         return reading
     }
 }
