@@ -19,13 +19,8 @@ final class Debts: Invariant {
         var epoch: UInt64
     }
 
-    private struct Account {
-        var tolerance: Int64
-        /// In request order.
-        var entries: [Entry] = []
-    }
-
-    @exclusivity(unchecked) private var accounts: [BucketID: Account] = [:]
+    /// In request order.
+    @exclusivity(unchecked) private var entries: [BucketID: [Entry]] = [:]
     /// The tokens that callers have given back, less what owners have taken, by the key's record.
     @exclusivity(unchecked) private var given: [BucketID: Double] = [:]
     /// The newest epoch of each range that a process has served.
@@ -46,7 +41,7 @@ final class Debts: Invariant {
 
     override func callerCharged(_ span: Int64, to bucket: RequestedBucket, asked: Int64, _ cluster: SimulatedCluster) {
         let entry = Entry(asked: asked, confirmed: cluster.time, span: span, epoch: epochs[bucket.range.index])
-        add(entry, to: bucket.id, bucket.terms)
+        add(entry, to: bucket.id)
     }
 
     override func callerGivesBack(_ span: Int64, to id: BucketID, _ cluster: SimulatedCluster) {
@@ -56,7 +51,7 @@ final class Debts: Invariant {
 
     override func ownerTookBack(_ admission: Owner.Admission, _ cluster: SimulatedCluster) {
         let id = admission.id
-        add(Entry(asked: cluster.time, confirmed: .min, span: admission.time, epoch: 0), to: id, admission.terms)
+        add(Entry(asked: cluster.time, confirmed: .min, span: admission.time, epoch: 0), to: id)
         let record = cluster.books.place(of: id).flatMap { cluster.books.ledgers[$0].record } ?? id
         let left = given[record, default: 0] + admission.terms.worth(of: admission.time)
         given[record] = left
@@ -69,13 +64,13 @@ final class Debts: Invariant {
     override func ownerAdmitted(
         _ admission: Owner.Admission, at time: Int64, by node: Int, _ cluster: SimulatedCluster
     ) {
-        guard let account = accounts[admission.id] else { return }
+        guard let entries = entries[admission.id] else { return }
         var sum = Int128(admission.time)
-        for entry in account.entries.reversed() where entry.confirmed < cluster.time && entry.epoch <= admission.epoch {
+        for entry in entries.reversed() where entry.confirmed < cluster.time && entry.epoch <= admission.epoch {
             sum += Int128(entry.span)
             let elapsed = Int128(time - entry.asked)
             // 2 ns: rounding of the clocks.
-            let excess = sum - Int128(account.tolerance) - elapsed - elapsed * Int128(rho) / 1_000_000_000 - 2
+            let excess = sum - Int128(admission.terms.tolerance) - elapsed - elapsed * Int128(rho) / 1_000_000_000 - 2
             guard excess > 0 else { continue }
             return violated(
                 "node \(node + 1) admitted a request of \(admission.id) \(excess) ns before its charges were paid",
@@ -83,8 +78,8 @@ final class Debts: Invariant {
         }
     }
 
-    private func add(_ entry: Entry, to id: BucketID, _ terms: BucketTerms) {
-        let place = accounts[id]?.entries.lastIndex { $0.asked <= entry.asked }.map { $0 + 1 } ?? 0
-        accounts[id, default: Account(tolerance: terms.tolerance)].entries.insert(entry, at: place)
+    private func add(_ entry: Entry, to id: BucketID) {
+        let place = entries[id]?.lastIndex { $0.asked <= entry.asked }.map { $0 + 1 } ?? 0
+        entries[id, default: []].insert(entry, at: place)
     }
 }

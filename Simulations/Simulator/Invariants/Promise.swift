@@ -29,6 +29,7 @@ final class Promise: Invariant {
     }
 
     @exclusivity(unchecked) private var shadows: [Name: Shadow] = [:]
+    @exclusivity(unchecked) private var names: [BucketID: [Name]] = [:]
     @exclusivity(unchecked) private var waiting: Set<Name> = []
 
     /// How much tolerances are stretched, in parts in 10^9.
@@ -59,7 +60,10 @@ final class Promise: Invariant {
 
     /// It is unknown when these tokens were taken, so the promise applies to the net amount.
     override func ownerTookBack(_ admission: Owner.Admission, _ cluster: SimulatedCluster) {
-        admit(admission.id, admission.terms, isNormal: true, admission.time, at: cluster.time, now: cluster.time)
+        for name in names[admission.id] ?? [] {
+            takeDue(name, upTo: cluster.time)
+            add(name, admission.time, at: cluster.time)
+        }
     }
 
     override func ownerAdmitted(
@@ -98,6 +102,7 @@ final class Promise: Invariant {
         if shadows[id] == nil {
             let more = Int64(Int128(tolerance) * Int128(stretch) / 1_000_000_000) + stretch
             shadows[id] = Shadow(tolerance: tolerance + more, interval: interval)
+            names[id.id, default: []].append(id)
         }
         takeDue(id, upTo: now)
         if time > now {

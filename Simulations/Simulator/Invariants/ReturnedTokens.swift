@@ -1,4 +1,5 @@
 import LimiterCore
+import Owners
 
 /// No instant of a bucket's virtual time is kept for two requests, unless the first has put it back (design, section
 /// 2). Several permits and reservations are the only requests that put tokens back, so this is where one could be spent
@@ -6,6 +7,8 @@ import LimiterCore
 final class ReturnedTokens: Invariant {
     /// The spans that are kept or were used.
     @exclusivity(unchecked) private var kept: [BucketID: HandedOut] = [:]
+    /// Those of them that were used.
+    @exclusivity(unchecked) private var spent: [BucketID: HandedOut] = [:]
 
     init() { super.init("ReturnedTokens", admissions: true) }
 
@@ -17,6 +20,17 @@ final class ReturnedTokens: Invariant {
             violated(
                 "[\(span.start.ns), \(span.end.ns)) of \(id) was taken for a request, but \(common) ns of it are used or kept for another",
                 at: cluster.time)
+        }
+    }
+
+    override func holderSpent(_ span: HeldSpan, of id: BucketID) {
+        if span.receipt == nil { _ = spent[id, default: HandedOut()].add(span.start.ns, span.end.ns) }
+    }
+
+    /// A refund moves the usage from earlier tenures down, but no span that a request still keeps.
+    override func ownerTookBack(_ admission: Owner.Admission, _ cluster: SimulatedCluster) {
+        for part in spent.removeValue(forKey: admission.id)?.parts ?? [] {
+            kept[admission.id]?.remove(part.start, part.end)
         }
     }
 
