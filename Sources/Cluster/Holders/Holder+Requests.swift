@@ -136,7 +136,7 @@ extension Holder {
         let arrived: ClockTime = waiting.deadline + -requestTimeout
         if let step = waiting.step {
             trace(decision, span: span, of: waiting)
-            return take(decision, span: span, for: step)
+            return take(decision, span: span, of: waiting.request.bucket, for: step)
         }
         decide(waiting.request, sink: waiting.sink, arrived: arrived, decision, span: span)
     }

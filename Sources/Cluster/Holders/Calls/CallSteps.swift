@@ -85,13 +85,13 @@ struct CallSteps {
         if decision.cause == .timeout || decision.isIsolated { for i in permits.indices { gaveBack(i) } }
     }
 
-    mutating func took(_ i: Int, _ decision: Decision, span: HeldSpan?, at axis: AxisTime, isDoubtful: Bool) {
+    mutating func took(_ i: Int, _ decision: Decision, _ tokens: PermitProgress.Taken, isDoubtful: Bool) {
         guard decision.outcome != .unavailable, !decision.isIsolated else {
             permits[i].alone = decision
             return
         }
         (permits[i].rate, permits[i].isDoubtful) = (decision, isDoubtful)
-        if decision.isAllowed, permits[i].request.cost > 0 { permits[i].taken = (span, axis) }
+        if decision.isAllowed, permits[i].request.cost > 0 { permits[i].taken = tokens }
     }
 
     mutating func note(_ admission: AdmissionID?, of i: Int) { permits[i].admission = admission }

@@ -176,14 +176,15 @@ extension Holder {
     }
 
     /// Takes the decision about any other step.
-    mutating func take(_ decision: Decision, span: HeldSpan?, for step: OpenCalls.Step) {
+    mutating func take(_ decision: Decision, span: HeldSpan?, of bucket: RequestedBucket, for step: OpenCalls.Step) {
         guard let call = step.call else { return }
         let i: Int = step.permit
         switch step.kind {
         case .read, .count: call.steps.decidedAlone(i, decision)
         case .take:
             let isDoubtful: Bool = doubts(decision, in: call.steps.permits[i].request.bucket.range, askedAt: step.since)
-            call.steps.took(i, decision, span: span, at: step.axis, isDoubtful: isDoubtful)
+            let tokens = PermitProgress.Taken(span: span, at: step.axis, bucket: bucket.id, terms: bucket.terms)
+            call.steps.took(i, decision, tokens, isDoubtful: isDoubtful)
             call.steps.note(step.admission, of: i)
         case .look:
             let permit: PermitProgress = call.steps.permits[i]

@@ -23,7 +23,8 @@ extension Holder {
         }
         if let taken = permit.taken, let rate = permit.bucket {
             part.rate = Reserved.Rate(
-                bucket: rate.id, range: rate.range, takenAt: taken.at, drainTime: rate.terms.time(ofCharge: cost) ?? 0)
+                bucket: taken.bucket, range: rate.range, takenAt: taken.at,
+                drainTime: taken.terms.time(ofCharge: cost) ?? 0)
         }
         if bucket.isWatched, key.count <= Reserved.Part.maximumKeyBytes { part.watchedKey = key }
         return part

@@ -2,6 +2,14 @@ import LimiterCore
 
 /// How far one permit of a call has come.
 struct PermitProgress {
+    /// The tokens of its rate. A request that waits moves to its rule's newest version, and so to another bucket.
+    struct Taken {
+        var span: HeldSpan?
+        var at: AxisTime
+        var bucket: BucketID
+        var terms: BucketTerms
+    }
+
     let request: PendingRequest
     let need: JointCall.Need
     /// How long its rule blocks a key that is over its limit; nil if it blocks nobody.
@@ -12,7 +20,7 @@ struct PermitProgress {
     /// What its rate has said last.
     var rate: Decision?
     /// Set while it has the tokens of its rate.
-    var taken: (span: HeldSpan?, at: AxisTime)?
+    var taken: Taken?
     var admission: AdmissionID?
     /// Whether a crash may have caused its rate's refusal.
     var isDoubtful: Bool = false
