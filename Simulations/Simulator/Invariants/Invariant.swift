@@ -67,9 +67,6 @@ package class Invariant {
     /// A call has ended. `used` virtual nanoseconds of its span were used. The owner may move them and hand out
     /// the rest again.
     func holderSettled(_ span: HeldSpan, used: Int64, of bucket: RequestedBucket, _ cluster: SimulatedCluster) {}
-
-    /// A holder has spent a whole span, and does not tell its owner.
-    func holderSpent(_ span: HeldSpan, of id: BucketID) {}
     /// A caller has heard that the bucket was charged `span` virtual nanoseconds. It had asked at the time `asked`.
     func callerCharged(_ span: Int64, to bucket: RequestedBucket, asked: Int64, _ cluster: SimulatedCluster) {}
     /// A caller asks to give back `span` virtual nanoseconds.

@@ -7,8 +7,8 @@ import Owners
 final class ReturnedTokens: Invariant {
     /// The spans that are kept or were used.
     @exclusivity(unchecked) private var kept: [BucketID: HandedOut] = [:]
-    /// Those of them that were used.
-    @exclusivity(unchecked) private var spent: [BucketID: HandedOut] = [:]
+    /// The first tenure that has handed out a bucket's time.
+    @exclusivity(unchecked) private var firstEpochs: [BucketID: UInt64] = [:]
 
     init() { super.init("ReturnedTokens", admissions: true) }
 
@@ -23,15 +23,18 @@ final class ReturnedTokens: Invariant {
         }
     }
 
-    override func holderSpent(_ span: HeldSpan, of id: BucketID) {
-        if span.receipt == nil { _ = spent[id, default: HandedOut()].add(span.start.ns, span.end.ns) }
+    override func ownerAdmitted(_ admission: Owner.Admission, at time: Int64, by node: Int, _ cluster: SimulatedCluster)
+    {
+        firstEpochs[admission.id] = min(admission.epoch, firstEpochs[admission.id] ?? .max)
     }
 
-    /// A refund moves the usage from earlier tenures down, but no span that a request still keeps.
+    override func ownerLent(_ loan: Owner.LentAllowance, by node: Int, _ cluster: SimulatedCluster) {
+        firstEpochs[loan.id] = min(loan.epoch, firstEpochs[loan.id] ?? .max)
+    }
+
+    /// A refund moves the usage from earlier tenures down, so only ``Promise`` can judge what was taken before it.
     override func ownerTookBack(_ admission: Owner.Admission, _ cluster: SimulatedCluster) {
-        for part in spent.removeValue(forKey: admission.id)?.parts ?? [] {
-            kept[admission.id]?.remove(part.start, part.end)
-        }
+        if admission.epoch > firstEpochs[admission.id] ?? .max { kept[admission.id] = nil }
     }
 
     /// From now on, the owner may move what was used, so only ``Promise`` can judge it.

@@ -84,10 +84,7 @@ extension SimulatedCluster {
 
     private func settle(_ span: HeldSpan, used: Int64, of bucket: RequestedBucket, isReported: Bool) {
         if used < span.time { books.tokensComeBack(to: bucket.id) }
-        guard used < span.time || isReported else {
-            for invariant in ofAdmissions { invariant.holderSpent(span, of: bucket.id) }
-            return
-        }
+        guard used < span.time || isReported else { return }
         for invariant in ofAdmissions { invariant.holderSettled(span, used: used, of: bucket, self) }
     }
 }
