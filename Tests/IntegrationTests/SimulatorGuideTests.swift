@@ -34,6 +34,8 @@ extension SystemTests {
                 return table.replacing(#/[\d.,]+( m?s)?/#, with: "0").split(whereSeparator: \.isWhitespace)
             }
             #expect(try run(page, in: folder).map(table) == [table(in: page)])
+            let calm = try run("$ simulate run --seed 3 --workload shop.yaml --profile calm --seconds 1", in: folder)
+            #expect(calm[0].contains("profile calm"), "a flag wins over the file")
         }
 
         @Test("A replay of a real cluster's quotas and plans refuses the same requests")

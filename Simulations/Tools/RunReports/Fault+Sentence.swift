@@ -20,7 +20,8 @@ extension Fault {
         case .isolate: return "\(who) is cut off from the others for \(time)"
         case .split:
             let side: [Int] = (0..<schedule.nodes).filter { amount >> Int64($0) & 1 == 1 }
-            return "the network separates \(Figures.nodes(side)) from the others for \(time)"
+            let others: [Int] = (0..<schedule.nodes).filter { !side.contains($0) }
+            return "the network separates \(Figures.nodes(side)) from \(Figures.nodes(others)) for \(time)"
         case .oneWay where Int(amount) % schedule.nodes == node: return "a link that \(who) does not use is cut"
         case .oneWay: return "nothing from \(who) reaches node \(Int(amount) % schedule.nodes + 1) for \(time)"
         case .cutFromLog: return "\(who) is cut off from the log for \(time)"

@@ -5,6 +5,8 @@ package struct FaultStory {
     private struct Chapter {
         var time: Int64
         var heading: String
+        /// When its fault ends.
+        var end: Int64 = 0
         var effects: [String] = []
         /// The key ranges that have got a new owner, and when the last one did.
         var moved: (count: Int, last: Int64) = (0, 0)
@@ -32,11 +34,17 @@ package struct FaultStory {
         let subject: String = "after \(Figures.roughSpan(delay)), node \(node + 1)"
         switch line.event {
         case "fault":
-            guard let fault = line.int("number").map({ schedule.faults[Int($0)] }) else { return }
+            guard var fault = line.int("number").map({ schedule.faults[Int($0)] }) else { return }
             let who: String = "node \(node + 1)" + (node == leader ? " (the leader)" : "")
-            chapters.append(Chapter(time: line.time, heading: fault.sentence(at: node, called: who, in: schedule)))
-        case "skipped": chapters[last].heading = "left out, since nodes are still unwell: " + chapters[last].heading
-        case "phase": chapters.append(Chapter(time: line.time, heading: "the faults are over, and the load goes on"))
+            // When the time for faults is up, everything is repaired. Only a sleeping process cannot be woken.
+            if fault.kind != .pause, fault.kind != .suspend {
+                fault.duration = min(fault.duration, max(1, schedule.faultTime - fault.at))
+            }
+            let heading: String = fault.sentence(at: node, called: who, in: schedule)
+            chapters.append(Chapter(time: line.time, heading: heading, end: line.time + fault.duration))
+        case "skipped" where last > 0: chapters.removeLast()
+        case "phase" where last > 0:
+            chapters.append(Chapter(time: line.time, heading: "no more faults begin, and the load goes on"))
         case "leader":
             leader = node
             chapters[last].effects.append("\(subject) is elected leader")
@@ -62,6 +70,9 @@ package struct FaultStory {
         }
         for (chapter, end) in zip(chapters, chapters.dropFirst().map(\.time) + [.max]) {
             add(chapter.heading, after: "\(Figures.fixed(Double(chapter.time) / 1e9, 2)) s")
+            for earlier in chapters where earlier.time < chapter.time && earlier.end > chapter.time {
+                add("the fault from \(Figures.fixed(Double(earlier.time) / 1e9, 2)) s still lasts")
+            }
             for effect in chapter.effects { add(effect) }
             if case (1..., let last) = chapter.moved {
                 add(
@@ -70,18 +81,21 @@ package struct FaultStory {
             }
             let own = troubles.prefix { $0.time < end }
             troubles = troubles.dropFirst(own.count)
-            add(FaultStory.sentence(about: own.map(\.kind)))
+            if own.isEmpty { add("no request fails") }
+            for rule in Set(own.map(\.rule)).sorted() {
+                add("callers of \(rule) see \(FaultStory.list(own.filter { $0.rule == rule }.map(\.kind)))")
+            }
         }
         return lines.joined(separator: "\n")
     }
 
-    private static func sentence(about troubles: [RuleOutcomes.Trouble]) -> String {
+    private static func list(_ troubles: [RuleOutcomes.Trouble]) -> String {
         let names: [(RuleOutcomes.Trouble, String)] = [
             (.unanswered, "unanswered request"), (.wronglyRefused, "wrong refusal"), (.overLimit, "excess admission"),
         ]
         let parts: [String] = names.filter { troubles.contains($0.0) }.map { kind, name in
             Figures.count(troubles.count { $0 == kind }, name)
         }
-        return parts.isEmpty ? "no request fails" : "callers see " + parts.joined(separator: " and ")
+        return parts.joined(separator: parts.count > 2 ? ", " : " and ")
     }
 }

@@ -20,7 +20,8 @@ enum ScheduleFile {
         }
         guard (try? JSONSerialization.jsonObject(with: data)) != nil else {
             throw stop(
-                "\(path) is not JSON: name a file that `simulate run --save` or `shrink --save` wrote", code: 78)
+                "\(path) is not JSON: name a file that `simulate run --save` or `shrink --save` wrote. "
+                    + "For a recording, use `simulate replay-traffic`", code: 78)
         }
         struct Version: Decodable { var version: Int }
         if let known = try? JSONDecoder().decode(Version.self, from: data), known.version != Schedule.version {

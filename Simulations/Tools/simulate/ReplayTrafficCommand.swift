@@ -102,6 +102,10 @@ struct ReplayTrafficCommand: AsyncParsableCommand {
             } else if let tried = rule.tries {
                 say("The trial '\(rule.name)' takes the place of '\(tried)'.")
             }
+            let plans: [Plan] = recording.rules.first { $0.name == rule.tries ?? rule.name }?.plans ?? []
+            for plan in plans where !rule.plans.contains(where: { $0.name == plan.name }) {
+                say("'\(rule.name)' has no plan '\(plan.name)' any more, so its keys get the rule's own limits.")
+            }
         }
         return rules
     }

@@ -9,15 +9,15 @@ struct Choice: ParsableArguments {
     @Option(
         help: """
             The faults: calm, lossy, split, disk, clock, raft, elections, takeovers, clients, all, extremes; beyond: what is not \
-            promised.
+            promised. By default, the workload file's, or all.
             """)
-    var profile = "all"
+    var profile: String?
 
     @Option(help: "The number of nodes, 3 or 5. By default, the seed chooses.")
     var nodes: Int?
 
-    @Option(help: "How long faults happen, in simulated seconds, 1 to 3600.")
-    var seconds = 6
+    @Option(help: "How long faults happen, in simulated seconds, 1 to 3600. By default, the workload file's, or 6.")
+    var seconds: Int?
 
     @Option(
         help: """
@@ -27,13 +27,13 @@ struct Choice: ParsableArguments {
     var workload: String?
 
     func validate() throws {
-        guard Profile(rawValue: profile) != nil else {
+        if let profile, Profile(rawValue: profile) == nil {
             throw ValidationError(
                 "there is no profile '\(profile)': choose one of \(Profile.allCases.map(\.rawValue).joined(separator: ", "))"
             )
         }
         if let nodes, nodes != 3, nodes != 5 { throw ValidationError("a cluster has 3 or 5 nodes, not \(nodes)") }
-        guard (1...3600).contains(seconds) else {
+        if let seconds, !(1...3600).contains(seconds) {
             throw ValidationError("--seconds must be from 1 to 3600, not \(seconds)")
         }
         if let workload, Simulator.Workload.named(workload) == nil, !FileManager.default.fileExists(atPath: workload) {
@@ -45,20 +45,20 @@ struct Choice: ParsableArguments {
 
     /// A function that makes the schedule of a seed. Reads the workload file, if there is one.
     func maker() throws -> @Sendable (UInt64) -> Schedule {
-        var (profile, nodes, seconds) = (profile, nodes, Int64(seconds))
+        var (profile, nodes, seconds) = (profile, nodes, seconds)
         var load = workload.flatMap { Simulator.Workload.named($0) }
         let isUsers: Bool = workload != nil && load == nil
         if let workload, isUsers {
             var file = try WorkloadFile.read(workload)
             file.nodes = nodes ?? file.nodes
             load = try Simulator.Workload(file, name: workload)
-            profile = file.profile ?? profile
+            profile = profile ?? file.profile
             nodes = file.nodes
-            seconds = Int64(file.seconds)
+            seconds = seconds ?? file.seconds
         }
-        let chosen = Profile(rawValue: profile)!
+        let chosen = profile.flatMap(Profile.init(rawValue:)) ?? .all
         return { [nodes, seconds, load] in
-            let schedule = chosen.schedule(seed: $0, nodes: nodes, seconds: seconds, workload: load)
+            let schedule = chosen.schedule(seed: $0, nodes: nodes, seconds: Int64(seconds ?? 6), workload: load)
             return isUsers ? schedule.forUsers : schedule
         }
     }

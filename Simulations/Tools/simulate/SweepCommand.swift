@@ -64,19 +64,20 @@ struct SweepCommand: AsyncParsableCommand {
             return try await group.reduce(into: Sweep.Summary()) { $0.add($1) }
         }
         await progress.end()
-        let missing = missingMarks(summary)
-        report(summary, missing, took: Date().timeIntervalSince(began))
+        let profile: String = schedule(range.lowerBound).profile
+        let missing = missingMarks(summary, profile: profile)
+        report(summary, missing, profile: profile, took: Date().timeIntervalSince(began))
         if !summary.failed.isEmpty || !missing.isEmpty { throw ExitCode(1) }
     }
 
-    private func missingMarks(_ summary: Sweep.Summary) -> [Marks.Mark] {
+    private func missingMarks(_ summary: Sweep.Summary, profile: String) -> [Marks.Mark] {
         guard summary.runs >= Sweep.enoughForMarks else { return [] }
-        return Sweep.required(Profile(rawValue: choice.profile)!).filter { summary.marks[$0] == 0 }
+        return Sweep.required(Profile(rawValue: profile)!).filter { summary.marks[$0] == 0 }
     }
 
-    private func report(_ summary: Sweep.Summary, _ missing: [Marks.Mark], took: Double) {
+    private func report(_ summary: Sweep.Summary, _ missing: [Marks.Mark], profile: String, took: Double) {
         say(
-            "\(summary.runs) runs of profile \(choice.profile), \(summary.failed.count) failed; "
+            "\(summary.runs) runs of profile \(profile), \(summary.failed.count) failed; "
                 + String(
                     format:
                         "%.0f simulated seconds in %.0f s, %.0f per second of a core; %.0f seeds an hour; %d events",

@@ -61,16 +61,18 @@ import Testing
             {name: strict, quota: 2/day, plans: {pro: {rate: 100/s, quota: 4/day}}}, {name: jobs, concurrency: 2},
              {name: open, quota: 1/1s, onIsolation: allow}, {name: watch, rate: 3/1h, shadow: true}
             """)
-        schedule.faults = [Fault(at: 1_500 * ms, kind: .isolate, target: .leader, duration: 3_400 * ms)]
+        schedule.faults = [Fault(at: 1_500 * ms, kind: .isolate, target: .leader, duration: 60_000 * ms)]
         let result = try Run.run(schedule, keepsTrace: true, keepsRequests: true)
         #expect(result.isFine, "\(result.violations)")
         let outcomes = try RuleOutcomes(of: result.requests, in: schedule)
         #expect(outcomes.rows.map { $0.overLimit > 0 } == [false, false, true, true], "\(outcomes.text)")
         #expect(outcomes.rows.prefix(2).map(\.admitted) == [4, 2], "\(outcomes.text)")
         let story: String = FaultStory(result, outcomes).text
-        let effects = try #require(story.firstMatch(of: #/(?s)\(the leader\) is cut off from the others for 3.4 s.*/#))
+        let effects = try #require(story.firstMatch(of: #/(?s)\(the leader\) is cut off from the others for 3.5 s.*/#))
             .0
-        for words in ["is elected leader", "new owners take", "unanswered requests", "excess admission"] {
+        for words in [
+            "is elected leader", "new owners take", "Callers of open see", "unanswered requests", "excess admission",
+        ] {
             #expect(effects.contains(words), "\(story)")
         }
     }

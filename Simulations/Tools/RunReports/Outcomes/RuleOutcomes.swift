@@ -22,7 +22,7 @@ package struct RuleOutcomes {
 
     package private(set) var rows: [Row] = []
     /// What has gone wrong, with the time of the request.
-    private(set) var troubles: [(time: Int64, kind: Trouble)] = []
+    private(set) var troubles: [(time: Int64, kind: Trouble, rule: String)] = []
 
     /// `requests` are in the order in which they were made.
     package init(of requests: [SeenRequest], in schedule: Schedule) throws {
@@ -68,7 +68,9 @@ package struct RuleOutcomes {
         row.overLimit += shadowed + found.count { $0 == .overLimit }
         row.wronglyRefused += found.count { $0 == .wronglyRefused }
         row.longestPause = max(row.longestPause, RuleOutcomes.longestPause(of: requests, found))
-        for (request, kind) in zip(requests, found) { if let kind { troubles.append((request.asked, kind)) } }
+        for (request, kind) in zip(requests, found) {
+            if let kind { troubles.append((request.asked, kind, request.rule)) }
+        }
     }
 
     /// A pause begins with a request. It ends with the next right answer, or with the last failure if nobody is waiting
