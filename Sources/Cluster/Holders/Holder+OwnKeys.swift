@@ -38,6 +38,8 @@ extension Holder {
         guard owners[request.bucket.range.index] == owner, request.purpose == .take, request.cost > 0,
             !request.gathers, request.closed == 0
         else { return false }
+        // The table may be refusing normal requests, and must hear that they now wait longer.
+        guard request.bucket.priority == .normal else { return false }
         // Only answers narrow the bracket, which says whether the buckets of earlier rules have refilled.
         guard let readAt = bracket(of: request.bucket.range)?.readAt, now - readAt < Holder.bracketRenewal else {
             return false

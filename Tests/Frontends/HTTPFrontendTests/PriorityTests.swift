@@ -22,8 +22,6 @@ import Testing
             #expect(try await bench.acquire(#"{"rule":"kept","key":"k","priority":"normal"}"#).status == 429)
             let critical = try await bench.acquire(#"{"rule":"kept","key":"k","cost":2,"priority":"critical"}"#)
             #expect(critical.status == 200 && critical.body.contains(#""limit":10,"remaining":3"#))
-            // The table refuses by what it has last heard, and a look brings it up to date.
-            _ = try await bench.acquire(#"{"rule":"kept","key":"k","cost":0}"#)
             // Two tokens of the reserve are used, so the next normal request must wait for three.
             let refused = try await bench.acquire(#"{"rule":"kept","key":"k"}"#)
             #expect(refused.status == 429 && refused.body.contains(#""retryAfterMs":3000"#))
