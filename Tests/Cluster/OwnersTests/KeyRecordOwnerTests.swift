@@ -193,6 +193,18 @@ struct KeyRecordOwnerTests {
         #expect(bench.admitted(of: 700..<705, rule: 9) { _ in once(every: 1_000) } == 5)
     }
 
+    @Test func keysOfAnEarlierOwnerKeepTheirPlacesInAFlood() throws {
+        let bench = try Bench(.keys)
+        bench.commit([.budget(keys: 90 * RangeID.count)])
+        #expect(bench.admitted(of: 0..<40, rule: 9) { _ in once(every: 1_000) } == 40)
+        bench.assign()
+        for _ in 0..<200 { bench.commit(bench.proposals(after: 100)) }
+        // These keys need no bounds, so the log does not count them.
+        let fast = BucketTerms(try Limit(tokens: 1_000, per: Self.second, burst: 1_000))
+        #expect(bench.admitted(of: 100..<200, rule: 7) { _ in fast } == 45)
+        #expect(bench.admitted(of: 0..<41, rule: 9, last: 8) { _ in once(every: 1_000) } == 1)
+    }
+
     @Test func aChangeOfRateMakesNoRoomAndTakesNone() throws {
         let bench = try Bench(.keys)
         bench.commit([.budget(keys: 90 * RangeID.count)])

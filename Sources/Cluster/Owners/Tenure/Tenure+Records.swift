@@ -110,7 +110,7 @@ extension Tenure {
         record.tag = tags.add(logged.tag)
         _ = buckets.insert(id, record)
         addedRecords += 1
-        if logged.isNoted { revived.append(id) }
+        if logged.isNoted { revived.append(id) } else { unopenedKeys = max(0, unopenedKeys - 1) }
         if !logged.isNoted, axis < inheritsAt { inherited[id] = record.tat }
         return record
     }
@@ -147,7 +147,7 @@ extension Tenure {
     }
 
     private func hasRoom(for tag: LimitTag, _ budget: Int, log: borrowing RangeState) -> Bool {
-        let free = budget - liveKeys(log: log)
+        let free = budget - max(liveKeys(log: log), buckets.count + notedKeys(log: log) + unopenedKeys)
         guard free < budget / 2 else { return free > 0 }
         // Each key of a flood may bring other numbers. Rules must still find room.
         guard !tag.isOfCaller || free > budget / Tenure.partOfRules else { return false }
@@ -169,6 +169,10 @@ extension Tenure {
     private mutating func sweepAll(log: borrowing RangeState, axis: AxisTime) {
         _ = sweep(.max, takesNotes: false, log: log, axis: axis)
         sweepsAtCount = max(Tenure.fewBuckets, 2 * buckets.count)
+        guard unopenedKeys > 0 else { return }
+        var opened: Int = notedKeys(log: log)
+        buckets.forEach(inCells: 0..<buckets.size) { id, _ in if log.bounds[id] != nil { opened += 1 } }
+        unopenedKeys = min(unopenedKeys, max(0, log.bounds.count - opened))
     }
 
     /// Removes full buckets from the next `steps` cells, since they need no record. If it `takesNotes`, it also removes

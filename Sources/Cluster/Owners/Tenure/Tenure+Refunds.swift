@@ -14,6 +14,7 @@ extension Tenure {
         crashedUntil = log.floor + parameters.grace + Loans.longestLife
         // A release has waited for the allowances of all holders that run.
         inheritsAt = max(crashedUntil, handover?.lentUntil ?? axis(at: since) + HeldSpan.longLife)
+        unopenedKeys = log.bounds.count
         reserved = ReservedTokens(handover?.reservations ?? [])
     }
 

@@ -49,6 +49,8 @@ struct Tenure: ~Copyable {
     var sweptCells: Int = 0
     /// The records that were added since the last tick, and that may give way to notes.
     var addedRecords: Int = 0
+    /// At most this many keys of earlier tenures have a bound and no record yet. Their places are taken too.
+    var unopenedKeys: Int = 0
     /// The keys whose records were made from their notes since the last tick. Those notes are out of date.
     var revived: [BucketID] = []
     /// The full buckets are removed when there are this many records.
