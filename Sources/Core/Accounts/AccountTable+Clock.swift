@@ -50,6 +50,11 @@ extension AccountTable {
             (opened, counter.end) = (opened.moved(by: -step.by), counter.end.moved(by: -step.by))
         }
         for step in steps where terms.end(ofWindowAt: step.to) <= opened {
+            // What was counted in the window before must now come back to this one.
+            let length: Int64 = terms.end(ofWindowAt: counter.end) - counter.end
+            if counter.previousUsed > 0 {
+                counter.start = counter.start.moved(by: min(0, counter.end - opened - 2 * length))
+            }
             (counter.used, counter.previousUsed) = ((Amount(counter.used) + counter.previousUsed).value, 0)
             (opened, counter.end, counter.minutes) = (step.to, terms.end(ofWindowAt: step.to), 0)
             counter.isReset = false

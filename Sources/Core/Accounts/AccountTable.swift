@@ -140,6 +140,7 @@ package struct AccountTable: ~Copyable {
     /// Takes tokens off the window in which they were counted, if that is the latest one or the one before.
     mutating func putBack(_ tokens: Int64, countedAt time: Int64, to id: BucketID, _ terms: CounterTerms?) {
         guard var counter = counter(id, at: clock) else { return }
+        if let terms, counter.era != era { counter = datedAgain(counter, by: terms) }
         if time >= counter.start {
             counter.used = max(0, counter.used - tokens)
         } else if let terms {

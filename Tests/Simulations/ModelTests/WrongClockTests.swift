@@ -57,6 +57,17 @@ struct WrongClockTests {
         #expect(abs(try #require(state.blockedUntil) - blockEnd) < 1)
     }
 
+    @Test func aReservationComesBackToJoinedWindows() {
+        let run = ModelRun(Model.Rule("r", quotas: [Model.Quota(100, per: .calendar(.day))]))
+        run.take(60)
+        run.reserve(20, as: 1)
+        for step in [day, -day] { run.moveWallClocks(by: step) }
+        run.take(15)
+        run.setClock()
+        run.call(.commit(id: 1, actual: 5), at: 1)
+        #expect(run.look()?.quotas.map(\.used) == [80])
+    }
+
     @Test func anOperatorCanFollowALeap() {
         let run = ModelRun(Model.Rule("r", quotas: monthly(100)))
         run.take(100)
