@@ -57,7 +57,8 @@ import Testing
     func refusedAtOnce() throws {
         lend(5, of: 1)
         lend(1, of: 2)
-        let refusal: Call.Answer = try #require(answer(permit(1, 2), permit(2, 8), permit(3, 1)))
+        #expect(answer(permit(1, 2), permit(2, 8), permit(3, 1)) == nil, "the third may have a longer wait")
+        let refusal: Call.Answer = try #require(answer(permit(1, 2), permit(2, 8)))
         #expect(refusal.deciding == 1 && !refusal.decision.isAllowed && refusal.decision.retryAfter > 0)
         #expect(held(1) == 5)
     }

@@ -65,6 +65,11 @@ struct CallSteps {
         }
     }
 
+    /// The keys whose rates it holds while it waits for the log, which may still refuse it.
+    var keysInDoubt: [BucketID] {
+        phase == .counts ? permits.compactMap { $0.taken == nil ? nil : $0.request.bucket.id } : []
+    }
+
     // MARK: Answers
 
     mutating func read(_ i: Int, _ result: AccountResult) { permits[i].read(result) }
@@ -196,7 +201,9 @@ struct CallSteps {
             verdict = refusal
             return [.finish]
         }
-        permits = permits.map { PermitProgress(request: $0.request, need: $0.need, blockFor: $0.blockFor) }
+        permits = permits.map {
+            PermitProgress(request: $0.request, need: $0.need, blockFor: $0.blockFor, totalCost: $0.totalCost)
+        }
         (phase, hasCountedRequired) = (.start, false)
         return []
     }
@@ -208,7 +215,7 @@ struct CallSteps {
             permits[i].isBlocking = isValid && permit.deservesBlock
             if permit.isOverQuota, !permit.isCounted, permit.request.isDemand, let account = permit.account,
                 account.view.countsRefused, account.view.remaining(after: account.spent) > 0,
-                isValid || account.view.neverAdmits(permit.request.cost)
+                isValid || account.view.neverAdmits(permit.totalCost)
             {
                 permits[i].account!.tokens = permit.request.cost
                 actions.append(.drain(i))

@@ -70,6 +70,11 @@ extension Holder {
     private mutating func noteAccount(of permit: PermitProgress, store: some AllowanceStore, now: ClockTime) {
         guard let account = permit.account else { return }
         noteTraffic(of: account, permit.request, now: now)
+        // The table knows no block of a rule without accounts, so it must not answer by the rate alone.
+        if case let bucket = permit.request.bucket, !bucket.isAccount, account.view.answer.blockedUntil > 0 {
+            store.withTable(for: bucket.id) { [drift] in $0.doubtRefusals(of: bucket.id, scaled: drift.longest(now.ns))
+            }
+        }
         guard account.isRefused, let rate = permit.rate else { return }
         let id: BucketID = account.view.account.id
         store.withTable(for: id) {

@@ -32,10 +32,12 @@ extension Holder {
 
     private func permits(of request: PendingRequest) -> [PermitProgress] {
         func progress(_ request: PendingRequest, _ need: JointCall.Need) -> PermitProgress {
-            PermitProgress(request: request, need: need, blockFor: directory?.policy(of: request.bucket)?.blockFor)
+            PermitProgress(
+                request: request, need: need, blockFor: directory?.policy(of: request.bucket)?.blockFor,
+                totalCost: request.cost)
         }
         guard let joint = request.joint else { return [progress(request, .required)] }
-        return joint.permits.map { permit in
+        var permits: [PermitProgress] = joint.permits.map { permit in
             let cost: Int64 = min(max(0, permit.cost), Quota.maximumTokens)
             var own = PendingRequest(bucket: permit.bucket, key: permit.key, cost: cost, number: 0)
             // Most of a reservation usually comes back, so it earns its holder no allowance.
@@ -44,13 +46,18 @@ extension Holder {
             )
             return progress(own, permit.bucket.isShadow ? .optional : permit.need)
         }
+        for i in permits.indices where permits[i].need == .required {
+            let earlier: PermitProgress? = permits[..<i].last {
+                $0.need == .required && $0.request.bucket.id == permits[i].request.bucket.id
+            }
+            permits[i].totalCost = min(Quota.maximumTokens, permits[i].totalCost + (earlier?.totalCost ?? 0))
+        }
+        return permits
     }
 
     /// Lets paused calls go on, and ends the reservations that have expired here.
     mutating func reviewCalls(store: some AllowanceStore, now: ClockTime) {
-        let due: Int = calls.paused.prefix { $0.until <= now }.count
-        calls.ready += calls.paused.prefix(due).map(\.call)
-        calls.paused.removeFirst(due)
+        calls.resume(now: now)
         expireReservations(store: store, now: now)
     }
 
@@ -61,6 +68,7 @@ extension Holder {
         if case .end(let id, let actual)? = call.waiting.request.joint?.kind {
             return end(reservation: id, actual: max(0, actual), for: call, store: store, now: now)
         }
+        calls.noteKeysInDoubt([], of: call)
         // An answer that comes at once must not make the call ready.
         call.awaited += 1
         while call.awaited == 1 {
@@ -71,6 +79,7 @@ extension Holder {
             if actions.last == .finish || actions.last == .pause { break }
         }
         call.awaited -= 1
+        if call.awaited > 0 { calls.noteKeysInDoubt(call.steps.keysInDoubt, of: call) }
     }
 
     private mutating func carryOut(

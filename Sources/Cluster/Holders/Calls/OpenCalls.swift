@@ -10,6 +10,7 @@ struct OpenCalls {
         var steps: CallSteps
         /// The number of steps without an answer.
         var awaited: Int = 0
+        fileprivate var keysInDoubt: [BucketID] = []
         /// How the reservation has ended, if that is what the call asks for.
         var end: JointAnswer.End?
 
@@ -48,6 +49,8 @@ struct OpenCalls {
     var ready: [Call] = []
     /// In the order of their times.
     var paused: [(call: Call, until: ClockTime)] = []
+    /// For each key, the number of calls that hold its rate and wait for the log.
+    private var inDoubt: [BucketID: Int] = [:]
     /// The last ``AccountOperation/call``.
     var lastNumber: UInt32 = 0
     /// At an embedded client, before log format 12, and while the node is cut off.
@@ -55,8 +58,31 @@ struct OpenCalls {
 
     /// Enough for other calls to be refused and to return their tokens, in nanoseconds.
     static let pause: Int64 = 25_000_000
+    /// If the log is slower, a call waits up to this long for those of its own holder.
+    private static let longestPause: Int64 = 400_000_000
 
     var waitingCount: Int { ready.count + paused.count }
+
+    mutating func noteKeysInDoubt(_ keys: [BucketID], of call: Call) {
+        for key in call.keysInDoubt { inDoubt[key] = inDoubt[key] == 1 ? nil : inDoubt[key]! - 1 }
+        for key in keys { inDoubt[key, default: 0] += 1 }
+        call.keysInDoubt = keys
+    }
+
+    /// Makes the calls ready whose pause is over.
+    mutating func resume(now: ClockTime) {
+        let due: [Call] = paused.prefix { $0.until <= now }.map(\.call)
+        paused.removeFirst(due.count)
+        for call in due {
+            if now - call.steps.askedAt < OpenCalls.longestPause, now + 2 * OpenCalls.pause < call.waiting.deadline,
+                call.steps.permits.contains(where: { $0.isOverRate && inDoubt[$0.request.bucket.id] != nil })
+            {
+                paused.append((call, now + OpenCalls.pause))
+            } else {
+                ready.append(call)
+            }
+        }
+    }
 
     mutating func answered(_ step: Step) {
         guard let call = step.call else { return }

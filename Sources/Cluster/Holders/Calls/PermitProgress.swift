@@ -14,6 +14,8 @@ struct PermitProgress {
     let need: JointCall.Need
     /// How long its rule blocks a key that is over its limit; nil if it blocks nobody.
     let blockFor: Int64?
+    /// Its cost, with those of the call's earlier permits for the same key. They must fit together.
+    var totalCost: Int64
     /// What its account has said last; nil if it has none.
     var account: AccountResult?
     var isCounted: Bool = false
@@ -47,8 +49,8 @@ struct PermitProgress {
     /// Whether it costs more than one of its limits can ever admit.
     var neverPasses: Bool {
         guard takes, taken == nil else { return false }
-        return bucket.map { $0.time(of: request.cost) == nil } == true
-            || account?.isRefused == true && account!.view.neverAdmits(request.cost)
+        return bucket.map { $0.time(of: totalCost) == nil } == true
+            || account?.isRefused == true && account!.view.neverAdmits(totalCost)
     }
 
     /// Whether its caller is certainly over a quota.
@@ -73,14 +75,14 @@ struct PermitProgress {
     /// Takes its account as it is, and sees whether the request would fit.
     mutating func read(_ result: AccountResult) {
         account = result
-        guard takes, result.view.answer.blockedUntil > 0 || result.view.remaining(after: result.spent) < request.cost
+        guard takes, result.view.answer.blockedUntil > 0 || result.view.remaining(after: result.spent) < totalCost
         else { return }
         account!.isRefused = true
     }
 
     /// What its rate would decide, by a look at it.
     func judged(by look: Decision) -> Decision {
-        guard takes, let bucket, let wait = bucket.wait(for: request.cost, resetAfter: look.resetAfter),
+        guard takes, let bucket, let wait = bucket.wait(for: totalCost, resetAfter: look.resetAfter),
             wait > (bucket.mayWait ? request.maximumWait : 0)
         else { return look }
         var refusal: Decision = look
@@ -94,7 +96,8 @@ struct PermitProgress {
         var shown: Decision? = rate
         if account?.isRefused == true { shown?.outcome = .allowed }
         var decision: Decision =
-            account?.decision(about: request.cost, rate: shown, now: now) ?? rate
+            account?.decision(about: account!.isRefused && !isCounted ? totalCost : request.cost, rate: shown, now: now)
+            ?? rate
             ?? Decision(outcome: .allowed, limit: request.bucket.burst)
         if let rate, rate.outcome == .limited { decision.wait(atLeast: rate.retryAfter) }
         if neverPasses {

@@ -1,44 +1,45 @@
 extension AllowanceStore {
     /// Decides a call for several permits on the caller's thread; nil if the runtime must.
     ///
-    /// A refusal here knows nothing of the other permits, and shows them as full. With `describesAll`, the runtime
-    /// refuses instead.
+    /// It refuses only if allowances cover all other permits, since any of them could have a longer wait. It shows
+    /// them as full. With `describesAll`, the runtime refuses instead.
     public func decide(
         _ joint: JointCall, describesAll: Bool = false, drift: DriftBound, now: ClockTime
     ) -> (decision: Decision, answer: JointAnswer)? {
         guard joint.kind == .acquire else { return nil }
-        if !describesAll, let refused = refusal(of: joint, drift: drift, now: now) { return refused }
+        var missing: Int = 0
         var held: [HeldTokens] = []
-        for permit in joint.permits {
-            guard let (tokens, _) = hold(permit.bucket, key: permit.key, cost: permit.cost, drift: drift, now: now)
-            else {
-                break
+        for (i, permit) in joint.permits.enumerated() where i <= held.count + 1 {
+            if let (tokens, _) = hold(permit.bucket, key: permit.key, cost: permit.cost, drift: drift, now: now) {
+                held.append(tokens)
+            } else {
+                missing = i
             }
-            held.append(tokens)
         }
         let isAdmitted: Bool = held.count == joint.permits.count
         for tokens in held {
             tokens.settle(used: isAdmitted ? tokens.cost : 0, on: self, drift: drift, now: now)
         }
-        guard isAdmitted else { return nil }
+        guard isAdmitted else {
+            let mayRefuse: Bool = !describesAll && held.count + 1 == joint.permits.count
+            return mayRefuse ? refusal(of: joint, by: missing, drift: drift, now: now) : nil
+        }
         let answer = JointAnswer(held.map { $0.decision! }, refusing: [])
         return (answer.decisions[answer.deciding], answer)
     }
 
-    private func refusal(of joint: JointCall, drift: DriftBound, now: ClockTime) -> (Decision, JointAnswer)? {
-        let known: [Decision?] = joint.permits.map {
-            $0.need == .required ? refusal(of: $0.cost, by: $0.bucket, drift: drift, now: now) : nil
+    private func refusal(of joint: JointCall, by i: Int, drift: DriftBound, now: ClockTime) -> (Decision, JointAnswer)?
+    {
+        let permit: JointCall.Permit = joint.permits[i]
+        guard permit.need == .required,
+            let decision = refusal(of: permit.cost, by: permit.bucket, drift: drift, now: now)
+        else { return nil }
+        var decisions: [Decision] = joint.permits.map {
+            Decision(outcome: .allowed, limit: $0.bucket.burst, remaining: $0.bucket.burst)
         }
-        let refusing: [Int] = known.indices.filter { known[$0] != nil }
-        guard !refusing.isEmpty else { return nil }
-        let decisions: [Decision] = zip(known, joint.permits).map {
-            $0 ?? Decision(outcome: .allowed, limit: $1.bucket.burst, remaining: $1.bucket.burst)
-        }
-        let answer = JointAnswer(decisions, refusing: refusing)
-        let (permit, decision) = (joint.permits[answer.deciding], decisions[answer.deciding])
-        // If others have refused too, this permit's decision has made no difference.
-        if refusing.count == 1 { tell(decision, about: permit.bucket, key: permit.key, cost: permit.cost, at: now) }
-        return (decision, answer)
+        decisions[i] = decision
+        tell(decision, about: permit.bucket, key: permit.key, cost: permit.cost, at: now)
+        return (decision, JointAnswer(decisions, refusing: [i]))
     }
 }
 
