@@ -85,14 +85,14 @@ let sources: [Target] = [
     library("Sources/Cluster/Owners", "ClusterState", "Holders"),
     library("Sources/Cluster/NodeRuntime", "Owners"),
     library("Sources/Cluster/Observations", "LimiterCore"),
-    library("Sources/Cluster/Quotas", "LimiterCore"),
+    library("Sources/Cluster/DataPlaneShares", "LimiterCore"),
 
     .target(name: "CResolver", path: "Sources/Platform/CResolver", linkerSettings: [.linkedLibrary("resolv")]),
     library("Sources/Platform/Discovery", "Basics", "CResolver", logging, nioCore),
     library("Sources/Platform/SystemTime", "LimiterCore"),
     library("Sources/Platform/Wire", "Basics", nioCore),
-    library("Sources/Platform/FrontendBudget", "LimiterCore", "Wire", heap),
-    library("Sources/Platform/PeerTransport", "FrontendBudget", logging, nioPosix),
+    library("Sources/Platform/Connections", "LimiterCore", "Wire", heap),
+    library("Sources/Platform/PeerTransport", "Connections", logging, nioPosix),
     library("Sources/Platform/PeerSecurity", "PeerTransport", asn1, crypto, nioSSL, x509),
     library("Sources/Platform/WriteAheadLog", "Raft"),
 
@@ -107,10 +107,11 @@ let sources: [Target] = [
     library("Sources/Frontends/AdminAPI"),
     library("Sources/Frontends/RuleFiles", "Descriptors", yams),
     library("Sources/Frontends/GRPCMessages", protobuf, exclude: ["Protos"]),
-    library("Sources/Frontends/EnvoyRateLimit", "Descriptors", "FrontendBudget", "GRPCMessages"),
+    library("Sources/Frontends/EnvoyRateLimit", "Descriptors", "Connections", "GRPCMessages"),
     library("Sources/Frontends/Gubernator", "SystemTime"),
     library(
-        "Sources/Frontends/GRPCFrontend", "AccessTokens", "EnvoyRateLimit", "Gubernator", "Quotas", lifecycle, logging,
+        "Sources/Frontends/GRPCFrontend", "AccessTokens", "EnvoyRateLimit", "Gubernator", "DataPlaneShares", lifecycle,
+        logging,
         nioHPACK,
         nioHTTP2, nioPosix),
     library(
@@ -119,7 +120,7 @@ let sources: [Target] = [
         "Slots", httpTypes, hummingbirdCore, lifecycle, logging, nioHTTP1, nioHTTPTypes, nioPosix,
         embed: ["Page/page.html", "Page/page.css", "Page/page.js", "OpenAPI/openapi.json"]),
     library(
-        "Sources/Frontends/RESPFrontend", "AccessTokens", "FrontendBudget", "Slots", crypto, lifecycle, logging,
+        "Sources/Frontends/RESPFrontend", "AccessTokens", "Connections", "Slots", crypto, lifecycle, logging,
         nioPosix),
 
     library(
@@ -173,10 +174,10 @@ let testTargets: [Target] = [
     tests("Cluster/OwnersTests", "Owners"),
     tests("Cluster/NodeRuntimeTests", "Simulator"),
     tests("Cluster/ObservationsTests", "Observations"),
-    tests("Cluster/QuotasTests", "Quotas"),
+    tests("Cluster/DataPlaneSharesTests", "DataPlaneShares"),
     tests("Platform/DiscoveryTests", "Discovery", nioPosix),
     tests("Platform/SystemTimeTests", "SystemTime"),
-    tests("Platform/FrontendBudgetTests", "FrontendBudget", nioEmbedded),
+    tests("Platform/ConnectionsTests", "Connections", nioEmbedded),
     tests("Platform/PeerTransportTests", "PeerSecurity", nioEmbedded),
     tests("Platform/PeerSecurityTests", "PeerSecurity", cryptoExtras, nioEmbedded),
     tests("Platform/WriteAheadLogTests", "WriteAheadLog"),

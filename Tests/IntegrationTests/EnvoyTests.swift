@@ -42,7 +42,7 @@ extension SystemTests {
                 #expect(answers[0].headers["x-ratelimit-limit"] == "3, 3;w=86400")
                 // The window ends at midnight in UTC.
                 let reset = answers[3].headers["x-ratelimit-reset"].flatMap { Int($0) } ?? 0
-                let end: Int = Int(Date().timeIntervalSince1970) + reset
+                let end = Int(Date().timeIntervalSince1970) + reset
                 #expect((end + 60) % 86_400 < 120, "\(answers[3].headers)")
 
                 // One node is lost, and the others decide for it.

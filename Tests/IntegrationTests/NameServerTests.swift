@@ -62,7 +62,7 @@ extension SystemTests {
 
         @Test("A cluster forms by search domains, although its name server fails at first and is slow afterwards")
         func slowAndFailing() throws {
-            let folder: TemporaryFolder = try TemporaryFolder()
+            let folder = try TemporaryFolder()
             // The nodes end with the script, because it is the first process of their namespace.
             let namespaces: [String] = ["--map-root-user", "--net", "--mount", "--pid", "--kill-child"]
             let result: Binary.Result = try Binary.run(

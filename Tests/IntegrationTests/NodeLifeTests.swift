@@ -39,7 +39,7 @@ extension SystemTests {
 
         @Test("Nodes follow one folder together, and leave the rules alone while a file is broken")
         func watchedFolder() throws {
-            let folder: TemporaryFolder = try TemporaryFolder()
+            let folder = try TemporaryFolder()
             try mount(["a.yaml": Self.rule("a", burst: 5), "b.yaml": Self.rule("b", burst: 5)], in: folder)
             try ClusterHarness.run(nodes: 3, with: ["--rules", folder.path, "--watch-rules"]) { cluster in
                 let node: ClusterHarness.Node = cluster.nodes[0]
@@ -72,7 +72,7 @@ extension SystemTests {
         @Test(
             "An edited rules file is applied after SIGHUP, and otherwise named in the log; a port in use is waited for")
         func editedFile() throws {
-            let folder: TemporaryFolder = try TemporaryFolder()
+            let folder = try TemporaryFolder()
             let file: String = try folder.write("rules.yaml", Self.rule("a", burst: 5))
             try ClusterHarness.run(nodes: 1, with: ["--rules", file]) { cluster in
                 let node: ClusterHarness.Node = cluster.nodes[0]
@@ -89,7 +89,7 @@ extension SystemTests {
                 #expect(cluster.terminate(node) == .exited(0))
 
                 _ = try folder.write("rules.yaml", Self.rule("a", burst: 500))
-                let listener: Listener = try Listener(port: node.httpPort)
+                let listener = try Listener(port: node.httpPort)
                 try cluster.start(node)
                 try waitFor("another process listens there", in: node)
                 #expect(cluster.terminate(node) == .exited(0), "it can be stopped while it waits")
@@ -115,7 +115,7 @@ extension SystemTests {
             try ClusterHarness.run(nodes: 3, prepare: prepare) { cluster in
                 let limit: String = #"{"key":"user","rate_limit":{"unit":"second","requests_per_unit":1000}}"#
                 try cluster.apply(#"{"domain":"web","descriptors":[\#(limit)]}"#)
-                let envoy: Envoy = try Envoy(asking: cluster.nodes.map(\.grpcPort), in: cluster.folder)
+                let envoy = try Envoy(asking: cluster.nodes.map(\.grpcPort), in: cluster.folder)
                 defer { envoy.destroy() }
                 try envoy.waitFor(200, user: "first")
                 let leader: ClusterHarness.Node = try cluster.leader()

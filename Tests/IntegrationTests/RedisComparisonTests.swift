@@ -9,14 +9,14 @@ extension SystemTests {
     struct RedisComparisonTests {
         @Test("INCREX, GET, TTL and DEL answer as Redis does")
         func randomCommands() throws {
-            let redis: RealRedis = try RealRedis()
+            let redis = try RealRedis()
             defer { redis.stop() }
             try ClusterHarness.run(nodes: 3) { cluster in
                 let leader: ClusterHarness.Node = try cluster.leader()
                 let follower: ClusterHarness.Node = try #require(cluster.nodes.first { $0.id != leader.id })
                 for (seed, node) in [leader, follower].enumerated() {
-                    var pair: Pair = Pair(ours: try node.client(timeout: 60), theirs: redis.client)
-                    var commands: RandomCommands = RandomCommands(seed: UInt64(seed))
+                    var pair = Pair(ours: try node.client(timeout: 60), theirs: redis.client)
+                    var commands = RandomCommands(seed: UInt64(seed))
                     for _ in 0..<60 { try pair.compare(commands.batch()) }
                     try compareBusyKey(&pair, &commands)
                     try compareExpiry(&pair, key: "brief:\(seed)")
@@ -79,7 +79,7 @@ private struct RandomCommands {
     private var random: SplitMix64
     private let keys: [String]
     private let busyKey: String
-    private let now: Int64 = Int64(Date().timeIntervalSince1970)
+    private let now = Int64(Date().timeIntervalSince1970)
 
     init(seed: UInt64) {
         random = SplitMix64(seed: seed)

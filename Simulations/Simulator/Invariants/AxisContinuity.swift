@@ -46,7 +46,7 @@ final class AxisContinuity: Invariant {
     @exclusivity(unchecked) private var lastEntry: LogIndex = 0
     @exclusivity(unchecked) private var served: PerNode<(incarnation: UInt64, mask: UInt64)> = PerNode()
     /// The log's state without keys. It only tells which tenures an outage has ended.
-    private var replica: ReplicatedState = ReplicatedState()
+    private var replica = ReplicatedState()
     private let rho: Int64
 
     init(rho: Int64) {

@@ -207,7 +207,7 @@ extension SimulatedCluster {
     /// Sends a node's messages to its clients.
     func carryOutForClients(of node: Int, _ there: SimulatedNode.Process) {
         for admission in there.outputs.clientAdmissions {
-            let bucket: RequestedBucket = RequestedBucket(id: admission.id, range: RangeID(0), terms: admission.terms)
+            let bucket = RequestedBucket(id: admission.id, range: RangeID(0), terms: admission.terms)
             book(admission.time, of: bucket.with(admission.priority), spentAt: node)
         }
         guard !clients.isEmpty else { return }

@@ -76,7 +76,7 @@ extension Mutant {
         Mutant(
             "coordination.ignores-incarnation",
             "A restarted process goes on in the epoch of the process before it (section 3).",
-            .expression("owner == tenant", becomes: "owner?.node == tenant.node", in: owner)),
+            .expression("owner == processID", becomes: "owner?.node == processID.node", in: owner)),
         Mutant(
             "coordination.ignores-own-end",
             "An owner goes on after it has applied that its range was assigned to another node (section 3).",

@@ -90,7 +90,7 @@ extension Mutant {
         Mutant(
             "keys.setback-ignored",
             "A reading of an earlier axis counts in full, although the owner has said how far it fell back.",
-            .expression("setback.time", becomes: "0", in: range)),
+            .expression("axisLag.time", becomes: "0", in: range)),
         Mutant(
             "keys.tenure-outlives-outage",
             "An outage moves the stamp beyond a tenure without a cover, and that tenure goes on.",

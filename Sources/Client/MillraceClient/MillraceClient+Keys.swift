@@ -78,9 +78,9 @@ extension MillraceClient {
         if lookup.directory == nil { try await waitUntilReady() }
         try validate(rule, key: key, plan: plan)
         if case .plan(let stored) = action { try validate(rule, key: key, plan: stored) }
-        let request: KeyRequest = KeyRequest(rule: rule, key: Array(key.utf8), action: action, plan: plan)
+        let request = KeyRequest(rule: rule, key: Array(key.utf8), action: action, plan: plan)
         if let fault: String = request.fault { throw MillraceClientError(.refused, fault) }
-        let span: ClientSpan = ClientSpan(request)
+        let span = ClientSpan(request)
         let state: LimiterCore.KeyState? = try await span.endingIfThrown {
             try self.state(in: try await submit(request), to: request)
         }

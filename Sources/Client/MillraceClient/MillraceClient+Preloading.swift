@@ -17,7 +17,7 @@ extension MillraceClient {
         guard let directory: RuleDirectory = lookup.directory,
             let tier: AccountPolicy.Tier = directory.policy(of: account)?.tiers.first(where: { $0.id == account.plan })
         else { return false }
-        var answer: AccountAnswer = AccountAnswer()
+        var answer = AccountAnswer()
         (answer.plan, answer.lent) = (tier.id, Quota.maximumTokens)
         answer.windows = tier.quotas.map { quota in
             AccountAnswer.Window(
@@ -25,7 +25,7 @@ extension MillraceClient {
                 unit: quota.period.unit)
         }
         let rate: RequestedBucket? = directory.rate(of: account, key: key, plan: tier.id)
-        let view: AccountView = AccountView(
+        let view = AccountView(
             of: account, rate: rate, tier: tier, answer: answer, heardAt: path.clock())
         path.withTable(for: account.id) { table in
             table.accounts.byAccount[account.id] = AccountAllowances.Allowance(

@@ -25,7 +25,7 @@ import SystemTime
 /// methods may be called from any thread and task.
 public final class MillraceClient: Service {
     let configuration: Configuration
-    let path: DecisionPath
+    let path: SharedAllowances
     let lookup = RuleLookup()
     let driver: ClientDriver
     var waiters: Waiters<Call.Answer> { driver.waiters }
@@ -51,7 +51,7 @@ public final class MillraceClient: Service {
     ) throws(MillraceClientError) {
         try configuration.validate()
         self.configuration = configuration
-        path = DecisionPath(capacity: configuration.capacity, clock: SystemClock.quick, observer: observer)
+        path = SharedAllowances(capacity: configuration.capacity, clock: SystemClock.quick, observer: observer)
         driver = ClientDriver(configuration, path: path, lookup: lookup, logger: logger)
     }
 

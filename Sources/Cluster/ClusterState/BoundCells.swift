@@ -14,7 +14,7 @@ struct BoundCells: ~Copyable {
 
     private var hashed: KeyedTable<Entry> = KeyedTable(capacity: BoundCells.maximumHashed)
     private var paged: PagedTable<Entry> = PagedTable()
-    private let inPlace: InPlace = InPlace()
+    private let inPlace = InPlace()
 
     var count: Int { hashed.count + paged.count }
     var hashedCount: Int { hashed.count }

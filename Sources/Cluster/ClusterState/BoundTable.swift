@@ -36,7 +36,7 @@ package struct BoundTable: ~Copyable {
         package let epoch: UInt64
         package private(set) var count: Int = 0
         /// The tags of their bounds.
-        package private(set) var tags: LimitTags = LimitTags()
+        package private(set) var tags = LimitTags()
 
         fileprivate init(epoch: UInt64) { self.epoch = epoch }
 
@@ -54,7 +54,7 @@ package struct BoundTable: ~Copyable {
     /// A bound is short-lived if it is at most this far ahead, in nanoseconds.
     private static let shortLife: Int64 = 60_000_000_000
 
-    private var table: BoundCells = BoundCells()
+    private var table = BoundCells()
     /// The number of bounds at which ``raise(_:to:axis:)`` forgets some.
     private let capacity: Int
     package private(set) var tags = LimitTags()
@@ -68,8 +68,8 @@ package struct BoundTable: ~Copyable {
     /// No bound in the table is lower.
     package private(set) var lowest = AxisTime(ns: .max)
 
-    package private(set) var notes: Notes = Notes(epoch: 0)
-    private let inPlace: InPlace = InPlace()
+    package private(set) var notes = Notes(epoch: 0)
+    private let inPlace = InPlace()
 
     init(capacity: Int) { self.capacity = capacity }
 
@@ -107,7 +107,7 @@ package struct BoundTable: ~Copyable {
     mutating func dropPassed(_ axis: AxisTime) {
         guard lowest <= axis else { return }
         var (low, high) = (AxisTime(ns: .max), AxisTime.never)
-        var table: BoundCells = BoundCells()
+        var table = BoundCells()
         swap(&table, &self.table)
         table.removeAll { entry in
             if entry.time > axis { (low, high) = (min(low, entry.time), max(high, entry.time)) }

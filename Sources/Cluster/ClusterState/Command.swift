@@ -116,7 +116,7 @@ public struct Cover: Hashable, Sendable {
     /// once. Otherwise a late copy of a lowering could undo a raise, and tokens would pass twice.
     public var firstBound: UInt64
     /// It counts only in a tenure's first cover. Nil if the owner does not know it.
-    package var setback: Setback?
+    package var axisLag: AxisLag?
 
     public init(
         range: RangeID, epoch: UInt64, stamp: AxisTime, horizon: AxisTime, bounds: [Bound], firstBound: UInt64 = 0

@@ -7,7 +7,7 @@ package struct RangeState: ~Copyable {
     /// The log index of the assignment in force; 0 before the first.
     var epoch: UInt64 = 0
     /// Nil before the first assignment and after a release.
-    var owner: Tenant?
+    var owner: NodeProcessID?
     /// The highest horizon of earlier epochs. They may have handed out spans up to `floor + slack`.
     package internal(set) var floor: AxisTime = .never
     /// The same for the epochs from before ``Format/keys``, which had the wide slack.
@@ -19,7 +19,7 @@ package struct RangeState: ~Copyable {
     /// The last epoch that had a cover; 0 if none is known. Outages are measured on its axis.
     package internal(set) var coveredEpoch: UInt64 = 0
     /// How far that axis is behind earlier ones, if its owner knew.
-    var setback: Setback?
+    var axisLag: AxisLag?
     /// What nodes have measured of that axis with their wall clocks, in the order of the nodes.
     var estimates: [Estimate] = []
     /// The newest known reading of the range's axis.
@@ -53,7 +53,7 @@ package struct RangeState: ~Copyable {
             epoch: epoch, owner: owner, floor: floor, stamp: stamp, horizon: horizon, bounds: bounds.image,
             release: release,
             wideFloor: wideFloor, isLegacy: isLegacy,
-            appliedBounds: appliedBounds, coveredEpoch: coveredEpoch, setback: setback, estimates: estimates)
+            appliedBounds: appliedBounds, coveredEpoch: coveredEpoch, axisLag: axisLag, estimates: estimates)
     }
 
     /// Begins a new tenure, unless another assignment came first. Returns whether it did.
@@ -62,7 +62,7 @@ package struct RangeState: ~Copyable {
         floor = max(floor, horizon)
         if isLegacy { wideFloor = floor }
         (epoch, isLegacy, appliedBounds) = (index, format < .keys, 0)
-        owner = Tenant(node: assignment.node, incarnation: assignment.incarnation)
+        owner = NodeProcessID(node: assignment.node, incarnation: assignment.incarnation)
         release = nil
         return true
     }
@@ -75,7 +75,7 @@ package struct RangeState: ~Copyable {
         // A cover of another epoch comes from a former owner. It would not break the promise, since that owner has
         // applied its end by now. But it must not use up the new owner's tokens.
         guard cover.epoch == epoch, owner != nil else { return false }
-        if coveredEpoch != epoch { (coveredEpoch, setback, estimates) = (epoch, cover.setback, []) }
+        if coveredEpoch != epoch { (coveredEpoch, axisLag, estimates) = (epoch, cover.axisLag, []) }
         let sweeps = dropsBounds(at: cover.stamp, in: cover.range)
         stamp = max(stamp, cover.stamp)
         horizon = max(horizon, cover.horizon)
@@ -129,8 +129,8 @@ package struct RangeState: ~Copyable {
     private func onCoveredAxis(_ reading: Stamp) -> AxisTime? {
         guard reading.epoch != 0, reading.epoch <= coveredEpoch else { return nil }
         if reading.epoch == coveredEpoch { return reading.axis }
-        guard let setback, reading.epoch >= setback.since else { return nil }
-        return max(stamp, reading.axis - setback.time)
+        guard let axisLag, reading.epoch >= axisLag.since else { return nil }
+        return max(stamp, reading.axis - axisLag.time)
     }
 
     /// Takes a part of a release. Returns whether the release is complete.

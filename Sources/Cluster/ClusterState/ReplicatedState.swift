@@ -76,7 +76,7 @@ public struct ReplicatedState: ~Copyable {
     }
 
     public func epoch(of range: RangeID) -> UInt64 { ranges[range].epoch }
-    public func owner(of range: RangeID) -> Tenant? { ranges[range].owner }
+    public func owner(of range: RangeID) -> NodeProcessID? { ranges[range].owner }
     public func floor(of range: RangeID) -> AxisTime { ranges[range].floor }
     public func stamp(of range: RangeID) -> AxisTime { ranges[range].stamp }
     public func horizon(of range: RangeID) -> AxisTime { ranges[range].horizon }

@@ -34,7 +34,7 @@ public enum Counting: UInt8, Hashable, Sendable, CaseIterable {
     /// The rule for a limit of `requests` in each `unit`. Throws if no rule can have these numbers.
     public func rule(named name: String, _ requests: Int64, per unit: TimeUnit, isShadow: Bool) throws -> Rule {
         guard isInWindows else {
-            let limit: Limit = try Limit(tokens: requests, per: unit.nanoseconds, burst: requests)
+            let limit = try Limit(tokens: requests, per: unit.nanoseconds, burst: requests)
             return try Rule(name: name, limit: limit, shadow: isShadow)
         }
         let period: Period = followsCalendar(unit) ? .calendar(.month) : .aligned(unit.nanoseconds)

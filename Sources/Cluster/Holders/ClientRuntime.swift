@@ -17,7 +17,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     private var cluster: UInt64?
     private var version: UInt64 = 0
     /// The node's process at the other end of the connection; nil before it has sent its rules.
-    private var node: Tenant?
+    private var node: NodeProcessID?
     private var isConnected = false
     /// The time since which the node could have answered over this connection; nil until the first tick of the
     /// connection.
@@ -266,7 +266,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     // MARK: Inspection
 
     /// The node's process that this client talks to now.
-    public var currentNode: Tenant? { node }
+    public var currentNode: NodeProcessID? { node }
 
     /// Whether its node has been silent for so long that the client should try another one.
     ///

@@ -124,7 +124,7 @@ extension Holder {
                     var decision = decision(waiting.request, verdict, number: k, now: now)
                     if verdict.mark == .blocked, role.isClient {
                         // A client is told how long to wait, and not the cluster's time.
-                        let rate: LimitStanding = LimitStanding(rate: waiting.request.bucket, decision)
+                        let rate = LimitStanding(rate: waiting.request.bucket, decision)
                         decision.account = AccountDetails(limits: [rate], blockedUntil: .max)
                     }
                     if verdict.mark == .doubtful, role.isClient { doubtUntil[waiting.request.bucket.range.index] = now }

@@ -7,7 +7,7 @@ extension Holder {
     /// Takes a request like ``submit(_:sink:now:)``, unless `owner` may admit it without a report. In that case it
     /// returns the request as a group of one, and the caller must call ``finish(_:sink:verdict:now:)``.
     package mutating func submit(
-        _ request: PendingRequest, sink: Int, beside owner: Tenant, now: ClockTime
+        _ request: PendingRequest, sink: Int, beside owner: NodeProcessID, now: ClockTime
     ) -> WaitingGroup? {
         guard request.asksOnlyItsRate else {
             begin(request, sink: sink, now: now)
@@ -34,7 +34,7 @@ extension Holder {
     package func prefetch(_ id: BucketID) { keys.prefetch(id) }
 
     /// Whether the request only takes tokens, and a report would tell the owner nothing more.
-    private mutating func needsNoReport(_ request: PendingRequest, to owner: Tenant, now: ClockTime) -> Bool {
+    private mutating func needsNoReport(_ request: PendingRequest, to owner: NodeProcessID, now: ClockTime) -> Bool {
         guard owners[request.bucket.range.index] == owner, request.purpose == .take, request.cost > 0,
             !request.gathers, request.closed == 0
         else { return false }

@@ -8,7 +8,7 @@ extension Holder {
     public mutating func setClusterSize(_ nodes: Int) { shares.nodes = Int64(max(1, nodes)) }
 
     /// Sets the process that answers for a range. Call ``follow(_:now:)`` afterwards.
-    package mutating func setOwner(_ owner: Tenant?, epoch: UInt64, floor: AxisTime, of range: RangeID) {
+    package mutating func setOwner(_ owner: NodeProcessID?, epoch: UInt64, floor: AxisTime, of range: RangeID) {
         floors[range.index] = floor
         owners[range.index] = owner
         epochs[range.index] = epoch
@@ -31,16 +31,16 @@ extension Holder {
         }
         for i in conversations.indices {
             let staying = conversations[i].queue.filter {
-                owners[$0.request.bucket.range.index] == conversations[i].tenant
+                owners[$0.request.bucket.range.index] == conversations[i].processID
             }
             if staying.count < conversations[i].queue.count {
                 unrouted += conversations[i].queue.filter {
-                    owners[$0.request.bucket.range.index] != conversations[i].tenant
+                    owners[$0.request.bucket.range.index] != conversations[i].processID
                 }
                 conversations[i].queue = staying
             }
         }
-        conversations.removeAll { !owners.contains($0.tenant) }
+        conversations.removeAll { !owners.contains($0.processID) }
         for i in unrouted.indices { unrouted[i].notBefore = now }
         routeWaiting(now: now)
     }
@@ -48,7 +48,9 @@ extension Holder {
     /// Removes a ticket and returns its request; nil if it was already removed.
     mutating func takeTicket(_ ticket: UInt64) -> Waiting? {
         guard let waiting = tickets.removeValue(forKey: ticket) else { return nil }
-        if let i = conversations.firstIndex(where: { $0.tenant == waiting.askedOf }) { conversations[i].waiting -= 1 }
+        if let i = conversations.firstIndex(where: { $0.processID == waiting.askedOf }) {
+            conversations[i].waiting -= 1
+        }
         return waiting
     }
 
@@ -71,13 +73,13 @@ extension Holder {
     /// `entropy` is a random number for this connection. This process may be a copy of another one, made from a
     /// snapshot of its memory. In the same conversation, each copy would get the same allowances and verdicts. So each
     /// connection begins a conversation that no copy can have.
-    public mutating func connected(to tenant: Tenant, entropy: UInt64, now: ClockTime) {
+    public mutating func connected(to processID: NodeProcessID, entropy: UInt64, now: ClockTime) {
         precondition(role.isClient, "only clients let a node answer for all ranges")
         generator = SplitMix64(seed: generator.next() ^ entropy)
         borrows = true
         for i in brackets.indices { brackets[i].isFromEarlierNode = true }
         // Clear the owners first. That ends the earlier conversation, even one with the same process.
-        for owner in [nil, tenant] {
+        for owner in [nil, processID] {
             for range in RangeID.all { owners[range.index] = owner }
             follow(.max, now: now)
         }

@@ -18,7 +18,7 @@ extension Holder {
                 }
                 conversations[i].lastSent = now
                 counters.repeats += 1
-                due.append((conversations[i].tenant.node, report))
+                due.append((conversations[i].processID.node, report))
                 continue
             }
             if !conversations[i].queue.isEmpty { admitFromAllowances(i, store: store, now: now) }
@@ -32,7 +32,7 @@ extension Holder {
                 conversations[i].lastSent = now
                 if conversations[i].unansweredSince == nil { conversations[i].unansweredSince = now }
                 counters.reports += 1
-                due.append((conversations[i].tenant.node, report))
+                due.append((conversations[i].processID.node, report))
             }
         }
         return due
@@ -83,7 +83,7 @@ extension Holder {
             keys.prefetchIdentities(near: waiting.request.bucket.id)
             let ticket = nextTicket
             nextTicket += 1
-            waiting.askedOf = conversations[i].tenant
+            waiting.askedOf = conversations[i].processID
             waiting.sent = now
             tickets[ticket] = waiting
             conversations[i].waiting += 1

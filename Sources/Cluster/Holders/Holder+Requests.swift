@@ -66,14 +66,14 @@ extension Holder {
     }
 
     /// The owner to ask for this request; nil if none is available.
-    func owner(for waiting: Waiting) -> Tenant? {
+    func owner(for waiting: Waiting) -> NodeProcessID? {
         owners[waiting.request.bucket.range.index]
     }
 
     /// The conversation with an owner. A new process of the same node begins a new one.
-    mutating func conversation(with tenant: Tenant, now: ClockTime) -> Int {
-        if let known = conversations.firstIndex(where: { $0.tenant == tenant }) { return known }
-        conversations.append(Conversation(tenant: tenant, id: generator.next(), lastHeard: now))
+    mutating func conversation(with processID: NodeProcessID, now: ClockTime) -> Int {
+        if let known = conversations.firstIndex(where: { $0.processID == processID }) { return known }
+        conversations.append(Conversation(processID: processID, id: generator.next(), lastHeard: now))
         return conversations.count - 1
     }
 
@@ -83,7 +83,7 @@ extension Holder {
             guard let since = ownerlessSince[range.index] else { return false }
             return now - since > isolationAfter
         }
-        guard let i = conversations.firstIndex(where: { $0.tenant == owner }),
+        guard let i = conversations.firstIndex(where: { $0.processID == owner }),
             let since = conversations[i].unansweredSince
         else {
             return false

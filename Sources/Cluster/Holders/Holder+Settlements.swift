@@ -73,7 +73,7 @@ extension Holder {
             let (bucket, range) = (settled.bucket, settled.bucket.range)
             // Only the owner that has handed out a span can take it back.
             guard settled.span.tag == brackets[range.index].tag, settled.span.generation == generation,
-                owners[range.index] == conversations[i].tenant
+                owners[range.index] == conversations[i].processID
             else { continue }
             let known = places[bucket.id].flatMap { items[$0].terms == bucket.terms ? $0 : nil }
             guard known != nil || items.count < role.maximumUsage else {

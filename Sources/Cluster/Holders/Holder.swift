@@ -14,7 +14,7 @@ public struct Holder: ~Copyable {
         /// The request is not resent before this time, because the last answer was "not mine".
         var notBefore: ClockTime
         /// The owner that was asked; nil before that.
-        var askedOf: Tenant?
+        var askedOf: NodeProcessID?
         /// When the report with this request was first sent.
         var sent = ClockTime(ns: 0)
         /// Whether it has skipped a report in order to travel with its bucket's settlement.
@@ -25,7 +25,7 @@ public struct Holder: ~Copyable {
 
     /// The conversation with one owner.
     struct Conversation {
-        var tenant: Tenant
+        var processID: NodeProcessID
         /// A random number.
         var id: UInt64
         var number: UInt64 = 0
@@ -67,7 +67,7 @@ public struct Holder: ~Copyable {
         /// When that reading came.
         package var readAt = ClockTime(ns: 0)
         /// When the report was sent whose answer has set ``base``.
-        var since: ClockTime = ClockTime(ns: 0)
+        var since = ClockTime(ns: 0)
         /// Whether an embedded client got it from a node to which it is no longer connected.
         var isFromEarlierNode = false
     }
@@ -120,7 +120,7 @@ public struct Holder: ~Copyable {
     var nextLook = ClockTime(ns: .min)
     /// The process that answers for each range, as far as is known: for a node the range's owner, for a client the node
     /// that it is connected to.
-    var owners: [Tenant?]
+    var owners: [NodeProcessID?]
     /// When each range lost its owner; nil while it has one.
     package internal(set) var ownerlessSince: [ClockTime?]
     /// The newest epoch of each range in this node's own log; a client has none.

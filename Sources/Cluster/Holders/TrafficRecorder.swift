@@ -3,11 +3,11 @@ import Synchronization
 
 /// Collects the decisions from all threads of a process while a recording is active.
 public final class TrafficRecorder: Sendable {
-    private let path: DecisionPath
+    private let path: SharedAllowances
     private let isClient: Bool
     private let recorder = Mutex<Recorder?>(nil)
 
-    public init(path: DecisionPath, isClient: Bool) {
+    public init(path: SharedAllowances, isClient: Bool) {
         self.path = path
         self.isClient = isClient
     }

@@ -144,7 +144,7 @@ extension NodeRuntime {
     /// Handles a batch that has counted, in the order of its operations.
     mutating func applied(_ batch: AccountBatch, outcomes: [AccountOutcome], now: ClockTime) {
         let callers: [AccountBatcher.Caller] =
-            batch.proposer == owner.tenant
+            batch.proposer == owner.processID
             ? accountBatcher.applied(batch.number, outcomes: outcomes, clock: state.accounts.clock, now: now) : []
         for (i, outcome) in outcomes.enumerated() {
             if case .change(let request, _) = batch.operations[i], case .changed(.done) = outcome {
@@ -164,7 +164,7 @@ extension NodeRuntime {
         _ answer: AccountAnswer, to request: AccountRequest, of caller: AccountBatcher.Caller, now: ClockTime
     ) {
         guard case .client(let id, _) = caller, accountClients[ClientID(id)] == nil else { return }
-        let returned: AccountReturn = AccountReturn(answer.lent, of: request.account, request.limits, countedBy: answer)
+        let returned = AccountReturn(answer.lent, of: request.account, request.limits, countedBy: answer)
         submit(.putBack(returned), for: caller, now: now)
     }
 
@@ -172,7 +172,7 @@ extension NodeRuntime {
         switch (caller, outcome) {
         case (.holder(let number), .answer(let answer)): holder.receive(answer, to: number, store: store, now: now)
         case (.client(let id, let number), .answer(let answer)):
-            let client: ClientID = ClientID(id)
+            let client = ClientID(id)
             // Expected: the client may have disconnected.
             guard let at = accountClients.index(forKey: client) else { return }
             accountClients.values[at].pending -= 1

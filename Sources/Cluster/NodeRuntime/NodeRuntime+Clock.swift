@@ -66,7 +66,7 @@ extension NodeRuntime {
     /// Notes an applied batch, which may not have counted.
     mutating func noteBatch(_ batch: AccountBatch, term: Term, now: ClockTime) {
         lastBatch = (now, term)
-        guard batch.proposer == owner.tenant, let deadline = batch.deadline, deadline < state.accounts.clock.steady
+        guard batch.proposer == owner.processID, let deadline = batch.deadline, deadline < state.accounts.clock.steady
         else {
             return
         }

@@ -70,7 +70,7 @@ extension NodeRuntime {
         // A node that is about to stop must not be slow to hand its ranges over. A follower stops resting before an
         // election, because resting nodes wake up together and would often split the vote.
         let mayRest = lastLeader != nil && !isDraining && !raft.missesHeartbeats
-        outputs.ticksAtOnce = rest.note(isIdle: mayRest && outputs.hasOnlyHeartbeats, at: ticks)
+        outputs.ticksAtOnce = idling.note(isIdle: mayRest && outputs.hasOnlyHeartbeats, at: ticks)
         swap(&result, &outputs)
     }
 
@@ -206,8 +206,8 @@ extension NodeRuntime {
 
     mutating func sendRules(to clients: [ClientID]?) {
         guard let genesis = state.genesis else { return }
-        let tenant = Tenant(node: configuration.node, incarnation: configuration.incarnation)
-        let parts = ClientRules.parts(of: state.rules, genesis: genesis, version: state.applied, node: tenant)
+        let processID = NodeProcessID(node: configuration.node, incarnation: configuration.incarnation)
+        let parts = ClientRules.parts(of: state.rules, genesis: genesis, version: state.applied, node: processID)
         if let clients {
             for client in clients { outputs.clientMessages += parts.map { (client, .rules($0)) } }
         } else {

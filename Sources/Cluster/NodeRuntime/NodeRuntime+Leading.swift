@@ -33,11 +33,11 @@ extension NodeRuntime {
                 send(.handOver(range: handOver.range, epoch: handOver.epoch), to: handOver.to)
             }
         }
-        for tenant in plan.mayStop where state.format >= .keys {
-            if tenant == owner.tenant {
+        for processID in plan.mayStop where state.format >= .keys {
+            if processID == owner.processID {
                 mayStop = true
             } else {
-                send(.mayStop(incarnation: tenant.incarnation), to: tenant.node)
+                send(.mayStop(incarnation: processID.incarnation), to: processID.node)
             }
         }
         // Keep the leadership until then: the ranges need a leader to get new owners, and those need it for their
@@ -62,7 +62,7 @@ extension NodeRuntime {
         assigner.processEnded(of: peer)
         raft.processEnded(of: peer)
         // The voters stand for election a few ticks apart.
-        rest.end(at: ticks)
+        idling.end(at: ticks)
     }
 
     var ownStatus: NodeStatus {

@@ -61,7 +61,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var reads: [ReadID: UInt64] = [:]
     var ticks: UInt64 = 0
     var tickDue = false
-    var rest: Rest
+    var idling: Idling
     var missRate: MissRate
     /// The tick at which this node began to stop.
     var drainsSince: UInt64?
@@ -108,7 +108,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         self.configuration = configuration
         self.store = store
         axesSaved = (0, 0, now, false)
-        rest = Rest(configuration.timing)
+        idling = Idling(configuration.timing)
         missRate = MissRate(configuration.timing)
         var seeds = SplitMix64(seed: configuration.seed)
         let isNew = restored.snapshot == nil && restored.entries.isEmpty
@@ -119,14 +119,14 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         if isNew, !configuration.founders.isEmpty {
             formation = Formation(of: configuration.founders, own: raft.ownMember, at: configuration.address)
         }
-        owner = Owner(tenant: Tenant(node: configuration.node, incarnation: configuration.incarnation))
+        owner = Owner(processID: NodeProcessID(node: configuration.node, incarnation: configuration.incarnation))
         holder = Holder(
             .node(ofCluster: max(1, raft.voters.count, configuration.founders.count)),
             seed: seeds.next() ^ configuration.incarnation,
             requestTimeout: configuration.timing.requestTimeout, isolationAfter: configuration.timing.isolation)
         slotBatcher = SlotBatcher(incarnation: configuration.incarnation)
         accountBatcher = AccountBatcher(
-            process: Tenant(node: configuration.node, incarnation: configuration.incarnation))
+            process: NodeProcessID(node: configuration.node, incarnation: configuration.incarnation))
         wallClocks = WallClocks(now: now)
         assigner = Assigner(
             node: configuration.node, detectionTicks: Int(configuration.timing.ticks(configuration.timing.detection)),
@@ -254,7 +254,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             request.mayBeBlocked = true
             return holder.submit(request, sink: sink, now: now)
         }
-        guard let group = holder.submit(request, sink: sink, beside: owner.tenant, now: now) else { return }
+        guard let group = holder.submit(request, sink: sink, beside: owner.processID, now: now) else { return }
         let verdict = owner.admit(group, to: request.bucket, key: key, state: state, now: now)
         holder.finish(request, sink: sink, verdict: verdict, now: now)
     }

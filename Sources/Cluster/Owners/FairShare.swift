@@ -28,7 +28,7 @@ struct FairShare {
         var wantedAt: ClockTime
         /// A part is closed only until then, shortly after the last refusal. Otherwise that part would refuse a key
         /// that is within its limit.
-        var closesUntil: ClockTime = ClockTime(ns: .min)
+        var closesUntil = ClockTime(ns: .min)
     }
 
     /// How long a bucket stays contended after ``Bucket/wantedAt``, in nanoseconds.

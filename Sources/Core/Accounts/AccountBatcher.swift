@@ -58,7 +58,7 @@ package struct AccountBatcher: Sendable {
         var isGivenUp: Bool = false
     }
 
-    private let process: Tenant
+    private let process: NodeProcessID
     private var queue: [Pending] = []
     private var inFlight: [Batch] = []
     private var nextBatch: UInt64 = 1
@@ -91,7 +91,7 @@ package struct AccountBatcher: Sendable {
     /// How long after it was proposed a batch may reach the leader's log.
     package static var travelTime: Int64 { 3_000_000_000 }
 
-    package init(process: Tenant) { self.process = process }
+    package init(process: NodeProcessID) { self.process = process }
 
     /// The number of operations without an outcome.
     package var pendingCount: Int { inFlight.reduce(queue.count) { $0 + $1.pending.count } }
@@ -101,7 +101,7 @@ package struct AccountBatcher: Sendable {
         _ operation: AccountOperation, for caller: Caller, table: borrowing AccountTable, context: Context,
         now: ClockTime
     ) -> AccountOutcome? {
-        var pending: Pending = Pending(operation: operation, caller: caller, since: now)
+        var pending = Pending(operation: operation, caller: caller, since: now)
         if case .request(var request) = operation {
             request.mayOpen = table.hasRoom(for: request.limits, pending: pendingNewKeys, budget: context.budget)
             let estimate: ClusterClock? = clock(of: table, now: now)

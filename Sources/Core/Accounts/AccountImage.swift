@@ -102,7 +102,7 @@ extension AccountTable {
         counters.reserve(count)
         for _ in 0..<count {
             let (id, start, end) = (try reader.readBucketID(), try reader.readTime(), try reader.readTime())
-            var counter: Counter = Counter(
+            var counter = Counter(
                 start: start, end: end, keptUntil: try reader.read(), limit: LimitNumber(rawValue: try reader.read()))
             (counter.used, counter.granted) = (
                 try reader.readVarying(), try reader.readVarying(upTo: Quota.maximumTokens)
@@ -139,7 +139,7 @@ extension AccountTable {
         for change in changes { history.add(change) }
         proposers = try reader.readEach(limit: AccountTable.maximumProposers, bytesEach: 28) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Proposer in
-            Proposer(process: try reader.readTenant(), number: try reader.read(), since: try reader.read())
+            Proposer(process: try reader.readNodeProcessID(), number: try reader.read(), since: try reader.read())
         }
         if knowsCalls { try readClockAndReservations(from: &reader) }
     }

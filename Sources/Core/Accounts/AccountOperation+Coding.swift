@@ -16,9 +16,9 @@ extension ByteWriter {
         write(varying: batch.clock.leap)
     }
 
-    mutating func write(_ tenant: Tenant) {
-        write(tenant.node.rawValue)
-        write(tenant.incarnation)
+    mutating func write(_ processID: NodeProcessID) {
+        write(processID.node.rawValue)
+        write(processID.incarnation)
     }
 
     package mutating func write(_ operation: AccountOperation) {
@@ -116,8 +116,8 @@ extension ByteReader {
 
     /// Reads a batch, which ends its log entry.
     package mutating func readAccountBatch() throws(DecodingFailure) -> AccountBatch {
-        var batch: AccountBatch = AccountBatch(
-            proposer: try readTenant(), number: try read(), after: try read(), operations: [])
+        var batch = AccountBatch(
+            proposer: try readNodeProcessID(), number: try read(), after: try read(), operations: [])
         batch.clock = ClockReading(wall: try readTime(), passed: try readTime())
         batch.operations = try readAccountOperations()
         if remaining > 0 || !batch.operations.allSatisfy(\.isOfFormat11) {
@@ -127,8 +127,8 @@ extension ByteReader {
         return batch
     }
 
-    mutating func readTenant() throws(DecodingFailure) -> Tenant {
-        Tenant(node: NodeID(try read()), incarnation: try read())
+    mutating func readNodeProcessID() throws(DecodingFailure) -> NodeProcessID {
+        NodeProcessID(node: NodeID(try read()), incarnation: try read())
     }
 
     mutating func readTime() throws(DecodingFailure) -> Int64 {
@@ -150,7 +150,7 @@ extension ByteReader {
             let (account, limits) = (try readBucketID(), try readAccountLimits())
             guard let purpose = Purpose(rawValue: try read()) else { throw DecodingFailure("an unknown purpose") }
             let mayDrain: Bool = try readBool()
-            var request: AccountRequest = AccountRequest(
+            var request = AccountRequest(
                 account: account, limits: limits, purpose: purpose, cost: try readVarying(upTo: Quota.maximumTokens),
                 count: UInt32(try readVarying(upTo: Int64(AccountRequest.maximumCount))))
             (request.want, request.mayDrain, request.mayOpen) = (try readVarying(), mayDrain, kind % 2 == 0)
@@ -214,7 +214,7 @@ extension ByteReader {
         guard let refusal = AccountAnswer.Refusal(rawValue: try read()) else {
             throw DecodingFailure("an unknown refusal")
         }
-        var answer: AccountAnswer = AccountAnswer(refusal)
+        var answer = AccountAnswer(refusal)
         answer.plan = PlanID(rawValue: try read())
         (answer.isPlanStored, answer.mayFall, answer.allowsRefusals) = (try readBool(), try readBool(), try readBool())
         (answer.time, answer.admitted, answer.counted) = (try readTime(), try read(), try read())

@@ -45,7 +45,7 @@ extension AccountTable {
     private static let lendingDivisor: Int64 = 8
 
     package func ruling(on request: AccountRequest, at clock: ClusterClock, drift: DriftBound) -> Ruling {
-        var answer: AccountAnswer = AccountAnswer()
+        var answer = AccountAnswer()
         answer.time = clock.time
         var (terms, blockFor): ([CounterTerms], Int64?) = ([], nil)
         switch request.limits {
@@ -86,7 +86,7 @@ extension AccountTable {
         if opens || keepsOrder, windows.contains(where: { !$0.isOpen && clock.steady < $0.stored?.lentUntil ?? 0 }) {
             return Ruling(answer: AccountAnswer(.notYet))
         }
-        var ruling: Ruling = Ruling(answer: answer, isNew: isNew)
+        var ruling = Ruling(answer: answer, isNew: isNew)
         if isNew, !request.mayOpen {
             (ruling.answer.refusal, ruling.answer.admitted, ruling.answer.counted) = (.noRoom, 0, 0)
             (ruling.answer.lent, ruling.answer.life) = (0, 0)
@@ -147,7 +147,7 @@ extension AccountTable {
         case .take where options.contains(.saturates): answer.counted = min(all, room)
         case .take:
             answer.admitted = UInt32(min(Int64(request.count), room / request.cost))
-            let admitted: Int64 = Int64(answer.admitted) * request.cost
+            let admitted = Int64(answer.admitted) * request.cost
             // Once a window is used up, counting refusals would cost a log entry each, and change no decision.
             let countsAll: Bool = options.contains(.countsRefused) && request.mayDrain && room > 0
             // Entries of log format 11 counted a whole group.

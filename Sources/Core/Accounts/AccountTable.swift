@@ -6,13 +6,13 @@ package import LimiterCore
 package struct AccountTable: ~Copyable {
     /// The last batch of a node that has counted.
     struct Proposer: Hashable, Sendable {
-        var process: Tenant
+        var process: NodeProcessID
         var number: UInt64
         /// The entry with this process's first batch.
         var since: LogIndex
     }
 
-    package internal(set) var clock: ClusterClock = ClusterClock()
+    package internal(set) var clock = ClusterClock()
     var counters: ShardedTable<Counter> = ShardedTable()
     var blocks: ShardedTable<Block> = ShardedTable()
     var plans: ShardedTable<StoredPlan> = ShardedTable()
@@ -22,12 +22,12 @@ package struct AccountTable: ~Copyable {
     var era: UInt8 = 0
     /// False while the log has format 11, whose entries keep their meaning.
     package var knowsCalls: Bool = true
-    var history: KeyHistory = KeyHistory()
+    var history = KeyHistory()
     /// The most recent one comes last.
     var proposers: [Proposer] = []
     /// The rules in force, by their hashes.
     private(set) var policies: [UInt64: AccountPolicy] = [:]
-    private(set) var hash: KeyedHash = KeyedHash(secret: (0, 0))
+    private(set) var hash = KeyedHash(secret: (0, 0))
     /// The number of counters and blocks of each limit.
     private var keysByLimit: [LimitNumber: Int] = [:]
 
@@ -160,7 +160,7 @@ package struct AccountTable: ~Copyable {
         case .rule(let rule, let plan):
             policies[rule].map { policy in
                 let tier: AccountPolicy.Tier = policy.tiers[policy.index(of: plan) ?? 0]
-                let limit: LimitNumber = LimitNumber(limits)
+                let limit = LimitNumber(limits)
                 guard tier.quotas.isEmpty else { return policy.counters(of: account, in: tier, limit: limit) }
                 return policy.periods.map { CounterTerms($0, quota: nil, of: account, limit: limit) }
             } ?? []
@@ -184,7 +184,9 @@ package struct AccountTable: ~Copyable {
     package func mayBeBlocked(_ account: BucketID) -> Bool { blockedUntil(account, at: clock) != nil }
 
     /// The number of the last batch of a process that has counted; 0 if there is none.
-    package func lastBatch(of process: Tenant) -> UInt64 { proposers.first { $0.process == process }?.number ?? 0 }
+    package func lastBatch(of process: NodeProcessID) -> UInt64 {
+        proposers.first { $0.process == process }?.number ?? 0
+    }
 
     /// Forgets the nodes' batches, because the accounts go to a new cluster.
     package mutating func forgetProposers() { proposers = [] }

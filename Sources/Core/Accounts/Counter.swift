@@ -54,7 +54,7 @@ extension LimitNumber {
             self.init(rawValue: UInt32(truncatingIfNeeded: rule) | 1 << 31)
         case .window(let window):
             let length: Int64 = window.end.period?.length ?? 0
-            let numbers: UInt64 = UInt64(window.tokens) &* 0x9e37_79b9_7f4a_7c15 &+ UInt64(length)
+            let numbers = UInt64(window.tokens) &* 0x9e37_79b9_7f4a_7c15 &+ UInt64(length)
             self.init(rawValue: UInt32((numbers &* 0xd6e8_feb8_6659_fd93) >> 52))
         }
     }

@@ -63,7 +63,7 @@ extension ByteReader {
         let items: [KeyRequest.Item] = try readEach(limit: KeyRequest.maximumItems, bytesEach: 4) {
             (reader: inout ByteReader) throws(DecodingFailure) -> KeyRequest.Item in try reader.readKeyItem()
         }
-        let request: KeyRequest = KeyRequest(rule: rule, items: items, plan: plan)
+        let request = KeyRequest(rule: rule, items: items, plan: plan)
         if let fault = request.fault { throw DecodingFailure(fault) }
         return request
     }
@@ -99,7 +99,7 @@ extension ByteReader {
 
     private mutating func readStanding() throws(DecodingFailure) -> LimitStanding {
         guard let kind = LimitStanding.Kind(rawValue: try read()) else { throw DecodingFailure("an unknown limit") }
-        var limit: LimitStanding = LimitStanding(
+        var limit = LimitStanding(
             kind: kind, limit: try readVarying(), used: try readVarying(), resetAfter: try readVarying(),
             window: try readVarying())
         (limit.endsAt, limit.previousUsed, limit.unit) = (try readNumberOrNil(), try readVarying(), try readUnit())

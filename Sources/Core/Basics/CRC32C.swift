@@ -29,7 +29,7 @@ public enum CRC32C {
             var i = 0
             let raw = UnsafeRawBufferPointer(buffer)
             while i + 8 <= raw.count {
-                let word: Int = Int(littleEndian: raw.loadUnaligned(fromByteOffset: i, as: Int.self))
+                let word = Int(littleEndian: raw.loadUnaligned(fromByteOffset: i, as: Int.self))
                 let low: Int = word ^ Int(crc)
                 // Written out, because a loop over a range is many times slower in a debug build.
                 // The first four do not wait for the last step.

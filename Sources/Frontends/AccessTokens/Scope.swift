@@ -25,7 +25,7 @@ public enum Scope: Hashable, Sendable, CustomStringConvertible {
         case "admin": self = .admin
         default:
             guard let colon = text.firstIndex(of: ":") else { return nil }
-            let prefix: String = String(text[colon...].dropFirst())
+            let prefix = String(text[colon...].dropFirst())
             guard prefix.isEmpty || Rule.isName(prefix) else { return nil }
             switch text[..<colon] {
             case "rules": self = .rules(prefix: prefix)

@@ -17,7 +17,7 @@ struct CommitExchange: Exchange {
         }
     }
 
-    mutating func proceed(on path: DecisionPath) -> [PendingRequest] { unsent.take().map { [$0.request] } ?? [] }
+    mutating func proceed(on path: SharedAllowances) -> [PendingRequest] { unsent.take().map { [$0.request] } ?? [] }
 
     mutating func take(_ answer: Call.Answer, to number: UInt64) { end = answer.joint?.end }
 

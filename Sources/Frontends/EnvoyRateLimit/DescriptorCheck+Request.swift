@@ -8,7 +8,7 @@ extension DescriptorCheck {
     /// The maximum number of descriptors in a request.
     static let maximumDescriptors = 256
     /// More hits than this count as this many. That is more than any limit of a file allows.
-    private static let maximumHits: UInt64 = UInt64(Quota.maximumTokens)
+    private static let maximumHits = UInt64(Quota.maximumTokens)
 
     /// Finds the limits of all descriptors of a request. Throws if it is invalid.
     static func checks(for request: RateLimitRequest, in directory: RuleDirectory) throws(CallFailure) -> [Self] {
@@ -35,7 +35,7 @@ extension DescriptorCheck {
         for (descriptor, match) in zip(request.descriptors, matches) {
             let count = descriptor.hasHitsAddend ? Int64(min(descriptor.hitsAddend.value, maximumHits)) : hits
             let hits = descriptor.isNegativeHits ? -count : count
-            var check: DescriptorCheck = DescriptorCheck(target: .free, hits: hits)
+            var check = DescriptorCheck(target: .free, hits: hits)
             if descriptor.hasLimit {
                 check = try own(descriptor, domain: request.domain, tree: tree, hits: hits, in: directory)
             } else if let match {
@@ -89,16 +89,16 @@ extension DescriptorCheck {
         let ruled: (bucket: RequestedBucket, key: [UInt8])? = keyOfRule(for: descriptor, tree: tree, in: directory)
         // A key of no rule has one window, so each unit needs a key of its own.
         let key: [UInt8] = ruled?.key ?? directory.shortened(descriptor.key(in: domain, unit: end == nil ? nil : unit))
-        let tokens: Int64 = Int64(limit.requests)
+        let tokens = Int64(limit.requests)
         let bucket: RequestedBucket
         do {
             if let end {
-                let window: CallerWindow = try CallerWindow(tokens: tokens, end: end, options: .countsRefused)
+                let window = try CallerWindow(tokens: tokens, end: end, options: .countsRefused)
                 bucket =
                     ruled.map { directory.bucket(window: window, replacing: $0.bucket, key: key.span.bytes) }
                     ?? directory.bucket(window: window, key: key.span.bytes)
             } else {
-                let rate: Limit = try Limit(tokens: tokens, per: unit.nanoseconds, burst: tokens)
+                let rate = try Limit(tokens: tokens, per: unit.nanoseconds, burst: tokens)
                 bucket =
                     ruled.map { directory.bucket(limit: rate, replacing: $0.bucket, key: key.span.bytes) }
                     ?? directory.bucket(limit: rate, key: key.span.bytes)
@@ -129,7 +129,7 @@ extension DescriptorTree {
 extension RateLimitDescriptor {
     /// Its key if it belongs to no rule.
     fileprivate func key(in domain: String, unit: TimeUnit?) -> [UInt8] {
-        var key: BucketKey = BucketKey()
+        var key = BucketKey()
         key.append(domain)
         for entry in entries {
             key.append(entry.key)

@@ -4,7 +4,7 @@ package import LimiterCore
 package protocol Exchange: Sendable {
     /// Submits the next calls, and returns those that only the runtime can answer. Call it again when all of them are
     /// answered. If it returns none, the reply is ready.
-    mutating func proceed(on path: DecisionPath) -> [PendingRequest]
+    mutating func proceed(on path: SharedAllowances) -> [PendingRequest]
     /// Takes the answer to the request with this number.
     mutating func take(_ answer: Call.Answer, to number: UInt64)
     /// Says that nobody waits for the reply. The exchange still proceeds to its end.

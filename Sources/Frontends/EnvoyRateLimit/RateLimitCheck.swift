@@ -41,7 +41,7 @@ struct RateLimitCheck: Exchange {
         (self.use, drift) = (use, directory.drift)
     }
 
-    mutating func proceed(on path: DecisionPath) -> [PendingRequest] {
+    mutating func proceed(on path: SharedAllowances) -> [PendingRequest] {
         if round == .separate {
             round = .joint
             for index in descriptors.indices { start(index, on: path) }
@@ -54,7 +54,7 @@ struct RateLimitCheck: Exchange {
         return pending.takeAll()
     }
 
-    private mutating func start(_ index: Int, on path: DecisionPath) {
+    private mutating func start(_ index: Int, on path: SharedAllowances) {
         guard case .bucket(let bucket, _) = descriptors[index].target else { return }
         let hits: Int64 = descriptors[index].hits
         if use == .charge {
@@ -70,7 +70,7 @@ struct RateLimitCheck: Exchange {
         }
     }
 
-    private mutating func submitJoined(on path: DecisionPath) {
+    private mutating func submitJoined(on path: SharedAllowances) {
         guard failure == nil, !RateLimitCheck.isOver(descriptors) else {
             // A request that cannot pass only looks at its buckets.
             for index in joined { submit(0, of: index, on: path) }
@@ -93,7 +93,7 @@ struct RateLimitCheck: Exchange {
         submit(Call(reserving: permits, id: id, life: life, from: address), as: RateLimitCheck.jointNumber, on: path)
     }
 
-    private mutating func submit(_ hits: Int64, of index: Int, on path: DecisionPath) {
+    private mutating func submit(_ hits: Int64, of index: Int, on path: SharedAllowances) {
         guard case .bucket(let bucket, let key) = descriptors[index].target else { return }
         descriptors[index].asked = max(0, hits)
         let call: Call =
@@ -102,7 +102,7 @@ struct RateLimitCheck: Exchange {
         submit(call, as: index, on: path)
     }
 
-    private mutating func submit(_ call: Call, as number: Int, on path: DecisionPath) {
+    private mutating func submit(_ call: Call, as number: Int, on path: SharedAllowances) {
         // The request is admitted at this instant, so the clock must be read after the request has arrived.
         switch path.submit(call.numbered(UInt64(number)), drift: drift, now: path.clock()) {
         case .answered(let answer): take(answer, to: UInt64(number))

@@ -41,7 +41,7 @@ public struct RateLimitJSON: Sendable {
 
     private var check: RateLimitCheck
 
-    public init(_ body: [UInt8], on path: DecisionPath) throws(Failure) {
+    public init(_ body: [UInt8], on path: SharedAllowances) throws(Failure) {
         let request: RateLimitRequest
         do { request = try RateLimitRequest(anyTextInJSON: body) } catch { throw .malformed("\(error)") }
         do throws(CallFailure) {
@@ -51,7 +51,7 @@ public struct RateLimitJSON: Sendable {
     }
 
     /// Submits the next calls, and returns those that only the runtime can answer; none if the verdict is ready.
-    public mutating func proceed(on path: DecisionPath) -> [PendingRequest] { check.proceed(on: path) }
+    public mutating func proceed(on path: SharedAllowances) -> [PendingRequest] { check.proceed(on: path) }
 
     /// Takes the answer to the request with this number.
     public mutating func take(_ answer: Call.Answer, to number: UInt64) { check.take(answer, to: number) }

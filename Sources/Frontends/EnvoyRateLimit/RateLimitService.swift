@@ -10,11 +10,11 @@ package struct RateLimitService {
         case undecided(any Exchange, [PendingRequest])
     }
 
-    let path: DecisionPath
+    let path: SharedAllowances
     private var directory: RuleDirectory?
     private var generation = -1
 
-    package init(path: DecisionPath) { self.path = path }
+    package init(path: SharedAllowances) { self.path = path }
 
     /// Decides a request from the node's table if that is possible. With `isCharge`, it reports what was used already.
     package mutating func start(_ message: [UInt8], isCharge: Bool = false) throws(CallFailure) -> Step {

@@ -33,7 +33,7 @@ struct ReserveExchange: Exchange {
 
     private var isOpen: Bool { check.jointDecision?.isAllowed == true && !isCancelled }
 
-    mutating func proceed(on path: DecisionPath) -> [PendingRequest] {
+    mutating func proceed(on path: SharedAllowances) -> [PendingRequest] {
         guard isAbandoned, isOpen else { return check.proceed(on: path) }
         // Nobody will learn its identifier.
         isCancelled = true

@@ -1,6 +1,6 @@
 import AccessTokens
 import EnvoyRateLimit
-import FrontendBudget
+import Connections
 import GRPCMessages
 import Gubernator
 import LimiterCore
@@ -83,7 +83,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     private let logger: Logger
     private var limiter: RateLimitService
     private var caller: CallerCheck
-    private var allotment: FrontendBudget.Allotment
+    private var allotment: BufferBudget.Allotment
     private var calls: [HTTP2StreamID: Call] = [:]
     /// The newest stream. Clients number their streams upwards.
     private var lastStream = HTTP2StreamID.rootStream
@@ -97,7 +97,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     private var isReadWanted = false
     private var healthWatch: Scheduled<Void>?
     private var frames = FrameCutter()
-    private var entry: (gate: Gate, place: FrontendBudget.Place)?
+    private var entry: (gate: Gate, place: BufferBudget.Place)?
     private var isStranger = true
     private var growth = BufferGrowth()
     /// The minimum time for which the connection will have been idle at the next ``IdleCheck``.
@@ -124,7 +124,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     private static let farewell = HTTP2PingData(withInteger: 0x6661_7265_7765_6c6c)
 
     init(
-        path: DecisionPath, waiting: WaitingCalls, quotas: QuotaService,
+        path: SharedAllowances, waiting: WaitingCalls, quotas: QuotaService,
         gubernator: GubernatorService, options: GRPCServer.Options, logger: Logger
     ) {
         self.waiting = waiting
@@ -134,13 +134,13 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
         health = HealthService(isReady: options.isReady, memberCount: options.memberCount)
         limiter = RateLimitService(path: path)
         caller = CallerCheck(options.access)
-        allotment = FrontendBudget.Allotment(of: options.budget)
+        allotment = BufferBudget.Allotment(of: options.budget)
     }
 
     // MARK: Lifecycle
 
     /// Puts the connection under the budget, with a pacer before the HTTP/2 handler.
-    func join(_ budget: FrontendBudget, at place: FrontendBudget.Place, of gate: Gate) throws {
+    func join(_ budget: BufferBudget, at place: BufferBudget.Place, of gate: Gate) throws {
         guard let pipeline = context?.pipeline.syncOperations else { throw ChannelError.ioOnClosedChannel }
         entry = (gate, place)
         let http2 = try pipeline.handler(type: NIOHTTP2Handler.self)

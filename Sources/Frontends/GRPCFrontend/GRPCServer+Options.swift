@@ -1,5 +1,5 @@
 public import AccessTokens
-public import FrontendBudget
+public import Connections
 public import NIOCore
 
 extension GRPCServer {
@@ -12,7 +12,7 @@ extension GRPCServer {
         /// Whose tokens are accepted, as the metadata `authorization: Bearer …`.
         public var access: PortAccess
         /// The connections, and the memory for half-read messages, that all front ends of the node share.
-        public var budget: FrontendBudget
+        public var budget: BufferBudget
         /// Whether the node can decide requests, for gRPC's health checks.
         public var isReady: @Sendable () -> Bool
         /// The number of the cluster's members, for gubernator's health check.
@@ -28,7 +28,7 @@ extension GRPCServer {
 
         public init(
             host: String = "127.0.0.1", port: Int = 9080, access: PortAccess = .open,
-            budget: FrontendBudget = FrontendBudget(), isReady: @escaping @Sendable () -> Bool = { true },
+            budget: BufferBudget = BufferBudget(), isReady: @escaping @Sendable () -> Bool = { true },
             shutdownTime: TimeAmount = .seconds(5)
         ) {
             self.host = host

@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 public import LimiterCore
 public import Logging
 public import NIOCore
@@ -22,7 +22,7 @@ public final class GRPCServer: Service {
     /// Creates a server. Its connections will run on the event loops of `group`. Without a `network`, quotas are
     /// divided only among the data planes of this node.
     public init(
-        _ options: Options, path: DecisionPath, handler: any PendingRequestHandler,
+        _ options: Options, path: SharedAllowances, handler: any PendingRequestHandler,
         network: (any QuotaNetwork)? = nil, group: any EventLoopGroup = MultiThreadedEventLoopGroup.singleton,
         logger: Logger
     ) {

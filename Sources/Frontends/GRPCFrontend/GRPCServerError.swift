@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 
 /// Why the server is not running. The description says what to do.
 public struct GRPCServerError: Error, CustomStringConvertible {

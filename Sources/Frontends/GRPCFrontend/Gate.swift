@@ -1,5 +1,5 @@
 import EnvoyRateLimit
-import FrontendBudget
+import Connections
 import Gubernator
 import LimiterCore
 import Logging
@@ -15,7 +15,7 @@ final class Gate: Sendable {
     }
 
     private let options: GRPCServer.Options
-    private let path: DecisionPath
+    private let path: SharedAllowances
     private let waiting: [ObjectIdentifier: WaitingCalls]
     private let quotas: QuotaService
     private let gubernator: GubernatorService
@@ -23,7 +23,7 @@ final class Gate: Sendable {
     private let state = Mutex(State())
 
     init(
-        options: GRPCServer.Options, path: DecisionPath, handler: any PendingRequestHandler,
+        options: GRPCServer.Options, path: SharedAllowances, handler: any PendingRequestHandler,
         network: (any QuotaNetwork)?, group: any EventLoopGroup, logger: Logger
     ) {
         self.options = options
@@ -68,7 +68,7 @@ final class Gate: Sendable {
     }
 
     /// Forgets a closed connection. Its handler calls this, which needs less memory than a callback.
-    func remove(_ channel: any Channel, from place: FrontendBudget.Place) {
+    func remove(_ channel: any Channel, from place: BufferBudget.Place) {
         place.leave()
         state.withLock { $0.connections[ObjectIdentifier(channel)] = nil }
     }

@@ -14,7 +14,7 @@ extension [GubernatorRequest] {
             call.requests.count <= GubernatorService.maximumRequests
         else { throw CallFailure(.outOfRange, GubernatorService.tooManyRequests) }
         self = call.requests.map { item in
-            var request: GubernatorRequest = GubernatorRequest()
+            var request = GubernatorRequest()
             (request.name, request.uniqueKey) = ([UInt8](item.name.utf8), [UInt8](item.uniqueKey.utf8))
             (request.hits, request.limit, request.burst) = (item.hits, item.limit, item.burst)
             request.duration = item.duration
@@ -29,7 +29,7 @@ extension GubernatorGetRateLimitsResp {
     init(_ answers: [GubernatorAnswer]) {
         self.init()
         responses = answers.map { answer in
-            var item: GubernatorRateLimitResp = GubernatorRateLimitResp()
+            var item = GubernatorRateLimitResp()
             item.status = answer.isOverLimit ? .overLimit : .underLimit
             (item.limit, item.remaining, item.resetTime) = (answer.limit, answer.remaining, answer.resetTime)
             item.error = answer.error

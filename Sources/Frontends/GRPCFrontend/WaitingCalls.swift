@@ -1,5 +1,5 @@
 import EnvoyRateLimit
-import FrontendBudget
+import Connections
 import LimiterCore
 import NIOCore
 import NIOHTTP2
@@ -28,13 +28,13 @@ final class WaitingCalls: LoopMailbox, @unchecked Sendable {
         func cancel() { call.caller = nil }
     }
 
-    private let path: DecisionPath
+    private let path: SharedAllowances
     /// The answers to joint calls, which come before their decisions.
     private let joint = Mutex<[UInt64: JointAnswer]>([:])
     private var waiting: [UInt64: (call: Call, number: UInt64)] = [:]
     private var lastNumber: UInt64 = 0
 
-    init(eventLoop: any EventLoop, path: DecisionPath, handler: any PendingRequestHandler) {
+    init(eventLoop: any EventLoop, path: SharedAllowances, handler: any PendingRequestHandler) {
         self.path = path
         super.init(eventLoop: eventLoop, handler: handler)
     }

@@ -23,7 +23,7 @@ struct GubernatorCall: Sendable {
 
     /// Answers what the node's table can decide. `wallTime` is in milliseconds since 1970.
     init(
-        _ requests: [GubernatorRequest], in directory: RuleDirectory, on path: DecisionPath, now: ClockTime,
+        _ requests: [GubernatorRequest], in directory: RuleDirectory, on path: SharedAllowances, now: ClockTime,
         wallTime: Int64
     ) {
         answered.reserveCapacity(requests.count)
@@ -36,13 +36,13 @@ struct GubernatorCall: Sendable {
 
     /// The answer to the next request; nil if it has to wait.
     private mutating func add(
-        _ request: GubernatorRequest, in directory: RuleDirectory, on path: DecisionPath, now: ClockTime,
+        _ request: GubernatorRequest, in directory: RuleDirectory, on path: SharedAllowances, now: ClockTime,
         wallTime: Int64
     ) throws(LimitError) -> GubernatorAnswer? {
         let key: [UInt8] = try request.key()
         // Nothing may pass, so nothing has to be counted.
         guard request.limit != 0 else { return GubernatorAnswer(isOverLimit: request.hits > 0, resetTime: wallTime) }
-        let check: GubernatorCheck = try GubernatorCheck(request, key: key, in: directory)
+        let check = try GubernatorCheck(request, key: key, in: directory)
         if lanes[key] == nil, let answer = check.decide(on: path, now: now, wallTime: wallTime) { return answer }
         checks[answered.count] = check
         lanes[key, default: Lane()].queue.append(answered.count)
@@ -67,7 +67,7 @@ struct GubernatorCall: Sendable {
 
     /// Takes the decision about a request, and returns those that follow.
     mutating func decided(_ number: UInt64, _ decision: Decision, wallTime: Int64) -> [PendingRequest] {
-        let place: Int = Int(number)
+        let place = Int(number)
         guard var check = checks.removeValue(forKey: place) else { preconditionFailure("a second decision: \(number)") }
         guard let answer = check.decided(decision, wallTime: wallTime) else {
             checks[place] = check

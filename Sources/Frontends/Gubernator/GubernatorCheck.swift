@@ -42,7 +42,7 @@ struct GubernatorCheck: Sendable {
     private var drainsBucket: Bool { request.behavior.contains(.drainOverLimit) && !bucket.isAccount }
 
     /// The answer, if the node's table can give it. `wallTime` is in milliseconds since 1970.
-    func decide(on path: DecisionPath, now: ClockTime, wallTime: Int64) -> GubernatorAnswer? {
+    func decide(on path: SharedAllowances, now: ClockTime, wallTime: Int64) -> GubernatorAnswer? {
         var bucket: RequestedBucket = bucket
         // Only the owner knows how much there is to drain. The table does not refuse a call that may wait.
         if drainsBucket { bucket.maximumWait = 1 }

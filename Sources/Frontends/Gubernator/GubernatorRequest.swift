@@ -5,9 +5,9 @@ package struct GubernatorRequest: Equatable, Sendable {
         package var rawValue: Int64
 
         /// Despite its name, a window that begins with the key's first request.
-        package static let tokenBucket: Algorithm = Algorithm(rawValue: 0)
+        package static let tokenBucket = Algorithm(rawValue: 0)
         /// What Millrace calls a token bucket.
-        package static let leakyBucket: Algorithm = Algorithm(rawValue: 1)
+        package static let leakyBucket = Algorithm(rawValue: 1)
 
         package init(rawValue: Int64) { self.rawValue = rawValue }
     }
@@ -18,11 +18,11 @@ package struct GubernatorRequest: Equatable, Sendable {
         package var rawValue: Int64
 
         /// The duration is the number of a calendar unit.
-        package static let durationIsGregorian: Behavior = Behavior(rawValue: 4)
+        package static let durationIsGregorian = Behavior(rawValue: 4)
         /// The key's usage is forgotten.
-        package static let resetRemaining: Behavior = Behavior(rawValue: 8)
+        package static let resetRemaining = Behavior(rawValue: 8)
         /// A request over the limit takes what is left.
-        package static let drainOverLimit: Behavior = Behavior(rawValue: 32)
+        package static let drainOverLimit = Behavior(rawValue: 32)
 
         package init(rawValue: Int64) { self.rawValue = rawValue }
     }

@@ -22,13 +22,13 @@ package final class GubernatorService: Sendable {
     /// So many requests of each call may always wait for the runtime. The front end limits the number of calls.
     package static let freePlaces: Int = 16
 
-    private let path: DecisionPath
+    private let path: SharedAllowances
     private let handler: any PendingRequestHandler
     /// The places that are left for further requests.
     private let places: Mutex<Int>
 
     /// `places` is the maximum number of requests that wait for the runtime, beyond the first few of each call.
-    package init(path: DecisionPath, handler: any PendingRequestHandler, places: Int = 16_384) {
+    package init(path: SharedAllowances, handler: any PendingRequestHandler, places: Int = 16_384) {
         (self.path, self.handler) = (path, handler)
         self.places = Mutex(places)
     }
@@ -39,7 +39,7 @@ package final class GubernatorService: Sendable {
         _ requests: [GubernatorRequest], reply: @escaping @Sendable ([GubernatorAnswer]) -> Void
     ) -> Start {
         guard let directory = path.directory else { return .notReady }
-        var call: GubernatorCall = GubernatorCall(
+        var call = GubernatorCall(
             requests, in: directory, on: path, now: path.clock(), wallTime: GubernatorService.wallTime)
         if let answers = call.answers { return .answered(answers) }
         let granted: Int = places.withLock { [wanted = call.waitingCount - GubernatorService.freePlaces] left in
@@ -48,7 +48,7 @@ package final class GubernatorService: Sendable {
             return granted
         }
         let first: [PendingRequest] = call.start(maximum: GubernatorService.freePlaces + granted)
-        let sink: WaitingCall = WaitingCall(call, handler: handler) { [self] answers in
+        let sink = WaitingCall(call, handler: handler) { [self] answers in
             places.withLock { $0 += granted }
             reply(answers)
         }

@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 import LimiterCore
 import Logging
 import NIOCore
@@ -19,9 +19,9 @@ final class ConnectionHandler: ChannelDuplexHandler {
     private let mailbox: ConnectionMailbox
     private let slots: any SlotHandler
     private let totals: SharedCounts
-    private var allotment: FrontendBudget.Allotment
+    private var allotment: BufferBudget.Allotment
     /// The place of the connection, until the client is known.
-    var strangerPlace: FrontendBudget.Place?
+    var strangerPlace: BufferBudget.Place?
     private let idleTimeout: TimeAmount?
     private let logger: Logger
     /// Nil after the connection has been closed.
@@ -68,7 +68,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
         self.mailbox = mailbox
         self.slots = slots
         self.totals = totals
-        allotment = FrontendBudget.Allotment(of: options.budget)
+        allotment = BufferBudget.Allotment(of: options.budget)
         idleTimeout = options.idleTimeout
         self.logger = logger
     }

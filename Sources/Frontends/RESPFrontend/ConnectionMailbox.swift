@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 import LimiterCore
 import NIOCore
 

@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 import LimiterCore
 import Logging
 import NIOCore
@@ -8,7 +8,7 @@ import Synchronization
 /// Sets up new connections, or refuses them if there are too many.
 final class Gate: Sendable {
     private let options: RESPServer.Options
-    private let path: DecisionPath
+    private let path: SharedAllowances
     private let totals: SharedCounts
     private let state: ServerState
     private let mailboxes: [ObjectIdentifier: ConnectionMailbox]
@@ -22,7 +22,7 @@ final class Gate: Sendable {
     static let refusal = "-ERR max number of clients reached\r\n"
 
     init(
-        options: RESPServer.Options, path: DecisionPath, totals: SharedCounts, state: ServerState,
+        options: RESPServer.Options, path: SharedAllowances, totals: SharedCounts, state: ServerState,
         mailboxes: [ConnectionMailbox],
         slots: any SlotHandler, logger: Logger
     ) {

@@ -1,5 +1,5 @@
 public import AccessTokens
-public import FrontendBudget
+public import Connections
 public import NIOCore
 
 extension RESPServer {
@@ -13,7 +13,7 @@ extension RESPServer {
         public var access: PortAccess
         /// The connections, and the memory for half-read commands and unread replies, that all front ends of the node
         /// share. A connection that exceeds it gets an error and is closed.
-        public var budget: FrontendBudget
+        public var budget: BufferBudget
         /// The maximum number of replies that wait on one connection. At this limit, no more commands are read. Replies
         /// that are ready also count if they are behind one that is not.
         public var maximumWaiting = 1024
@@ -36,7 +36,7 @@ extension RESPServer {
 
         public init(
             host: String = "127.0.0.1", port: Int = 6380, access: PortAccess = .open,
-            budget: FrontendBudget = FrontendBudget(), idleTimeout: TimeAmount? = .hours(1),
+            budget: BufferBudget = BufferBudget(), idleTimeout: TimeAmount? = .hours(1),
             shutdownTime: TimeAmount = .seconds(5)
         ) {
             self.host = host

@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 public import LimiterCore
 public import Logging
 public import NIOCore
@@ -33,7 +33,7 @@ public final class RESPServer: Service {
 
     /// Creates a server. Its connections will run on the event loops of `group`.
     public init(
-        _ options: Options, path: DecisionPath, handler: any PendingRequestHandler & SlotHandler,
+        _ options: Options, path: SharedAllowances, handler: any PendingRequestHandler & SlotHandler,
         group: any EventLoopGroup = MultiThreadedEventLoopGroup.singleton, logger: Logger
     ) {
         self.options = options

@@ -39,7 +39,7 @@ extension Session {
 
     /// Adds an error if they are wrong.
     private mutating func wishes(_ bytes: UnsafeRawBufferPointer) -> Wishes? {
-        var wishes: Wishes = Wishes()
+        var wishes = Wishes()
         var at: Int = 3
         while at < parser.argumentCount {
             let word: UnsafeRawBufferPointer = parser.argument(at, in: bytes)

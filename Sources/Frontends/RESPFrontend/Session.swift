@@ -21,7 +21,7 @@ package struct Session: ~Copyable {
     let clientID: Int
     let peer: String
     let options: RESPServer.Options
-    let path: DecisionPath
+    let path: SharedAllowances
     let totals: SharedCounts
     let state: ServerState
 
@@ -34,7 +34,7 @@ package struct Session: ~Copyable {
     package var requests: [PendingRequest] = []
     /// The same for slots, with the numbers of their replies.
     package var slotRequests: [(reply: UInt32, request: SlotRequest)] = []
-    var undecided: UndecidedRequests = UndecidedRequests()
+    var undecided = UndecidedRequests()
     /// The `DEL` for which all further commands wait.
     var deletion: Deletion?
     /// A request that waits for earlier ones to its key. All further commands wait for it.
@@ -64,10 +64,10 @@ package struct Session: ~Copyable {
     private var generation = -1
     /// The time for all requests of the current read. Set when the first one needs it.
     var burstClock: ClockTime?
-    private let inPlace: InPlace = InPlace()
+    private let inPlace = InPlace()
 
     package init(
-        number: UInt32, clientID: Int, peer: String, options: RESPServer.Options, path: DecisionPath,
+        number: UInt32, clientID: Int, peer: String, options: RESPServer.Options, path: SharedAllowances,
         totals: SharedCounts, state: ServerState = ServerState(.alone)
     ) {
         self.number = number

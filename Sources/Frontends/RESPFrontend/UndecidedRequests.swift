@@ -17,7 +17,7 @@ struct UndecidedRequests {
         let kind: UInt64
 
         init(_ bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64) {
-            var hash: FNV1a = FNV1a()
+            var hash = FNV1a()
             hash.combine(UInt64(truncatingIfNeeded: bucket.ruleIndex))
             var at: Int = 0
             while at + 4 <= key.count {
@@ -48,7 +48,7 @@ struct UndecidedRequests {
     @inline(__always)
     func conflict(with bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64) -> Bool {
         guard count > 0 else { return false }
-        let new: Fingerprint = Fingerprint(bucket, key: key, cost: cost)
+        let new = Fingerprint(bucket, key: key, cost: cost)
         return fingerprints.first { $0.key == new.key }.map { $0.kind != new.kind } ?? false
     }
 
@@ -61,7 +61,7 @@ struct UndecidedRequests {
         awaited.form = form
         count += 1
         if form == .throttle {
-            let fingerprint: Fingerprint = Fingerprint(bucket, key: key, cost: cost)
+            let fingerprint = Fingerprint(bucket, key: key, cost: cost)
             fingerprints.append(fingerprint)
             awaited.keyHash = fingerprint.key
         }

@@ -1,7 +1,7 @@
 import Logging
 import NIOCore
 import Basics
-import FrontendBudget
+import Connections
 import Wire
 
 /// One TCP connection to a peer: the handshake, then frames.
@@ -100,7 +100,7 @@ final class PeerConnection: ChannelInboundHandler {
     /// Tells the peer about this node.
     func send(introduction: [UInt8]) {
         guard case .established(let peer) = state, let context else { return }
-        var frame: ByteBuffer = ByteBuffer()
+        var frame = ByteBuffer()
         frame.append(relayFrom: PeerTransport.introducer, to: peer.id, introduction)
         context.writeAndFlush(wrapOutboundOut(frame), promise: nil)
     }

@@ -1,4 +1,4 @@
-public import FrontendBudget
+public import Connections
 public import NIOCore
 public import Basics
 import Wire
@@ -52,7 +52,7 @@ extension PeerTransport {
         public var maximumClientFrameBytes = 8 << 20
         /// The memory for half-read messages of all clients, and for messages that they have not read. The node's other
         /// ports may share it. The client that needs the most loses its connection.
-        public var clientBudget = FrontendBudget()
+        public var clientBudget = BufferBudget()
         /// The maximum number of bytes queued for one client. Beyond that, it is disconnected. Shared data counts
         /// separately, and may be twice the size of what a new client receives.
         public var maximumBufferedBytesPerClient = 32 << 20

@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 import Logging
 import NIOCore
 import NIOPosix

@@ -1,7 +1,7 @@
 public import Logging
 public import NIOCore
 public import Basics
-import FrontendBudget
+import Connections
 import Wire
 
 /// Carries messages between the nodes of a cluster, over one TCP connection for each pair of nodes.

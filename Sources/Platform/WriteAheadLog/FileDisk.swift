@@ -27,7 +27,7 @@ public final class FileDisk: Disk {
     private let state: Mutex<State>
     /// `O_RDWR` or `O_RDONLY`.
     private let access: CInt
-    private let removed: RemovedFiles = RemovedFiles()
+    private let removed = RemovedFiles()
 
     /// Opens the folder, creates it if needed, and locks it (`flock`) until ``close()`` or the end of the process.
     ///

@@ -152,7 +152,7 @@ public struct LogStore: Sendable {
         try saving?.cancel(on: disk)
         saving = nil
         // In pieces, since one large sync would hold up everybody who uses the disk.
-        var file: SnapshotSaving = SnapshotSaving(snapshot, folder: folderID)
+        var file = SnapshotSaving(snapshot, folder: folderID)
         while try !file.step(on: disk, stepBytes: options.stepBytes) {}
         let mark = file.mark
         if !snapshotFiles.contains(mark) { snapshotFiles.append(mark) }

@@ -49,7 +49,7 @@ final class FrontEnds: Service {
             if let name = node.options.sentinelName, !options.sentinelNames.contains(name) {
                 options.sentinelNames.append(name)
             }
-            options.topology = handler.roster.withLock { $0.topology(leader: nil) { _ in false } }
+            options.topology = handler.knownNodes.withLock { $0.topology(leader: nil) { _ in false } }
             let server = RESPServer(options, path: node.path, handler: handler, group: group, logger: node.logger)
             handler.topologyReceiver.set { [weak server] topology in server?.update(topology) }
             return server

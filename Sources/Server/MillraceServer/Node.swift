@@ -2,7 +2,7 @@ import Basics
 import ClusterState
 import Discovery
 import Dispatch
-import FrontendBudget
+import Connections
 import LimiterCore
 public import Logging
 public import NIOCore
@@ -23,7 +23,7 @@ import WriteAheadLog
 public final class Node: Service {
     public let options: NodeOptions
     let driver: NodeDriver
-    let path: DecisionPath
+    let path: SharedAllowances
     let incarnation: UInt64
     let logger: Logger
     /// Reached when Redis clients can connect.
@@ -31,11 +31,11 @@ public final class Node: Service {
     /// Whether a clean stop has begun, and how long the node goes on answering then.
     let stopping: Mutex<StopDelay>
     /// What all ports for applications share.
-    let budget: FrontendBudget
+    let budget: BufferBudget
     let files: NodeFiles
-    let reloadRequests: ReloadRequests = ReloadRequests()
+    let reloadRequests = ReloadRequests()
     /// Reached when the rules file has been compared with the cluster's rules, and applied if it is to be.
-    let rulesFileWasHandled: Milestone = Milestone()
+    let rulesFileWasHandled = Milestone()
     /// Whether the rules file is valid and in force; nil without one, and until that is known.
     let rulesFileIsInForce: Mutex<Bool?> = Mutex(nil)
     let diskSpace: DiskSpace
@@ -73,7 +73,7 @@ public final class Node: Service {
         // Clients of the HTTP API read it as a signed number.
         incarnation = random.next() >> 1 | 1
         peerSeed = random.next()
-        path = DecisionPath(capacity: options.allowanceCapacity, clock: SystemClock.now, observer: decisionLog)
+        path = SharedAllowances(capacity: options.allowanceCapacity, clock: SystemClock.now, observer: decisionLog)
         var configuration = NodeConfiguration(
             node: NodeID(options.node), address: options.address, incarnation: incarnation, seed: random.next(),
             genesis: Genesis(
@@ -82,7 +82,7 @@ public final class Node: Service {
             timing: NodeConfiguration.Timing(percent: options.timescale))
         configuration.founders = options.founders.map { NodeID($0) }
         configuration.keyMemory = options.keyMemory
-        var runtime: NodeRuntime<DecisionPath>
+        var runtime: NodeRuntime<SharedAllowances>
         do {
             runtime = try NodeRuntime(configuration, restored: restored, store: path, now: SystemClock.now())
         } catch {
@@ -112,7 +112,7 @@ public final class Node: Service {
         self.options = options
         stopping = Mutex(StopDelay(chosen: options.stopDelay))
         let limits = ConnectionLimits(files: options.maximumFiles)
-        budget = FrontendBudget(maximumConnections: limits.applications, maximumRefusals: limits.refusals)
+        budget = BufferBudget(maximumConnections: limits.applications, maximumRefusals: limits.refusals)
         self.wal = wal
         self.group = group
         self.logger = logger
@@ -141,7 +141,7 @@ public final class Node: Service {
 
     /// Nil if the node is asked to stop meanwhile.
     private func waitForPorts() async throws -> ListeningAddresses? {
-        let addresses: ListeningAddresses = ListeningAddresses(options)
+        let addresses = ListeningAddresses(options)
         guard let timeout: Duration = options.startTimeout else { return addresses }
         return try await cancelWhenGracefulShutdown { [logger] in
             try await addresses.whenAvailable(within: timeout, logger: logger)

@@ -192,7 +192,7 @@ private final class OldNode: ChannelInboundHandler {
             answer.append(.refusal, body: Refusal(.otherVersion, "this node speaks version \(version)").encoded())
             return answer
         }
-        let node = Tenant(node: NodeID(1), incarnation: 1)
+        let node = NodeProcessID(node: NodeID(1), incarnation: 1)
         answer.append(
             .clientWelcome,
             body: ClientWelcome(node: node.node, incarnation: node.incarnation, version: version).encoded())

@@ -19,7 +19,7 @@ import Testing
                 let result = try await client.reserve("llm", key: "k", cost: 80, for: .seconds(600))
                 guard case .reserved(let reservation) = result else { throw CancellationError() }
                 #expect(reservation.decision.limits?.map(\.used) == [80, 80])
-                let node: Tenant = try #require(try await client.driver.withRuntime { $0.currentNode })
+                let node: NodeProcessID = try #require(try await client.driver.withRuntime { $0.currentNode })
                 await cluster.stopNode(Int(node.node.rawValue) - 1)
                 try reservation.commit(30)
             }

@@ -76,7 +76,7 @@ extension Node {
 extension SystemTests {
     @Test("Two clients and a node's own callers together get exactly a busy key's quota")
     func aQuotaIsExact() async throws {
-        let fast: Limit = try Limit(tokens: 1_000_000, per: second, burst: 1_000_000)
+        let fast = try Limit(tokens: 1_000_000, per: second, burst: 1_000_000)
         let rules: [Rule] = [try rule("quota", quota: 6_000), try rule("both", quota: 6_000, rate: fast)]
         try await TestCluster.with(rules) { cluster in
             try await withPatientClient(of: cluster) { first in
@@ -110,7 +110,7 @@ extension SystemTests {
 
     @Test("Each call works with quotas and plans")
     func callsWithQuotas() async throws {
-        let slow: Limit = try Limit(tokens: 1, per: 3_600 * second, burst: 1_000)
+        let slow = try Limit(tokens: 1, per: 3_600 * second, burst: 1_000)
         let rules: [Rule] = [
             try rule("api", quota: 10, rate: slow, plans: plans(pro: 100)), try rule("one", quota: 1),
             try rule("brief", quota: 1, per: .duration(second / 2)),

@@ -80,9 +80,9 @@ struct RateLimitMiddlewareTests {
         let middleware = RateLimitMiddleware<BasicRequestContext>(
             Plans(), rule: "api", key: .shared("k").withPlan { request, _ in request.headers[.init("x-plan")!] })
         let context = BasicRequestContext(source: .init(channel: EmbeddedChannel(), logger: Logger(label: "test")))
-        let head: HTTPRequest = HTTPRequest(
+        let head = HTTPRequest(
             method: .get, scheme: "http", authority: "test", path: "/", headerFields: [.init("x-plan")!: plan])
-        let request: Request = Request(head: head, body: .init(buffer: ByteBuffer()))
+        let request = Request(head: head, body: .init(buffer: ByteBuffer()))
         let answer: Response = try await middleware.handle(request, context: context) { _, _ in Response(status: .ok) }
         #expect(answer.status == (problem == nil ? .ok : .tooManyRequests))
         #expect(answer.headers[.init("RateLimit")!] == field)

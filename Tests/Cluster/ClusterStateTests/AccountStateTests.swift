@@ -33,7 +33,7 @@ struct AccountStateTests {
 
         func operate(_ operation: AccountOperation) {
             var batch = AccountBatch(
-                proposer: Tenant(node: NodeID(1), incarnation: 1), number: state.applied, after: state.applied,
+                proposer: NodeProcessID(node: NodeID(1), incarnation: 1), number: state.applied, after: state.applied,
                 operations: [operation])
             (batch.clock, batch.deadline) = (ClockReading(wall: wall, passed: 0), 1)
             apply(.accounts(batch))

@@ -133,7 +133,7 @@ struct Format3Tests {
         let (rules, range) = (state.rules, RangeID(5))
         #expect(rules.map(\.rule.name) == ["again", "changed"] && rules.first?.rule == expected)
         #expect(state.format == .fixedMembers && state.applied == 8 && state.genesis?.cluster == 3)
-        #expect(state.owner(of: range) == Tenant(node: NodeID(2), incarnation: 77))
+        #expect(state.owner(of: range) == NodeProcessID(node: NodeID(2), incarnation: 77))
         #expect(state.bound(of: bucket, in: range) == AxisTime(ns: 45_000_000_000))
     }
 

@@ -32,11 +32,11 @@ struct KeyRecordTests {
 
         func assign() { append(.assign([Assignment(range: range, replaces: epoch, node: NodeID(1), incarnation: 1)])) }
 
-        func cover(_ bounds: [Bound], first: UInt64, at seconds: Int64 = 1, setback: Setback? = nil) {
+        func cover(_ bounds: [Bound], first: UInt64, at seconds: Int64 = 1, axisLag: AxisLag? = nil) {
             let stamp = AxisTime(ns: seconds * second)
             var cover = Cover(
                 range: range, epoch: epoch, stamp: stamp, horizon: stamp + second, bounds: bounds, firstBound: first)
-            cover.setback = setback
+            cover.axisLag = axisLag
             append(.covers([cover], request))
         }
 
@@ -124,13 +124,13 @@ struct KeyRecordTests {
         #expect(log.stamp == 60)
     }
 
-    @Test func aReadingOfAnEarlierAxisCountsLessTheSetback() throws {
+    @Test func aReadingOfAnEarlierAxisCountsLessTheAxisLag() throws {
         let log = Log()
         let first = log.epoch
         log.assign()
         let second = log.epoch
         log.assign()
-        log.cover([], first: 0, setback: Setback(since: second, time: 7 * Self.second))
+        log.cover([], first: 0, axisLag: AxisLag(since: second, time: 7 * Self.second))
         log.cover([], first: 0)
         log.state = try ReplicatedState(snapshot: log.state.snapshot())
         log.measure(900, by: 1, isCertain: true, epoch: first)

@@ -67,7 +67,8 @@ struct OldSnapshotTests {
         #expect(state.rules.map(\.rule.name) == ["kept"] && state.rules.first?.rule.limit.burst == 50)
         #expect(state.ruleChanges.count == 1)
         let range = RangeID(5)
-        #expect(state.owner(of: range) == Tenant(node: NodeID(2), incarnation: 77) && state.epoch(of: range) == 3)
+        #expect(
+            state.owner(of: range) == NodeProcessID(node: NodeID(2), incarnation: 77) && state.epoch(of: range) == 3)
         #expect(state.bound(of: bucket, in: range) == AxisTime(ns: 45_000_000_000))
         #expect(state.snapshot() == bytes)
     }

@@ -235,7 +235,7 @@ extension SplitMix64 {
                         range: $0.range(), epoch: $0.number(), stamp: $0.axis(), horizon: $0.axis(),
                         bounds: $0.bounds(), firstBound: $0.number()
                     )
-                    cover.setback = Setback(since: $0.number(), time: $0.within(-1_000...1_000))
+                    cover.axisLag = AxisLag(since: $0.number(), time: $0.within(-1_000...1_000))
                     return cover
                 }, RequestID(incarnation: number(), number: number()))
         case 4:

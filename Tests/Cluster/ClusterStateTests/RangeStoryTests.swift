@@ -75,7 +75,7 @@ struct RangeStoryTests {
         #expect(log.epoch == 11 && log.owner == NodeID(1))
         #expect(log.assign(replacing: 11, to: 2, incarnation: 7) == [.assigned(Self.range)])
         #expect(log.epoch == 13)
-        #expect(log.state.owner(of: Self.range) == Tenant(node: NodeID(2), incarnation: 7))
+        #expect(log.state.owner(of: Self.range) == NodeProcessID(node: NodeID(2), incarnation: 7))
     }
 
     @Test("Of two assignments of a range in one entry, only the first counts")

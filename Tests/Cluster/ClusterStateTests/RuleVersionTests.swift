@@ -190,8 +190,8 @@ struct RuleVersionTests {
         // Within one entry it is the result that counts.
         #expect(change(&state, [.delete("one-more"), .put(rule("r0"))], at: 5) == [.rulesChanged, done(5)])
 
-        let tenant = Assignment(range: RangeID(7), replaces: 0, node: NodeID(1), incarnation: 1)
-        _ = state.apply(.assign([tenant]), at: 6)
+        let processID = Assignment(range: RangeID(7), replaces: 0, node: NodeID(1), incarnation: 1)
+        _ = state.apply(.assign([processID]), at: 6)
         let later = AxisTime(ns: 3 * 3_600_000_000_000)
         let cover = Cover(range: RangeID(7), epoch: 6, stamp: later, horizon: later, bounds: [])
         _ = state.apply(.covers([cover], RequestID(incarnation: 1, number: 1)), at: 7)

@@ -20,14 +20,14 @@ import Testing
     }
 
     @Test(arguments: Counting.allCases, ["web", ""]) func domainsSurviveARoundTrip(way: Counting, name: String) throws {
-        let domain: Domain = Domain(name: name, descriptors: Self.domain.descriptors, counting: way)
+        let domain = Domain(name: name, descriptors: Self.domain.descriptors, counting: way)
         var reader = ByteReader(bytes(domain))
         #expect(try reader.readDomain() == domain)
         try reader.finish()
     }
 
     @Test func aDomainInBucketsHasTheBytesOfEarlierReleases() {
-        var writer: ByteWriter = ByteWriter()
+        var writer = ByteWriter()
         writer.write("web")
         writer.write(UInt32(0))
         #expect(bytes(Domain(name: "web", descriptors: [], counting: .separateBuckets)) == writer.bytes)

@@ -232,10 +232,10 @@ struct HolderTests {
                     items: [], verdicts: VerdictBatch(first: 1, verdicts: [])), store: test.store, now: test.now)
             return client.bracket(of: bucket.range)
         }
-        client.connected(to: Tenant(node: NodeID(1), incarnation: 1), entropy: 1, now: test.now)
+        client.connected(to: NodeProcessID(node: NodeID(1), incarnation: 1), entropy: 1, now: test.now)
         let wrong = try #require(try exchange(epoch: 1 << 60))
         #expect(try exchange(epoch: 5)?.epoch == 1 << 60, "on one connection, epochs only rise")
-        client.connected(to: Tenant(node: NodeID(2), incarnation: 1), entropy: 2, now: test.now)
+        client.connected(to: NodeProcessID(node: NodeID(2), incarnation: 1), entropy: 2, now: test.now)
         let right = try #require(try exchange(epoch: 5))
         #expect(right.epoch == 5)
         #expect(right.tag != wrong.tag, "nothing that was held by the wrong epoch can be spent by this one")

@@ -9,7 +9,7 @@ import Testing
 struct ClientAccountTests {
     private final class Client {
         private var runtime = ClientRuntime(ClientConfiguration(), seed: 1, store: TableStore(capacity: 16))
-        private var now: ClockTime = ClockTime(ns: second)
+        private var now = ClockTime(ns: second)
         private let rule: Rule
         private(set) var requests: [AccountRequest] = []
         private(set) var keyRequests: Int = 0
@@ -36,8 +36,8 @@ struct ClientAccountTests {
 
         func connect(knowsAccounts: Bool = true) throws {
             runtime.connected(entropy: 1)
-            let rules: ClientRules = ClientRules(
-                node: Tenant(node: NodeID(1), incarnation: 5),
+            let rules = ClientRules(
+                node: NodeProcessID(node: NodeID(1), incarnation: 5),
                 cluster: ClientRules.Cluster(id: 1, secretHigh: 2, secretLow: 3, rho: 500_000), version: 9, part: 0,
                 parts: 1, rules: [VersionedRule(rule: knowsAccounts ? rule : rule.withoutAccounts, version: 1)])
             try runtime.receive(.rules(rules), now: now)
@@ -57,7 +57,7 @@ struct ClientAccountTests {
     }
 
     @Test func aRequestThatTimedOutWithoutANodeTakesNoTokensLater() throws {
-        let client: Client = try Client()
+        let client = try Client()
         try client.connect()
         client.disconnect()
         client.ask()
@@ -69,7 +69,7 @@ struct ClientAccountTests {
     }
 
     @Test func aRequestIsRepeatedAtTheNextNodeButAChangeIsNot() throws {
-        let client: Client = try Client()
+        let client = try Client()
         try client.connect()
         client.ask()
         client.grant()
@@ -82,7 +82,7 @@ struct ClientAccountTests {
     }
 
     @Test(arguments: [false, true]) func aFrozenNodeIsNoticedBeforeTheRequestTimesOut(isChange: Bool) throws {
-        let client: Client = try Client()
+        let client = try Client()
         try client.connect()
         if isChange { client.grant() } else { client.ask() }
         client.pass(250 * millisecond)
@@ -92,7 +92,7 @@ struct ClientAccountTests {
     }
 
     @Test func aNewerProtocolBringsTheWholeRulesOfTheSameVersion() throws {
-        let client: Client = try Client()
+        let client = try Client()
         try client.connect(knowsAccounts: false)
         #expect(!client.bucket.isAccount)
         client.disconnect()

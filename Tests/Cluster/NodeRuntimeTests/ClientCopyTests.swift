@@ -13,7 +13,7 @@ struct ClientCopyTests {
         func connect(_ entropy: UInt64) throws {
             runtime.connected(entropy: entropy)
             let rules = ClientRules(
-                node: Tenant(node: NodeID(1), incarnation: 5),
+                node: NodeProcessID(node: NodeID(1), incarnation: 5),
                 cluster: ClientRules.Cluster(id: 1, secretHigh: 2, secretLow: 3, rho: 500_000), version: 9, part: 0,
                 parts: 1, rules: [])
             try runtime.receive(.rules(rules), now: now)

@@ -23,7 +23,7 @@ struct ClientSilenceTests {
         func disconnect() { runtime.disconnected() }
 
         func hearRules() throws {
-            let node = Tenant(node: NodeID(1), incarnation: 5)
+            let node = NodeProcessID(node: NodeID(1), incarnation: 5)
             let rules = ClientRules(
                 node: node, cluster: ClientRules.Cluster(id: 1, secretHigh: 2, secretLow: 3, rho: 500_000), version: 9,
                 part: 0, parts: 1, rules: [])

@@ -26,7 +26,7 @@ struct PassedCallTests {
                 try Rule(name: "login", limit: rate).with(quotas: [], blockFor: second),
             ]
             let message = ClientRules(
-                node: Tenant(node: NodeID(1), incarnation: 5),
+                node: NodeProcessID(node: NodeID(1), incarnation: 5),
                 cluster: .init(id: 1, secretHigh: 2, secretLow: 3, rho: 0),
                 version: 9, part: 0, parts: 1, rules: rules.map { VersionedRule(rule: $0, version: 1) })
             try runtime.receive(.rules(message), now: now)

@@ -9,7 +9,7 @@ import Testing
 struct CarryOverTests {
     /// An owner of all ranges and one key of a rule that changes.
     private final class World {
-        private var owner = Owner(tenant: Tenant(node: NodeID(1), incarnation: 7))
+        private var owner = Owner(processID: NodeProcessID(node: NodeID(1), incarnation: 7))
         private var state = ReplicatedState()
         private var index: LogIndex = 0
         private var reports: UInt64 = 0

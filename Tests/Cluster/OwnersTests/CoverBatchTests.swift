@@ -10,7 +10,7 @@ import Testing
 struct CoverBatchTests {
     /// An owner of all ranges whose first covers are applied.
     private final class World {
-        var owner = Owner(tenant: Tenant(node: NodeID(1), incarnation: 7))
+        var owner = Owner(processID: NodeProcessID(node: NodeID(1), incarnation: 7))
         private(set) var state = ReplicatedState()
         private var index: LogIndex = 0
         private var reports: UInt64 = 0

@@ -13,7 +13,7 @@ struct KeyRecordOwnerTests {
 
     private final class Bench {
         var state = ReplicatedState()
-        var owner = Owner(tenant: Tenant(node: NodeID(1), incarnation: 7))
+        var owner = Owner(processID: NodeProcessID(node: NodeID(1), incarnation: 7))
         var now = ClockTime(ns: 0)
         var bucket: RequestedBucket
         let key: KeyIdentity

@@ -146,7 +146,7 @@ struct LenderTests {
         let store = Store()
         var client = Holder(.client(), seed: 3, requestTimeout: 1_000_000_000, isolationAfter: 2_000_000_000)
         client.directory = node.directory
-        client.connected(to: Tenant(node: NodeID(1), incarnation: 1), entropy: 1, now: ClockTime(ns: 0))
+        client.connected(to: NodeProcessID(node: NodeID(1), incarnation: 1), entropy: 1, now: ClockTime(ns: 0))
         var request = PendingRequest(bucket: node.bucket, key: Array("k".utf8), cost: 4, number: 8)
         request.gathers = true
         client.submit(
@@ -287,7 +287,7 @@ struct LenderTests {
             node.store.table.discardAll()
             var client = Holder(.client(), seed: 3, requestTimeout: 1_000_000_000, isolationAfter: 2_000_000_000)
             client.directory = node.directory
-            client.connected(to: Tenant(node: NodeID(1), incarnation: 1), entropy: 1, now: ClockTime(ns: 0))
+            client.connected(to: NodeProcessID(node: NodeID(1), incarnation: 1), entropy: 1, now: ClockTime(ns: 0))
             client.submit(
                 PendingRequest(bucket: node.bucket, key: Array("k".utf8), cost: 4, number: 8), sink: 0,
                 now: ClockTime(ns: 1))

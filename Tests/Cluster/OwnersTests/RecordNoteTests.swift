@@ -13,7 +13,7 @@ struct RecordNoteTests {
 
     private final class Bench {
         var state = ReplicatedState()
-        var owner = Owner(tenant: Tenant(node: NodeID(1), incarnation: 7))
+        var owner = Owner(processID: NodeProcessID(node: NodeID(1), incarnation: 7))
         var now = ClockTime(ns: 0)
         let range = RangeID(5)
         let terms = BucketTerms(emissionInterval: 100 * second, tolerance: 500 * second, unit: 1, isExact: false)

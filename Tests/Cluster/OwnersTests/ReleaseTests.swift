@@ -12,7 +12,7 @@ struct ReleaseTests {
     /// An owner of one range, and how often it proposes a release of it in the next three seconds.
     private func releasesProposed(after story: (inout Owner, inout ReplicatedState) -> Void) -> Int {
         let range = ReleaseTests.range
-        var owner = Owner(tenant: Tenant(node: NodeID(1), incarnation: 7))
+        var owner = Owner(processID: NodeProcessID(node: NodeID(1), incarnation: 7))
         var state = ReplicatedState()
         let now = ClockTime(ns: 1_000)
         let genesis = Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters())
@@ -33,7 +33,7 @@ struct ReleaseTests {
 
     @Test("A release waits while those in flight have too many buckets", arguments: [65_535, 65_536])
     func pacing(buckets: Int) {
-        var owner = Owner(tenant: Tenant(node: NodeID(1), incarnation: 7))
+        var owner = Owner(processID: NodeProcessID(node: NodeID(1), incarnation: 7))
         var state = ReplicatedState()
         let (first, second, now) = (RangeID(1), RangeID(2), ClockTime(ns: 1_000))
         let genesis = Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters())

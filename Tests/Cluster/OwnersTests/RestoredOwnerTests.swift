@@ -12,7 +12,7 @@ struct RestoredOwnerTests {
 
     /// An owner whose first cover is in flight, and the log's state before that cover. The cover has a bound.
     private final class World {
-        var owner = Owner(tenant: Tenant(node: NodeID(1), incarnation: 7))
+        var owner = Owner(processID: NodeProcessID(node: NodeID(1), incarnation: 7))
         var state = ReplicatedState()
         var index: LogIndex = 0
         var now = ClockTime(ns: 1_000)

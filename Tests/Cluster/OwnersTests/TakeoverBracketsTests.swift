@@ -19,18 +19,18 @@ struct TakeoverBracketsTests {
             brackets.take([reading], askedAt: clock(asked), now: clock(ms))
         }
 
-        func setback(from axis: Int64, at ms: Int64) -> Int64? {
+        func axisLag(from axis: Int64, at ms: Int64) -> Int64? {
             let (axis, drift) = (AxisTime(ns: axis * 1_000_000), ClusterParameters().drift)
-            return brackets.setback(of: range, axis: axis, now: clock(ms), drift: drift).map { $0.time / 1_000_000 }
+            return brackets.axisLag(of: range, axis: axis, now: clock(ms), drift: drift).map { $0.time / 1_000_000 }
         }
     }
 
-    @Test func aSetbackIncludesTheWaitAndTheDrift() {
+    @Test func anAxisLagIncludesTheWaitAndTheDrift() {
         let node = Node()
         node.asks(at: 0)
         node.hear(5_000, asked: 0, at: 300)
         node.hear(9_000, epoch: 6, asked: 0, at: 400)
-        #expect(node.setback(from: 24_000, at: 20_000) == 1_010)
+        #expect(node.axisLag(from: 24_000, at: 20_000) == 1_010)
     }
 
     @Test func aBracketIsRenewedForANewEpochAndWithAge() {
@@ -46,6 +46,6 @@ struct TakeoverBracketsTests {
         let node = Node()
         node.asks(at: 100)
         node.hear(5_000, asked: asked, at: heard)
-        #expect(node.setback(from: 0, at: 2_000) == nil)
+        #expect(node.axisLag(from: 0, at: 2_000) == nil)
     }
 }

@@ -7,7 +7,7 @@ import Raft
 /// An owner of all ranges with one bucket. Tests send it reports.
 final class TestOwner {
     private var state = ReplicatedState()
-    private var owner = Owner(tenant: Tenant(node: NodeID(1), incarnation: 7))
+    private var owner = Owner(processID: NodeProcessID(node: NodeID(1), incarnation: 7))
     private var numbers: [UInt64: UInt64] = [:]
     private var index: LogIndex = 2
     let bucket: RequestedBucket

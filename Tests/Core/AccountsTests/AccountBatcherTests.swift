@@ -64,7 +64,7 @@ struct AccountBatcherTests {
         let operations: [AccountOperation] = [.request(ledger.request())]
         let old = AccountBatch(proposer: Ledger.process, number: 5, after: 0, operations: operations)
         var new = AccountBatch(
-            proposer: Tenant(node: NodeID(1), incarnation: 8), number: 1, after: 0, operations: operations)
+            proposer: NodeProcessID(node: NodeID(1), incarnation: 8), number: 1, after: 0, operations: operations)
         #expect(ledger.apply(old) != nil)
         #expect(ledger.apply(new) == nil)
         new.after = ledger.index

@@ -19,7 +19,7 @@ func rule(_ quotas: Quota..., plans: [Plan] = [], blockFor: Int64? = nil, name: 
 /// A table of accounts with a log that applies each operation at once.
 struct Ledger: ~Copyable {
     static let hash = KeyedHash(secret: (1, 2))
-    static let process = Tenant(node: NodeID(1), incarnation: 7)
+    static let process = NodeProcessID(node: NodeID(1), incarnation: 7)
 
     var table = AccountTable()
     var index: LogIndex = 0

@@ -35,7 +35,7 @@ struct AddressRangeTests {
     }
 
     @Test func addressesAreReadAsTheCLibraryReadsThem() throws {
-        var random: SplitMix64 = SplitMix64(seed: 6)
+        var random = SplitMix64(seed: 6)
         let count: Int = Tier.isLong ? 300_000 : 3_000
         var valid: Int = 0
         for _ in 0..<count {

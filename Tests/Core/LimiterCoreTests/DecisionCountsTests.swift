@@ -70,7 +70,7 @@ struct DecisionCountsTests {
 
     @Test("The table's decisions are counted by rule and outcome, those of the owner are not")
     func path() throws {
-        let path = DecisionPath(capacity: 64, shards: 4, clock: { ClockTime(ns: 0) })
+        let path = SharedAllowances(capacity: 64, shards: 4, clock: { ClockTime(ns: 0) })
         #expect(path.decisionsByRule.isEmpty)
         let directory = try directory([("a", 1), ("b", 2)])
         path.setDirectory(directory)

@@ -7,7 +7,7 @@ import Testing
     /// Ten tokens a second, at most ten; a token is 100 ms of virtual time.
     private let limit: Limit
     private let drift = DriftBound(partsPerBillion: 0)
-    private let path = DecisionPath(capacity: 64, clock: { ClockTime(ns: 0) })
+    private let path = SharedAllowances(capacity: 64, clock: { ClockTime(ns: 0) })
     private let now = ClockTime(ns: 0)
 
     init() throws { limit = try Limit(tokens: 10, per: 1_000_000_000, burst: 10) }

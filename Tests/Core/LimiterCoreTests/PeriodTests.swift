@@ -12,13 +12,13 @@ private struct Place {
     static let span: ClosedRange<Int64> = 1_767_225_600...4_260_211_200
 
     let rules: TimeZoneRules
-    private var local: Calendar = Calendar(identifier: .gregorian)
-    private var utc: Calendar = Calendar(identifier: .gregorian)
+    private var local = Calendar(identifier: .gregorian)
+    private var utc = Calendar(identifier: .gregorian)
 
     init(_ name: String) throws {
         let zone: TimeZone = try #require(TimeZone(identifier: name))
-        var date: Date = Date(timeIntervalSince1970: Double(Place.span.lowerBound))
-        let offset: Int32 = Int32(zone.secondsFromGMT(for: date))
+        var date = Date(timeIntervalSince1970: Double(Place.span.lowerBound))
+        let offset = Int32(zone.secondsFromGMT(for: date))
         var changes: [TimeZoneRules.Change] = []
         while let next = zone.nextDaylightSavingTimeTransition(after: date),
             next.timeIntervalSince1970 < Double(UInt32.max)
@@ -33,7 +33,7 @@ private struct Place {
 
     /// A value that is equal for two times, in seconds, exactly if they are in the same window.
     func window(at time: Int64, _ unit: CalendarUnit, startDay: Int) -> [Int] {
-        let date: Date = Date(timeIntervalSince1970: Double(time))
+        let date = Date(timeIntervalSince1970: Double(time))
         let parts: DateComponents = local.dateComponents([.year, .month, .day, .hour, .minute, .weekday], from: date)
         let day: [Int] = [parts.year!, parts.month!, parts.day!]
         let noon: Date = utc.date(from: DateComponents(year: day[0], month: day[1], day: day[2], hour: 12))!
@@ -60,10 +60,10 @@ struct PeriodTests {
             "America/Nuuk", "Pacific/Kiritimati",
         ])
     func likeFoundation(name: String) throws {
-        let place: Place = try Place(name)
+        let place = try Place(name)
         let changes: [Int64] = place.rules.changes.map(\.time).filter { $0 > Place.span.lowerBound + 86_400 }
             .filter(Place.span.contains)
-        var random: SplitMix64 = SplitMix64(seed: 31)
+        var random = SplitMix64(seed: 31)
         for _ in 0..<(Tier.isLong ? 50_000 : 600) {
             let unit: CalendarUnit = random.pick(CalendarUnit.allCases)
             let day: Int =

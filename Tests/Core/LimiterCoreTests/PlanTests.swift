@@ -71,7 +71,7 @@ struct PlanTests {
                 ])
             }
             .contains("'a' and 'b' both have the addresses"))
-        let small: Plan = try Plan(name: "small", limit: Limit(tokens: 1, per: second, burst: 1))
+        let small = try Plan(name: "small", limit: Limit(tokens: 1, per: second, burst: 1))
         #expect(fault { try plain.reserving(percentForCritical: 20).with(plans: [small]) }.contains("too small"))
     }
 
@@ -96,7 +96,7 @@ struct PlanTests {
             try Plan(name: "a", limit: fast), try Plan(name: "b", quotas: [daily]), try Plan(name: "c", quotas: []),
             try Plan(name: "d", isUnlimited: true),
         ]
-        let policy: AccountPolicy = AccountPolicy(try plain.with(quotas: [monthly], plans: plans))
+        let policy = AccountPolicy(try plain.with(quotas: [monthly], plans: plans))
         #expect(policy.tiers.map(\.limit) == [rate, fast, rate, rate, nil])
         #expect(policy.tiers.map(\.quotas) == [[monthly], [monthly], [daily], [], []])
         #expect(policy.periods == [monthly.period, daily.period])
@@ -120,7 +120,7 @@ struct PlanTests {
     // MARK: Coding
 
     private func full() throws -> Rule {
-        let zone: TimeZoneRules = try TimeZoneRules(
+        let zone = try TimeZoneRules(
             name: "A/B", offset: -3_600, changes: [.init(time: 5, offset: 0), .init(time: 4_102_444_800, offset: 60)])
         let quotas: [Quota] = [
             try Quota(tokens: 7, per: .calendar(.month, zone: zone, startDay: 31)),
@@ -135,13 +135,13 @@ struct PlanTests {
     }
 
     private func bytes(of rule: Rule) -> [UInt8] {
-        var writer: ByteWriter = ByteWriter()
+        var writer = ByteWriter()
         writer.write(rule)
         return writer.bytes
     }
 
     private func rule(from bytes: [UInt8]) -> Rule? {
-        var reader: ByteReader = ByteReader(bytes)
+        var reader = ByteReader(bytes)
         return (try? reader.readRule()).flatMap { reader.remaining == 0 ? $0 : nil }
     }
 

@@ -80,7 +80,7 @@ struct PriorityTests {
     func fastPath() throws {
         let bucket = bucket(try rule(100, 20))
         let drift = DriftBound(partsPerBillion: 500_000)
-        let path = DecisionPath(capacity: 64, shards: 1, clock: { ClockTime(ns: 0) })
+        let path = SharedAllowances(capacity: 64, shards: 1, clock: { ClockTime(ns: 0) })
         let now = ClockTime(ns: 1_000)
         let scaled = drift.longest(now.ns)
         let token = bucket.terms.emissionInterval

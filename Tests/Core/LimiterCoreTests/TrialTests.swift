@@ -6,7 +6,7 @@ import Testing
 /// A rule that is tried beside another one. The clock and the axis start together and do not drift.
 @Suite struct TrialTests {
     private let drift = DriftBound(partsPerBillion: 0)
-    private let path = DecisionPath(capacity: 64, shards: 4, clock: { ClockTime(ns: 0) })
+    private let path = SharedAllowances(capacity: 64, shards: 4, clock: { ClockTime(ns: 0) })
     private let now = ClockTime(ns: 0)
     private let asked = Requests()
     private let key = Array("k".utf8)

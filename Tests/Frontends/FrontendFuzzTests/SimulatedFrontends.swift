@@ -19,7 +19,7 @@ final class SimulatedFrontends {
     private let cluster: SimulatedCluster
     private let node: Int
     private let process: SimulatedNode.Process
-    private let path = DecisionPath(capacity: 8, shards: 1) { ClockTime(ns: 0) }
+    private let path = SharedAllowances(capacity: 8, shards: 1) { ClockTime(ns: 0) }
     private let acquirer: Acquirer
     private var directory: RuleDirectory?
     private var session: Session
@@ -48,7 +48,7 @@ final class SimulatedFrontends {
     /// Whether the process that they belong to is still running.
     var isAlive: Bool { cluster.nodes[node].process === process }
 
-    private static func session(on path: DecisionPath, _ number: UInt32) -> Session {
+    private static func session(on path: SharedAllowances, _ number: UInt32) -> Session {
         var options = RESPServer.Options()
         options.maximumWaiting = 64
         return Session(

@@ -1,6 +1,6 @@
 import FrontendTestSupport
 import AccessTokens
-import FrontendBudget
+import Connections
 import GRPCMessages
 import LimiterCore
 import NIOCore
@@ -123,7 +123,7 @@ import Testing
     }
 
     @Test func thereAreAtMostSoManyConnections() async throws {
-        let budget = FrontendBudget(maximumConnections: 1)
+        let budget = BufferBudget(maximumConnections: 1)
         try await TestServer.run(.init(port: 0, budget: budget)) { (server, client) async throws in
             #expect(try await client.call(1, try RateLimitRequest(["other=1"]).bytes).code == 0)
             let second = try await TestClient(server.address)

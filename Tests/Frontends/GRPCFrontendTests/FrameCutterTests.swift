@@ -1,5 +1,5 @@
 import Basics
-import FrontendBudget
+import Connections
 import NIOCore
 import TestSupport
 import Testing

@@ -53,8 +53,8 @@ import Testing
     }
 
     @Test func onlyDecisionsNeedAToken() async throws {
-        let token: AccessToken = AccessToken(name: "app", secret: "x", scopes: [.decide])
-        let access: PortAccess = PortAccess(tokens: ValidTokens(try TokenList(TokenList.line(of: token))))
+        let token = AccessToken(name: "app", secret: "x", scopes: [.decide])
+        let access = PortAccess(tokens: ValidTokens(try TokenList(TokenList.line(of: token))))
         let isReady: Mutex<Bool> = Mutex(false)
         var options = GRPCServer.Options(port: 0, access: access, isReady: { isReady.withLock { $0 } })
         options.memberCount = { 3 }

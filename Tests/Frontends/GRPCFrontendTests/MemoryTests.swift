@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 import GRPCMessages
 import NIOCore
 import NIOHPACK
@@ -15,7 +15,7 @@ import Testing
     enum Hoard: CaseIterable { case streams, serviceName, domain }
 
     @Test(arguments: Hoard.allCases) func aHoarderIsToldToLeave(hoard: Hoard) async throws {
-        let budget = FrontendBudget(maximumBytes: 10_000)
+        let budget = BufferBudget(maximumBytes: 10_000)
         try await TestServer.run(.init(port: 0, budget: budget)) { (server, client) async throws in
             let hoarder = try await TestClient(server.address)
             let path = hoard == .domain ? Method.streamQuotas.path : Method.watchHealth.path
@@ -36,7 +36,7 @@ import Testing
     }
 
     @Test func cancelledCallsStillCount() async throws {
-        let budget = FrontendBudget()
+        let budget = BufferBudget()
         try await TestServer.run(.init(port: 0, budget: budget)) { (_, client) async throws in
             let streams = stride(from: 1, to: 180, by: 2)
             for stream in streams {
@@ -46,7 +46,7 @@ import Testing
             for stream in streams { client.send(stream, .rstStream(.cancel)) }
             // The budget hears of a read only after its answers have left.
             for stream in [183, 185] { _ = try await client.ask(stream, RateLimitRequest(["other=1"])) }
-            #expect(budget.heldBytes >= 90 * BufferGrowth.streamBytes - FrontendBudget.freeBytes)
+            #expect(budget.heldBytes >= 90 * BufferGrowth.streamBytes - BufferBudget.freeBytes)
         }
     }
 
@@ -91,7 +91,7 @@ import Testing
     }
 
     @Test func halfAFrameCounts() async throws {
-        let budget = FrontendBudget()
+        let budget = BufferBudget()
         try await TestServer.run(.init(port: 0, budget: budget)) { (server, _) async throws in
             let channel = try await RawConnection.open(server.address)
             var bytes = ByteBuffer(string: "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")

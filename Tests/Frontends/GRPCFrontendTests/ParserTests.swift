@@ -74,7 +74,7 @@ import Testing
     }
 
     @Test func changedRequestsNeverTrap() throws {
-        let path = DecisionPath(capacity: 100, shards: 1) { ClockTime(ns: 1_000_000_000_000) }
+        let path = SharedAllowances(capacity: 100, shards: 1) { ClockTime(ns: 1_000_000_000_000) }
         try TestServer.apply(TestServer.domain, to: path)
         var service = RateLimitService(path: path)
         var request = RateLimitRequest(["user=1,path=/a", "quota=1", "watched=1", "blocked=1"], hits: 2)

@@ -1,5 +1,5 @@
 import AccessTokens
-import FrontendBudget
+import Connections
 import FrontendTestSupport
 import GRPCMessages
 import LimiterCore
@@ -50,7 +50,7 @@ import Testing
     }
 
     @Test(.timeLimit(.minutes(10))) func subscriptionsCountAgainstTheMemoryBudget() async throws {
-        let budget = FrontendBudget(maximumBytes: 40_000)
+        let budget = BufferBudget(maximumBytes: 40_000)
         try await TestServer.run(.init(port: 0, budget: budget)) { (_, client) async throws in
             // Each takes a little more than 3,000 bytes, and together they may take 30,000.
             let names = (0..<10).map { ["user": String(repeating: "\($0)", count: 1_000)] }

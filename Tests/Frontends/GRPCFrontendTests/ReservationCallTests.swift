@@ -101,7 +101,7 @@ import Testing
     }
 
     @Test func changedReservationsNeverTrap() throws {
-        let path = DecisionPath(capacity: 100, shards: 1) { ClockTime(ns: 1_000_000_000_000) }
+        let path = SharedAllowances(capacity: 100, shards: 1) { ClockTime(ns: 1_000_000_000_000) }
         try TestServer.apply(TestServer.domain, to: path)
         var (limiter, generator, valid) = (RateLimitService(path: path), SplitMix64(seed: 1), 0)
         let original: [UInt8] = Self.request(["user=1", "watched=1"], 2)

@@ -2,7 +2,7 @@ import Basics
 import FrontendTestSupport
 import GRPCMessages
 import LimiterCore
-import Quotas
+import DataPlaneShares
 import SwiftProtobuf
 import TestSupport
 import Testing
@@ -48,8 +48,8 @@ import Testing
     }
 
     @Test func aWindowIsAskedForWhatItHasLeftAndFollowsItsRule() throws {
-        let clock: ManualClock = ManualClock()
-        let path: DecisionPath = DecisionPath(capacity: 8, shards: 1) { clock.now }
+        let clock = ManualClock()
+        let path = SharedAllowances(capacity: 8, shards: 1) { clock.now }
         var (table, usage) = (SubscriptionTable(), RateLimitQuotaUsageReports.BucketQuotaUsage())
         (usage.bucketID.bucket, usage.numRequestsDenied) = (["user": "a"], 1)
         func report(limit: Int, version: UInt64) throws -> PendingRequest {
@@ -62,7 +62,7 @@ import Testing
         #expect(first.cost == 30 && !first.isDemand)
         // Other nodes have used most of it.
         let day: Int64 = 86_400_000_000_000
-        var refusal: Decision = Decision(outcome: .limited, limit: 60, remaining: 10, resetAfter: day)
+        var refusal = Decision(outcome: .limited, limit: 60, remaining: 10, resetAfter: day)
         refusal.account = AccountDetails(limits: [
             .init(kind: .quota, limit: 60, used: 50, resetAfter: day, window: day)
         ])
@@ -173,7 +173,7 @@ import Testing
 
     /// Reports with changed bytes, and any answers of the buckets, at any times.
     @Test func changedReportsNeverTrap() throws {
-        let path = DecisionPath(capacity: 100, shards: 1) { [now] in now }
+        let path = SharedAllowances(capacity: 100, shards: 1) { [now] in now }
         try TestServer.apply(TestServer.domain, to: path)
         let directory = try #require(path.directory)
         var message = RateLimitQuotaUsageReports()

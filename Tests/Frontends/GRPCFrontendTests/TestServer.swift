@@ -40,14 +40,14 @@ struct TestServer: Sendable {
         """
 
     let clock = ManualClock()
-    let path: DecisionPath
+    let path: SharedAllowances
     let handler: TestRuntime
     let address: SocketAddress
     private let group: ServiceGroup
     private let running: Task<Void, any Error>
 
     private init(_ options: GRPCServer.Options, isFormed: Bool) async throws {
-        path = DecisionPath(capacity: 1000, shards: 4) { [clock] in clock.now }
+        path = SharedAllowances(capacity: 1000, shards: 4) { [clock] in clock.now }
         handler = TestRuntime(clock: clock, path: path)
         if isFormed { try TestServer.apply(TestServer.domain, to: handler) }
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
@@ -67,7 +67,7 @@ struct TestServer: Sendable {
     }
 
     /// For tests that decide nothing.
-    static func apply(_ text: String, version: UInt64 = 1, to path: DecisionPath) throws {
+    static func apply(_ text: String, version: UInt64 = 1, to path: SharedAllowances) throws {
         guard case .domain(let domain, let rules) = try RuleFile.contents(text, file: "test") else { return }
         path.setDirectory(
             RuleDirectory(

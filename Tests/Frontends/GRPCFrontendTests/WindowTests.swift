@@ -27,14 +27,14 @@ import Testing
 
     /// A request whose descriptors name their hits, as Envoy's do if a route has `hits_addend`.
     private func report(_ hits: UInt64, _ descriptors: String...) -> RateLimitRequest {
-        var request: RateLimitRequest = RateLimitRequest(descriptors)
+        var request = RateLimitRequest(descriptors)
         for i in descriptors.indices { request.descriptors[i].hitsAddend = Google_Protobuf_UInt64Value(hits) }
         return request
     }
 
     @Test func theWholeLimitComesBackWithTheNextMinute() async throws {
         try await run { server, client in
-            let request: RateLimitRequest = RateLimitRequest(["user=1"])
+            let request = RateLimitRequest(["user=1"])
             for (stream, left) in [(1, 2), (3, 1), (5, 0), (7, 0)] as [(Int, UInt32)] {
                 let status = try await client.ask(stream, request).statuses[0]
                 #expect(status.code == (stream < 7 ? .ok : .overLimit) && status.limitRemaining == left)
@@ -82,7 +82,7 @@ import Testing
     @Test func aLimitInTheRequestIsAWindowForEachUnit() async throws {
         try await run { _, client in
             func request(_ limit: UInt32, _ unit: RateLimitUnit) -> RateLimitRequest {
-                var request: RateLimitRequest = RateLimitRequest(["any=1"], hits: 2)
+                var request = RateLimitRequest(["any=1"], hits: 2)
                 (request.descriptors[0].limit.requestsPerUnit, request.descriptors[0].limit.unit) = (limit, unit)
                 return request
             }
@@ -99,7 +99,7 @@ import Testing
     @Test(arguments: [("windows", 30), ("calendar_months", 31)]) func months(counting: String, days: Int64) async throws
     {
         try await run("\ncounting: \(counting)") { server, client in
-            var request: RateLimitRequest = RateLimitRequest(["team=t", "any=1"])
+            var request = RateLimitRequest(["team=t", "any=1"])
             (request.descriptors[1].limit.requestsPerUnit, request.descriptors[1].limit.unit) = (9, .month)
             let left: Int64 = days * 86_400 - server.clock.now.ns / Self.second
             let statuses = try await client.ask(1, request).statuses
@@ -110,7 +110,7 @@ import Testing
 
     @Test func aRefusedReservationLeavesTheWindowAlone() async throws {
         try await run { _, client in
-            var call: ReserveRequest = ReserveRequest()
+            var call = ReserveRequest()
             (call.domain, call.descriptors, call.amount) = ("web", RateLimitRequest(["budget=a"]).descriptors, 600)
             var answers: [ReserveResponse] = []
             for stream in [1, 3] {
@@ -119,7 +119,7 @@ import Testing
                 answers.append(try ReserveResponse(serializedBytes: try #require(answer.messages.first)))
             }
             #expect(answers.map(\.code) == [.ok, .overLimit] && answers[1].statuses[0].limitRemaining == 400)
-            var commit: CommitRequest = CommitRequest()
+            var commit = CommitRequest()
             (commit.reservationID, commit.actualAmount) = (answers[0].reservationID, 100)
             let answer = try await client.call(5, try commit.serializedBytes(), to: "/millrace.v1.Reservations/Commit")
             #expect(try CommitResponse(serializedBytes: try #require(answer.messages.first)).returned == 500)

@@ -252,7 +252,7 @@ import Testing
     }
 
     @Test func requestsAreRefusedBeforeTheRulesAreKnown() async throws {
-        let path = DecisionPath(capacity: 8, shards: 1) { ClockTime(ns: 1) }
+        let path = SharedAllowances(capacity: 8, shards: 1) { ClockTime(ns: 1) }
         let acquirer = Acquirer(
             path: path, handler: TestRuntime(clock: ManualClock(), path: path), pending: PendingDecisions(),
             turn: .real,

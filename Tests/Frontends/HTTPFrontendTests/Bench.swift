@@ -9,7 +9,7 @@ import Synchronization
 /// A server for a test, with a real runtime.
 struct Bench: Sendable {
     let clock = ManualClock()
-    let path: DecisionPath
+    let path: SharedAllowances
     let handler: TestRuntime
     let control: ScriptedControl
     let pending = PendingDecisions()
@@ -20,7 +20,7 @@ struct Bench: Sendable {
 
     init() {
         let clock = clock
-        path = DecisionPath(capacity: 1024, shards: 1) { clock.now }
+        path = SharedAllowances(capacity: 1024, shards: 1) { clock.now }
         handler = TestRuntime(clock: clock, path: path)
         control = ScriptedControl(handler)
     }

@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 import FrontendTestSupport
 import LimiterCore
 import NIOCore
@@ -15,7 +15,7 @@ import Testing
     }
 
     @Test func theLargestUnfinishedBodyLosesItsMemory() async throws {
-        let budget = FrontendBudget(maximumBytes: 600 << 10)
+        let budget = BufferBudget(maximumBytes: 600 << 10)
         try await Bench.run(.init(port: 0, budget: budget)) { bench in
             try await Client.connect(port: bench.port) { greedy in
                 try await greedy.send(Self.beginning(500))
@@ -32,7 +32,7 @@ import Testing
     }
 
     @Test func aLongHeadStillCountsWhenTheDecoderHasStopped() async throws {
-        let budget = FrontendBudget()
+        let budget = BufferBudget()
         try await Bench.run(.init(port: 0, budget: budget)) { bench in
             // It never reads, so it does not close its side when the node does.
             let client = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
@@ -50,7 +50,7 @@ import Testing
     }
 
     @Test func responsesNeedMemoryAsWell() async throws {
-        try await Bench.run(.init(port: 0, budget: FrontendBudget(maximumBytes: 20 << 10))) { bench in
+        try await Bench.run(.init(port: 0, budget: BufferBudget(maximumBytes: 20 << 10))) { bench in
             let limit = try Limit(tokens: 1, per: 1_000_000_000, burst: 1)
             let overrides = (0..<1000).map { Rule.Override(key: "key:\($0)", limit: limit) }
             _ = try await bench.control.apply([Rule(name: "many", limit: limit).overriding(overrides)], by: "test")
@@ -66,7 +66,7 @@ import Testing
 
     /// The client sends something, and never reads.
     @Test(arguments: Hoard.allCases) func whatAClientLeavesAtTheNodeCounts(hoard: Hoard) async throws {
-        let budget = FrontendBudget()
+        let budget = BufferBudget()
         try await Bench.run(.init(port: 0, budget: budget)) { bench in
             let limit = try Limit(tokens: 1, per: 1_000_000_000, burst: 1)
             let overrides = (0..<50).map { Rule.Override(key: String(repeating: "\($0) ", count: 1_000), limit: limit) }
@@ -127,7 +127,7 @@ import Testing
 
     @Test(arguments: [false, true])
     func aBodyThatStopsHalfWayLosesItsMemory(hasTLS: Bool) async throws {
-        var configuration = HTTPServer.Configuration(port: 0, budget: FrontendBudget(maximumBytes: 600 << 10))
+        var configuration = HTTPServer.Configuration(port: 0, budget: BufferBudget(maximumBytes: 600 << 10))
         if hasTLS { configuration.prepareConnection = { try $0.pipeline.syncOperations.addHandler(LikeTLS()) } }
         let budget = configuration.budget
         try await Bench.run(configuration) { bench in
@@ -144,7 +144,7 @@ import Testing
     }
 
     @Test func aBodyLargerThanTheBudgetIsRefused() async throws {
-        try await Bench.run(.init(port: 0, budget: FrontendBudget(maximumBytes: 100 << 10))) { bench in
+        try await Bench.run(.init(port: 0, budget: BufferBudget(maximumBytes: 100 << 10))) { bench in
             try await Client.connect(port: bench.port) { greedy in
                 try await greedy.send(Self.beginning(200))
                 let answer = try await greedy.answer()
@@ -154,7 +154,7 @@ import Testing
     }
 
     @Test func connectionsUpToTheLimit() async throws {
-        try await Bench.run(.init(port: 0, budget: FrontendBudget(maximumConnections: 1))) { bench in
+        try await Bench.run(.init(port: 0, budget: BufferBudget(maximumConnections: 1))) { bench in
             try await Client.connect(port: bench.port) { first in
                 #expect(try await first.call("GET", "/healthz").status == 200)
                 try await Client.connect(port: bench.port) { second in

@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 import FrontendTestSupport
 import EnvoyRateLimit
 import LimiterCore
@@ -84,7 +84,7 @@ import Testing
     }
 
     @Test func aBodyWithoutMemoryIsRefused() async throws {
-        try await Bench.run(.init(port: 0, budget: FrontendBudget(maximumBytes: 200 << 10))) { (bench) async throws in
+        try await Bench.run(.init(port: 0, budget: BufferBudget(maximumBytes: 200 << 10))) { (bench) async throws in
             let body = Self.body(("user", String(repeating: "x", count: 300 << 10)))
             #expect(try await bench.call("POST", "/json", body).status == 429)
         }

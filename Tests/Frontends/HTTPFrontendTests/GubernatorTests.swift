@@ -36,8 +36,8 @@ import Testing
 
     @Test func waitingRequestsUpToTheLimit() async throws {
         try await Bench.run { bench in
-            let service: GubernatorService = GubernatorService(path: bench.path, handler: bench.handler, places: 1)
-            var request: GubernatorRequest = GubernatorRequest()
+            let service = GubernatorService(path: bench.path, handler: bench.handler, places: 1)
+            var request = GubernatorRequest()
             (request.name, request.uniqueKey, request.limit, request.duration) = ([1], [1], 1, 1)
             for _ in 0..<2 {
                 let answers = await service.answers(
@@ -111,7 +111,7 @@ import Testing
         try await Bench.run { bench in
             let numbers: [Int64] = [.min, -1, 1, 1 << 40, .max]
             let requests: [GubernatorRequest] = (0..<125).map { i in
-                var request: GubernatorRequest = GubernatorRequest()
+                var request = GubernatorRequest()
                 (request.name, request.uniqueKey, request.algorithm.rawValue) = ([1], [UInt8(i)], algorithm)
                 (request.hits, request.limit, request.duration) = (numbers[i % 5], numbers[i / 5 % 5], numbers[i / 25])
                 return request

@@ -18,7 +18,7 @@ import Testing
     }
 
     @Test func aKeyShowsAllItsLimits() async throws {
-        var month: LimitStanding = LimitStanding(kind: .quota, limit: 100, used: 3, resetAfter: Self.hour, window: 1)
+        var month = LimitStanding(kind: .quota, limit: 100, used: 3, resetAfter: Self.hour, window: 1)
         (month.unit, month.endsAt, month.previousUsed) = (.month, Self.newYear, 7)
         let limits: [LimitStanding] = [
             LimitStanding(kind: .rate, limit: 200, used: 0, resetAfter: 0, window: 1), month,
@@ -36,10 +36,10 @@ import Testing
                     + #"{"kind":"quota","limit":500,"per":"15m","previousUsed":0,"remaining":500,"resetAfterMs":0,"#
                     + #""resetsAt":null,"used":0}],"plan":"pro","planStored":true,"remaining":97}"#)
         }
-        let blocked: KeyStatus = KeyStatus(KeyState(blockedUntil: Self.newYear + 1, limits: []))
+        let blocked = KeyStatus(KeyState(blockedUntil: Self.newYear + 1, limits: []))
         #expect(blocked.blockedUntil == "2027-01-01T00:00:01Z" && blocked.remaining == 0)
-        let rate: LimitStanding = LimitStanding(kind: .rate, limit: 2, used: 1, resetAfter: Self.hour, window: 1)
-        let refilling: KeyStatus = KeyStatus(KeyState(limits: [rate]), now: Date(timeIntervalSince1970: 0))
+        let rate = LimitStanding(kind: .rate, limit: 2, used: 1, resetAfter: Self.hour, window: 1)
+        let refilling = KeyStatus(KeyState(limits: [rate]), now: Date(timeIntervalSince1970: 0))
         #expect(refilling.limits.map(\.resetsAt) == ["1970-01-01T01:00:00Z"])
     }
 
@@ -126,7 +126,7 @@ import Testing
         let tokens: [AccessToken] = ["read", "decide", "keys:ap", "keys:slow", "rules:"].map {
             AccessToken(name: "t", secret: $0, scopes: [Scope($0)!])
         }
-        let list: TokenList = try TokenList(tokens.map(TokenList.line(of:)).joined(separator: "\n"))
+        let list = try TokenList(tokens.map(TokenList.line(of:)).joined(separator: "\n"))
         try await Bench.run(.init(port: 0, access: PortAccess(tokens: ValidTokens(list)))) { (bench) async throws in
             func get(_ path: String, _ token: String) async throws -> Answer {
                 try await bench.call("GET", path, headers: ["Authorization: Bearer \(token)"])
@@ -140,7 +140,7 @@ import Testing
             ] {
                 #expect(try await get("/v1/rules/api/keys/k", token).status == status, "\(token)")
             }
-            let origin: ChangeOrigin = ChangeOrigin(author: "eve", wallTimeMs: 9)
+            let origin = ChangeOrigin(author: "eve", wallTimeMs: 9)
             bench.control.state.withLock {
                 $0.keyChanges = [
                     .init(version: 3, rule: "api", item: .init(key: [0xFF], action: .block(Self.hour)), origin: origin),

@@ -1,6 +1,6 @@
 import AccessTokens
 import Foundation
-import FrontendBudget
+import Connections
 import HTTPTypes
 import LimiterCore
 import RuleFiles

@@ -56,7 +56,7 @@ import Testing
 
     @Test func theDebtOfAQuotaLastsUntilItsWindowEnds() async throws {
         try await Bench.run { (bench) async throws in
-            let quota: Quota = try Quota(tokens: 5, per: .duration(60 * Self.second))
+            let quota = try Quota(tokens: 5, per: .duration(60 * Self.second))
             _ = try await bench.control.apply([Self.rule().with(quotas: [quota])], by: "test")
             for debt in [0, 60_000] {
                 let answer: Answer = try await bench.call("POST", "/v1/charge", #"{"rule":"sold","key":"k","cost":5}"#)
@@ -89,7 +89,7 @@ import Testing
     /// 10 a second, 100 a month with an hour to go, and 50 in 15 minutes with a minute to go.
     private func limits(used: (rate: Int64, month: Int64)) -> [LimitStanding] {
         let second: Int64 = Self.second
-        var month: LimitStanding = LimitStanding(
+        var month = LimitStanding(
             kind: .quota, limit: 100, used: used.month, resetAfter: 3_600 * second, window: 2_592_000 * second)
         month.unit = .month
         return [
@@ -102,15 +102,15 @@ import Testing
     private func lines(_ decision: Decision, _ account: AccountDetails?) throws -> [String] {
         var decision: Decision = decision
         decision.account = account
-        let directory: RuleDirectory = RuleDirectory(
+        let directory = RuleDirectory(
             rules: [VersionedRule(rule: try Self.rule(), version: 1)], hash: KeyedHash(secret: (1, 2)),
             drift: DriftBound(partsPerBillion: 0))
         let name: [UInt8] = Array("sold".utf8)
         let bucket: RequestedBucket? = directory.bucket(rule: name.span.bytes, key: name.span.bytes)
-        let answer: DecisionAnswer = DecisionAnswer(rule: "sold", bucket: try #require(bucket), hasLegacyHeaders: true)
+        let answer = DecisionAnswer(rule: "sold", bucket: try #require(bucket), hasLegacyHeaders: true)
         let text: ByteBuffer = answer.text(decision, form: .init(acceptsProblem: true, hasBody: true), date: "")
         let lines: [String] = String(buffer: text).split(separator: "\r\n").map(String.init)
-        let head: HTTPRequest = HTTPRequest(
+        let head = HTTPRequest(
             method: .post, scheme: nil, authority: nil, path: "/", headerFields: [.accept: Problem.contentType])
         let response: Response = answer.response(decision, to: head)
         #expect(lines[0].contains(" \(response.status.code) "))
@@ -125,14 +125,14 @@ import Testing
             all.contains(#"RateLimit-Policy: "sold";q=10;w=1, "sold/month";q=100;w=2592000, "sold/900s";q=50;w=900"#))
         #expect(all.contains(#"RateLimit: "sold";r=7;t=1, "sold/month";r=2;t=3600, "sold/900s";r=49;t=60"#))
         #expect(all.contains("X-RateLimit-Remaining: 2") && all.last?.hasSuffix(#","plan":"free"}"#) == true)
-        let huge: LimitStanding = LimitStanding(kind: .quota, limit: 1 << 60, used: 0, resetAfter: 0, window: 1)
+        let huge = LimitStanding(kind: .quota, limit: 1 << 60, used: 0, resetAfter: 0, window: 1)
         let one: [String] = try lines(Decision(outcome: .allowed, limit: 1 << 60), .init(limits: [huge]))
         #expect(one.contains(#"RateLimit-Policy: "sold";q=999999999999999;w=1"#))
     }
 
     @Test func aRefusalNamesItsReason() throws {
         let hour: Int64 = 3_600 * Self.second
-        let refusal: Decision = Decision(outcome: .limited, limit: 100, retryAfter: hour, resetAfter: hour)
+        let refusal = Decision(outcome: .limited, limit: 100, retryAfter: hour, resetAfter: hour)
         let spent: [String] = try lines(refusal, .init(limits: limits(used: (0, 100))))
         #expect(spent.contains(#"RateLimit: "sold";r=10;t=0, "sold/month";r=0;t=3600, "sold/900s";r=49;t=60"#))
         #expect(spent.last?.contains(#""violated-policies":["sold/month"]"#) == true)
@@ -146,7 +146,7 @@ import Testing
     }
 
     @Test func noFieldDescribesALimitThatIsNotKnown() throws {
-        let free: Decision = Decision(outcome: .allowed, limit: Quota.maximumTokens, remaining: Quota.maximumTokens)
+        let free = Decision(outcome: .allowed, limit: Quota.maximumTokens, remaining: Quota.maximumTokens)
         let unlimited: [String] = try lines(free, .init(plan: "office", limits: []))
         #expect(!unlimited.contains { $0.contains("RateLimit") })
         #expect(unlimited.last?.hasSuffix(#","plan":"office","unlimited":true}"#) == true)

@@ -1,5 +1,5 @@
 import AccessTokens
-import FrontendBudget
+import Connections
 import FrontendTestSupport
 import LimiterCore
 import NIOCore

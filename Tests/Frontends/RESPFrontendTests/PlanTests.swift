@@ -6,7 +6,7 @@ import Testing
 /// `MR.ACQUIRE` on a rule with a quota and plans.
 @Suite struct PlanTests {
     private static func node() throws -> TestNode {
-        let node: TestNode = try TestNode()
+        let node = try TestNode()
         let (free, pro): (Quota, Quota) = (
             try Quota(tokens: 10, per: .duration(60_000_000_000)), try Quota(tokens: 99, per: .duration(60_000_000_000))
         )
@@ -26,7 +26,7 @@ import Testing
             ("7 CRITICAL PLAN team", "team", 7, .critical), ("0 PLAN pro critical", "pro", 0, .critical),
         ] as [(String, String?, Int64, Priority)])
     func aRequestNamesItsPlan(arguments: String, plan: String?, cost: Int64, priority: Priority) throws {
-        var conversation: Conversation = Conversation(try Self.node())
+        var conversation = Conversation(try Self.node())
         #expect(conversation.send("MR.ACQUIRE sold ann \(arguments)") == "")
         let request: PendingRequest = try #require(conversation.session.requests.first)
         #expect(request.bucket.isAccount && request.bucket.plan == plan.map { PlanID(name: $0) } ?? PlanID.none)
@@ -40,7 +40,7 @@ import Testing
         ("sold ann 100", "-ERR a cost of 100 is above the most that rule 'sold' admits at a time, which is 99;"),
     ])
     func wrongRequestsAreToldWhatToWrite(arguments: String, error: String) throws {
-        var conversation: Conversation = Conversation(try Self.node())
+        var conversation = Conversation(try Self.node())
         let answer: String = conversation.send("MR.ACQUIRE \(arguments)")
         #expect(answer.hasPrefix(error), "\(answer)")
     }

@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 import FrontendTestSupport
 import Logging
 import NIOCore
@@ -9,7 +9,7 @@ import ServiceLifecycle
 /// A server with real sockets, which runs until the test stops it.
 struct RunningServer: Sendable {
     let address: SocketAddress
-    let budget: FrontendBudget
+    let budget: BufferBudget
     private let server: RESPServer
     private let group: ServiceGroup
     private let running: Task<Void, any Error>

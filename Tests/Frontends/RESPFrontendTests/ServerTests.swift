@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 import FrontendTestSupport
 import LimiterCore
 import NIOCore
@@ -55,7 +55,7 @@ import Testing
     }
 
     @Test func repliesBehindADelayedOneCountAgainstTheBudget() async throws {
-        let server = try await RunningServer(try TestNode()) { $0.budget = FrontendBudget(maximumBytes: 20 << 10) }
+        let server = try await RunningServer(try TestNode()) { $0.budget = BufferBudget(maximumBytes: 20 << 10) }
         let (modest, greedy) = (try await TestClient(server.address), try await TestClient(server.address))
         try await modest.send(String(repeating: "MR.ACQUIRE slow a\r\n", count: 8) + "QUIT\r\n")
         try await greedy.send(String(repeating: "MR.ACQUIRE slow b\r\n", count: 1_000))
@@ -83,7 +83,7 @@ import Testing
     // MARK: Limits
 
     @Test func connectionsUpToTheLimit() async throws {
-        let server = try await RunningServer(try TestNode()) { $0.budget = FrontendBudget(maximumConnections: 2) }
+        let server = try await RunningServer(try TestNode()) { $0.budget = BufferBudget(maximumConnections: 2) }
         let clients = [try await TestClient(server.address), try await TestClient(server.address)]
         for client in clients {
             try await client.send("PING\r\n")
@@ -102,7 +102,7 @@ import Testing
     }
 
     @Test func silentConnectionsGiveWayToNewOnes() async throws {
-        let server = try await RunningServer(try TestNode()) { $0.budget = FrontendBudget(maximumConnections: 18) }
+        let server = try await RunningServer(try TestNode()) { $0.budget = BufferBudget(maximumConnections: 18) }
         var clients: [TestClient] = []
         for count in 1...18 {
             clients.append(try await TestClient(server.address))
@@ -121,7 +121,7 @@ import Testing
 
     /// A client sends most of a large command and stops. When others need the memory, it is disconnected.
     @Test func theLargestUnfinishedCommandLosesItsMemory() async throws {
-        let server = try await RunningServer(try TestNode()) { $0.budget = FrontendBudget(maximumBytes: 20 << 10) }
+        let server = try await RunningServer(try TestNode()) { $0.budget = BufferBudget(maximumBytes: 20 << 10) }
         func begin(_ kilobytes: Int) async throws -> TestClient {
             let client = try await TestClient(server.address)
             let string = String(repeating: "x", count: 1022)
@@ -146,7 +146,7 @@ import Testing
     }
 
     @Test func aClientThatNeverReadsIsDisconnected() async throws {
-        let server = try await RunningServer(try TestNode()) { $0.budget = FrontendBudget(maximumBytes: 10 << 10) }
+        let server = try await RunningServer(try TestNode()) { $0.budget = BufferBudget(maximumBytes: 10 << 10) }
         let client = try await TestClient(server.address)
         try await client.setReading(false)
         client.sendSoon(String(repeating: "INFO\r\n", count: 100_000))

@@ -4,12 +4,12 @@ import LimiterCore
 /// A node with a few rules. The rule `render` has two slots.
 struct TestNode {
     let clock = ManualClock()
-    let path: DecisionPath
+    let path: SharedAllowances
     let limiter: TestRuntime
     let slots: TestSlots
 
     init(isFormed: Bool = true) throws {
-        path = DecisionPath(capacity: 1000, shards: 4) { [clock] in clock.now }
+        path = SharedAllowances(capacity: 1000, shards: 4) { [clock] in clock.now }
         limiter = TestRuntime(clock: clock, path: path)
         slots = TestSlots(of: limiter)
         if isFormed { try form() }

@@ -89,7 +89,7 @@ private let second: Int64 = 1_000_000_000
 
     @Test func anotherTableOfTheSameZoneIsNoDifference() throws {
         let read: Rule = try rule("quota: {tokens: 5, per: day, timeZone: Europe/Berlin}")
-        let zone: TimeZoneRules = try TimeZoneRules(name: "Europe/Berlin", offset: 3_600, changes: [])
+        let zone = try TimeZoneRules(name: "Europe/Berlin", offset: 3_600, changes: [])
         let other: Rule = try read.with(quotas: [Quota(tokens: 5, per: .calendar(.day, zone: zone))])
         #expect(read != other && RuleDifference.lines(from: other, to: read).isEmpty)
     }

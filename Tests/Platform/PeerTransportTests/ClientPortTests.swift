@@ -1,5 +1,5 @@
 import Basics
-import FrontendBudget
+import Connections
 import NIOCore
 import PeerTransport
 import TestSupport
@@ -89,7 +89,7 @@ struct ClientPortTests {
 
     @Test("half a message may be long only while there is memory for it")
     func halfMessages() async throws {
-        let (node, _, address) = try await node { $0.clientBudget = FrontendBudget(maximumBytes: 100_000) }
+        let (node, _, address) = try await node { $0.clientBudget = BufferBudget(maximumBytes: 100_000) }
         /// A client that has sent the first bytes of a long message.
         func client(sending count: Int) async throws -> RawPeer {
             let client = try await RawPeer.dial(address)
@@ -148,10 +148,10 @@ struct ClientPortTests {
 
     @Test("unread messages share a budget, and the client with the most loses its connection")
     func unreadMessages() async throws {
-        let free = FrontendBudget.freeBytes
+        let free = BufferBudget.freeBytes
         for (excess, losers) in [(0, [false, false]), (1, [true, false])] {
             let (node, clients) = try await node(clients: 2) {
-                $0.clientBudget = FrontendBudget(maximumBytes: 100_000)
+                $0.clientBudget = BufferBudget(maximumBytes: 100_000)
             }
             // Each frame has five more bytes.
             let sizes = [[60_000 + free - 5], [30_000 + free - 5, 10_000 - 5 + excess]]
@@ -177,7 +177,7 @@ struct ClientPortTests {
 
     @Test("what all clients get needs the memory of one copy")
     func sharedMessages() async throws {
-        let (node, clients) = try await node(clients: 8) { $0.clientBudget = FrontendBudget(maximumBytes: 100_000) }
+        let (node, clients) = try await node(clients: 8) { $0.clientBudget = BufferBudget(maximumBytes: 100_000) }
         for client in clients { try await client.setReading(false) }
         let rules = (1...8).flatMap { [UInt8](repeating: $0, count: 150_000) }
         try await node.on { node in

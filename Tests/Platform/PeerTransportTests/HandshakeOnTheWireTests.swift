@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 import NIOCore
 import NIOEmbedded
 import PeerSecurity

@@ -19,7 +19,7 @@ struct IntroductionTests {
         #expect(try await listener.on { $0.transport.hasIntroducedItself(NodeID(2)) })
         try await peer.stop()
 
-        let older: TestNode = TestNode(2, incarnation: 2_001)
+        let older = TestNode(2, incarnation: 2_001)
         try await older.start()
         try await older.knows(listener, at: address)
         try await listener.until("a pulse has come") { $0.introductions.count > 2 }

@@ -21,7 +21,7 @@ struct NameTests {
 
     /// Starts node 1, which does not dial.
     private func listener(port: Int, incarnation: UInt64 = 1) async throws -> TestNode {
-        let node: TestNode = TestNode(1, incarnation: incarnation, port: port)
+        let node = TestNode(1, incarnation: incarnation, port: port)
         try await node.start()
         try await node.on { $0.transport.setPeers([NodeID(2): nil]) }
         return node
@@ -31,7 +31,7 @@ struct NameTests {
     func slow() async throws {
         let port: Int = lastingPort()
         let first: TestNode = try await listener(port: port)
-        let second: TestNode = TestNode(2) { configuration in
+        let second = TestNode(2) { configuration in
             configuration.connectTimeout = .milliseconds(200)
             configuration.lookUpHost = { _ in
                 Thread.sleep(forTimeInterval: 0.4)
@@ -48,7 +48,7 @@ struct NameTests {
     func failing() async throws {
         let (port, names): (Int, NameServer) = (lastingPort(), NameServer())
         let first: TestNode = try await listener(port: port)
-        let second: TestNode = TestNode(2) { $0.lookUpHost = names.lookUp }
+        let second = TestNode(2) { $0.lookUpHost = names.lookUp }
         try await second.start()
         try await second.knows(first, at: Address(host: "one", port: port))
         try await second.until("it blames the name") { $0.log.count(containing: "cannot be found at one:") == 1 }

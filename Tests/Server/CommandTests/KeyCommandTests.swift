@@ -26,7 +26,7 @@ import Testing
         #expect(try rows("a;b,pro\n\" x,\"\"\n\",pro\n5\",pro") == ["a;b=pro", " x,\"\n=pro", "5\"=pro"])
         #expect(try rows("\u{E9},a\ne\u{301},b").count == 2)
         #expect(try rows("n,id,tier\n1,ann,pro", keyColumn: "ID", planColumn: "tier") == ["ann=pro"])
-        let table: PlanTable = try PlanTable("\"a\"\"\\\n\",pro\nb,")
+        let table = try PlanTable("\"a\"\"\\\n\",pro\nb,")
         #expect(PlanTable.json(table.rows[...]) == #"{"keys":{"a\"\\\u000a":{"plan":"pro"},"b":{"plan":null}}}"#)
         #expect(
             KeyCommand.path(rule: "r", key: [0x61, 0x2F, 0xE9, 9], plan: "a&")
@@ -47,11 +47,11 @@ import Testing
     }
 
     @Test func eachBatchFitsIntoARequest() throws {
-        let short: PlanTable = try PlanTable((0...PlanTable.batchSize).map { "\($0),\n" }.joined())
+        let short = try PlanTable((0...PlanTable.batchSize).map { "\($0),\n" }.joined())
         #expect(short.batches.map(\.count) == [PlanTable.batchSize, 1])
         let most: Int = KeyRequest.maximumKeyBytes / Rule.maximumKeyBytes
-        let padding: String = String(repeating: "k", count: Rule.maximumKeyBytes - 6)
-        let long: PlanTable = try PlanTable((100...100 + most).map { "\(padding)\($0),pro\n" }.joined())
+        let padding = String(repeating: "k", count: Rule.maximumKeyBytes - 6)
+        let long = try PlanTable((100...100 + most).map { "\(padding)\($0),pro\n" }.joined())
         #expect(long.batches.map(\.count) == [most, 1])
     }
 
@@ -59,7 +59,7 @@ import Testing
         var month: KeyStatus.Limit = .init(
             kind: .quota, limit: 1_000_000, used: 3, remaining: 999_997, resetAfterMs: 396_000_000)
         (month.per, month.resetsAt, month.previousUsed) = ("month", "2027-01-01T00:00:00Z", 12_005)
-        var status: KeyStatus = KeyStatus(limits: [
+        var status = KeyStatus(limits: [
             .init(kind: .rate, limit: 10, used: 1, remaining: 9, resetAfterMs: 100), month,
         ])
         (status.plan, status.planStored, status.blockedUntil) = ("pro", true, "1970-01-01T01:00:00Z")

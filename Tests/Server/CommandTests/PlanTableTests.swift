@@ -14,7 +14,7 @@ struct PlanTableTests {
     }
 
     @Test func blanksInQuotesAreNoticed() throws {
-        let table: PlanTable = try PlanTable("\"a b\",pro\n\"a\u{A0}\",pro\n\"\u{200B}a\",pro\nvoilà ,pro")
+        let table = try PlanTable("\"a b\",pro\n\"a\u{A0}\",pro\n\"\u{200B}a\",pro\nvoilà ,pro")
         #expect(table.rowsWithBlanks.map(\.line) == [2, 3])
     }
 

@@ -10,7 +10,7 @@ import Testing
     private func message(version: UInt64, part: UInt16 = 0, of parts: UInt16 = 2, tokens: Int64) throws -> ClientRules {
         let rule = try Rule(name: "api", limit: Limit(tokens: tokens, per: 1_000_000_000, burst: 5))
         return ClientRules(
-            node: Tenant(node: NodeID(1), incarnation: 2),
+            node: NodeProcessID(node: NodeID(1), incarnation: 2),
             cluster: ClientRules.Cluster(id: 3, secretHigh: 4, secretLow: 5, rho: 6), version: version, part: part,
             parts: parts, rules: [VersionedRule(rule: rule, version: 1)])
     }
@@ -54,7 +54,7 @@ import Testing
             case .withoutTrials: [try full.with()]
             case .firstRelease: [plain]
             }
-        var encoded: EncodedRules = EncodedRules()
+        var encoded = EncodedRules()
         let bytes: [UInt8] = ClientCodec.encode(expected.map { VersionedRule(rule: $0, version: 1) })
         #expect(encoded.bytes(of: whole, in: dialect) == ByteBuffer(bytes: bytes))
     }

@@ -9,10 +9,10 @@ import Testing
 struct ListeningAddressesTests {
     private struct NoAnswer: Error {}
 
-    private let logger: Logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
+    private let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
 
     private func addresses(listen: Address? = nil) throws -> ListeningAddresses {
-        var options: NodeOptions = try NodeOptions(node: 1, members: Member.parse(list: "1=node-1:0"), dataFolder: "d")
+        var options = try NodeOptions(node: 1, members: Member.parse(list: "1=node-1:0"), dataFolder: "d")
         options.listen = listen
         return ListeningAddresses(options)
     }
@@ -34,7 +34,7 @@ struct ListeningAddressesTests {
     }
 
     @Test func aNodeThatListensElsewhereNeedsNoNameServer() async throws {
-        let listen: Address = Address(host: "127.0.0.1", port: 0)
+        let listen = Address(host: "127.0.0.1", port: 0)
         let found: ListeningAddresses? = try await addresses(listen: listen)
             .whenAvailable(within: .zero, logger: logger) { _ in throw NoAnswer() }
         #expect(found?.peers == listen)

@@ -4,7 +4,7 @@ import Testing
 
 struct RulesFileStateTests {
     @Test func aClusterWithoutRulesGetsTheFileOnce() {
-        var state: RulesFileState = RulesFileState(watches: false)
+        var state = RulesFileState(watches: false)
         #expect(state.next(clusterHasRules: false) == .apply)
         #expect(state.next(clusterHasRules: false) == .apply, "there was no answer")
         state.answered(isApplied: true)
@@ -12,7 +12,7 @@ struct RulesFileStateTests {
     }
 
     @Test func aDifferenceAtTheStartIsLoggedOnceAndAReloadAppliesIt() {
-        var state: RulesFileState = RulesFileState(watches: false)
+        var state = RulesFileState(watches: false)
         #expect(state.next() == .warn)
         #expect(state.next() == .none)
         state.asked()
@@ -20,20 +20,20 @@ struct RulesFileStateTests {
     }
 
     @Test func aReloadBeforeTheFirstComparisonCounts() {
-        var state: RulesFileState = RulesFileState(watches: false)
+        var state = RulesFileState(watches: false)
         state.asked()
         #expect(state.next() == .apply)
     }
 
     @Test func aReloadLeavesLaterChangesOfTheRules() {
-        var state: RulesFileState = RulesFileState(watches: false)
+        var state = RulesFileState(watches: false)
         #expect(state.next(differs: false) == .none)
         state.asked()
         #expect(state.next() == .none && state.isSettled)
     }
 
     @Test func anEditIsLoggedAndAReloadAppliesIt() {
-        var state: RulesFileState = RulesFileState(watches: false)
+        var state = RulesFileState(watches: false)
         #expect(state.next(differs: false) == .none)
         state.edited()
         #expect(state.next() == .warn && !state.isSettled)
@@ -43,7 +43,7 @@ struct RulesFileStateTests {
     }
 
     @Test func aWatchedFileIsAppliedAtTheStartAndAfterEachEditOnly() {
-        var state: RulesFileState = RulesFileState(watches: true)
+        var state = RulesFileState(watches: true)
         #expect(state.next() == .apply)
         state.answered(isApplied: true)
         #expect(state.next() == .none, "another node has a newer file")
@@ -55,7 +55,7 @@ struct RulesFileStateTests {
     }
 
     @Test func aRefusedFileIsTriedAgainOnlyOnRequest() {
-        var state: RulesFileState = RulesFileState(watches: true)
+        var state = RulesFileState(watches: true)
         #expect(state.next() == .apply)
         state.answered(isApplied: false)
         #expect(state.next() == .none)

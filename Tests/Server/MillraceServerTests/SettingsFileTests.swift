@@ -123,7 +123,7 @@ final class SettingsFileTests {
     @Test func stampsFollowNestedFilesAndIgnoreHiddenOnes() throws {
         try FileManager.default.createDirectory(at: folder.appending(path: "in"), withIntermediateDirectories: true)
         _ = try write("in/a.yaml", "1")
-        let before: FileStamps = FileStamps([folder.path])
+        let before = FileStamps([folder.path])
         _ = try write("in/.a.yaml.swp", "1")
         #expect(FileStamps([folder.path]) == before)
         _ = try write("in/a.yaml", "12")

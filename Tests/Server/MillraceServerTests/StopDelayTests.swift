@@ -5,7 +5,7 @@ import Testing
 
 struct StopDelayTests {
     private func delay(chosen: Duration?, checkedBefore nanoseconds: Int64?) -> Duration {
-        var stop: StopDelay = StopDelay(chosen: chosen)
+        var stop = StopDelay(chosen: chosen)
         if nanoseconds != nil { stop.healthWasChecked(at: ClockTime(ns: 0)) }
         #expect(!stop.hasBegun)
         defer { #expect(stop.hasBegun) }

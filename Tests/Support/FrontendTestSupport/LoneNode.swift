@@ -8,7 +8,7 @@ import Slots
 
 /// The runtime of a cluster with one node, whose disk takes no time. Its clock also counts as the time since 1970.
 struct LoneNode: ~Copyable {
-    private(set) var runtime: NodeRuntime<DecisionPath>
+    private(set) var runtime: NodeRuntime<SharedAllowances>
     private let clock: ManualClock
     private var now: ClockTime
     private var decided: [Holder.Decided] = []
@@ -16,7 +16,7 @@ struct LoneNode: ~Copyable {
     var slotAnswers: [(number: UInt64, answer: SlotAnswer)] = []
 
     /// Forms the cluster.
-    init(clock: ManualClock, path: DecisionPath) {
+    init(clock: ManualClock, path: SharedAllowances) {
         self.clock = clock
         var parameters = ClusterParameters()
         // There is only one clock, so tests can expect exact times.
@@ -47,7 +47,7 @@ struct LoneNode: ~Copyable {
     }
 
     /// Catches up with the clock, and carries out an event.
-    mutating func act(_ event: (inout NodeRuntime<DecisionPath>, ClockTime) -> Void) {
+    mutating func act(_ event: (inout NodeRuntime<SharedAllowances>, ClockTime) -> Void) {
         if now < clock.now {
             now = clock.now
             tick()

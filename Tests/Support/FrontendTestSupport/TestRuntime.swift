@@ -32,12 +32,12 @@ package final class TestRuntime: PendingRequestHandler {
     }
 
     private let clock: ManualClock
-    private let path: DecisionPath
+    private let path: SharedAllowances
     private let node = Mutex<LoneNode?>(nil)
     private let script = Mutex(Script())
 
     /// The path has no rules until the first call of ``change(_:)``, which forms the cluster.
-    package init(clock: ManualClock, path: DecisionPath) { (self.clock, self.path) = (clock, path) }
+    package init(clock: ManualClock, path: SharedAllowances) { (self.clock, self.path) = (clock, path) }
 
     /// Throws if the cluster refuses the changes.
     package func change(_ rules: [RuleChange]) throws {

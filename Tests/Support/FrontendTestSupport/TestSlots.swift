@@ -47,7 +47,8 @@ package final class TestSlots: SlotHandler, PendingRequestHandler {
 
     package func withdraw(_ slot: SlotID) { act { runtime, _ in runtime.withdraw(slot) } }
 
-    private func act(awaiting number: UInt64? = nil, _ event: (inout NodeRuntime<DecisionPath>, ClockTime) -> Void) {
+    private func act(awaiting number: UInt64? = nil, _ event: (inout NodeRuntime<SharedAllowances>, ClockTime) -> Void)
+    {
         let answers: [(number: UInt64, answer: SlotAnswer)] = runtime.withNode { node in
             node.act(event)
             node.tick()

@@ -26,7 +26,7 @@ byte savedLag[NODES];
 byte epoch;
 byte coveredEpoch;
 byte since;            /* the first epoch whose readings count */
-byte setback;
+byte axisLag;
 byte stamp = START;
 byte estimate[NODES];  /* 0 for none */
 
@@ -59,7 +59,7 @@ inline cover() {
         estimate[2] = 0;
 #endif
         since = (bracketEpoch == 0 -> epoch : bracketEpoch);
-        setback = (bracketEpoch == 0 -> 0 : lag - bracketLag)
+        axisLag = (bracketEpoch == 0 -> 0 : lag - bracketLag)
     :: else
     fi;
     stamp = axis;
@@ -95,8 +95,8 @@ inline save(n) {
 #define counts(n) (savedEpoch[n] != 0)
 #endif
 
-#ifndef NO_GUARD_SETBACK
-#define behind(n) (savedEpoch[n] == coveredEpoch -> 0 : setback)
+#ifndef NO_GUARD_AXIS_LAG
+#define behind(n) (savedEpoch[n] == coveredEpoch -> 0 : axisLag)
 #else
 #define behind(n) 0
 #endif
@@ -163,7 +163,7 @@ init {
  *   ENDS             `RangeState.measure` ends a tenure without a cover when it moves the stamp
  *   MAJORITY         `RangeState.measure` moves the stamp as far as a majority has measured
  *   NEW_ESTIMATES    `RangeState.cover` drops the readings of the last epoch
- *   OWN_EPOCH        `RangeState.measure` ignores readings from before the setback's epoch
+ *   OWN_EPOCH        `RangeState.measure` ignores readings from before the axis lag's epoch
  *   SAME_BOOT        `SavedAxes.outage` is certain only on the same boot
- *   SETBACK          `RangeState.measure` subtracts the setback from a reading of an earlier epoch
+ *   AXIS_LAG         `RangeState.measure` subtracts the axis lag from a reading of an earlier epoch
  */

@@ -8,7 +8,7 @@ import NIOCore
 extension Bench {
     /// `millrace bench regions`: a cluster whose nodes are far apart.
     struct Regions: AsyncParsableCommand {
-        static let configuration: CommandConfiguration = CommandConfiguration(
+        static let configuration = CommandConfiguration(
             abstract: "How long a request takes if the nodes are far apart.",
             discussion: """
                 Three nodes reach each other through relays that delay all bytes. One caller beside a node asks for one \
@@ -29,7 +29,7 @@ extension Bench {
             try await withExitCodes {
                 try await BenchProcesses.with { processes in
                     let millrace: URL = program.map { URL(filePath: $0) } ?? CommandLineSupport.program("millrace")
-                    let nodes: NodeProcesses = try NodeProcesses(millrace, in: processes) { port in
+                    let nodes = try NodeProcesses(millrace, in: processes) { port in
                         let relay: Int = try processes.freePort()
                         try SlowLink.open(at: relay, to: port, delay: .microseconds(Int64(500 * roundTrip)))
                         return relay
@@ -46,7 +46,7 @@ extension Bench {
         }
 
         private func measure(at port: Int) throws {
-            let probe: LatencyProbe = try LatencyProbe(port: port)
+            let probe = try LatencyProbe(port: port)
             func row(_ title: String, count: Int, skipping: Int = 0, _ words: (Int) -> [String]) throws {
                 let lines: Int = words(0)[0] == "INCREX" ? 3 : 6
                 let times: [Double] = try (0..<skipping + count)

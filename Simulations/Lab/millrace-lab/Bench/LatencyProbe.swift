@@ -49,7 +49,7 @@ struct LatencyProbe: ~Copyable {
 
     /// The body of a node's answer to a GET. `URLSession` would need libcurl wherever the program is built or run.
     static func page(_ path: String, port: Int) throws -> Data {
-        let probe: LatencyProbe = try LatencyProbe(port: port)
+        let probe = try LatencyProbe(port: port)
         let request: String = "GET \(path) HTTP/1.0\r\nHost: 127.0.0.1:\(port)\r\n\r\n"
         guard send(probe.descriptor, request, request.utf8.count, Int32(MSG_NOSIGNAL)) > 0 else {
             throw POSIXError(.EPIPE)

@@ -34,7 +34,7 @@ struct KeyExcess {
         guard let rate = request.rate, let due = request.due, due.upperBound - due.lowerBound < KeyExcess.longestDoubt
         else { return true }
         var bucket = buckets[rate.id] ?? (tat: 0, latest: 0)
-        let span: Double = Double(request.cost) / rate.terms.worth(of: 1) / (1 + rho)
+        let span = Double(request.cost) / rate.terms.worth(of: 1) / (1 + rho)
         bucket = (max(bucket.tat, Double(due.lowerBound)) + span, max(bucket.latest, due.upperBound))
         let tolerance = Double(rate.terms.tolerance) + rho * Double(rate.maximumWait)
         guard bucket.tat - Double(bucket.latest) <= tolerance else { return false }

@@ -29,7 +29,7 @@ final class ClientDriver: @unchecked Sendable {
 
     let loop: any EventLoop
     private let configuration: MillraceClient.Configuration
-    private let path: DecisionPath
+    private let path: SharedAllowances
     private let lookup: RuleLookup
     let waiters = Waiters<Call.Answer>()
     let slotWaiters = Waiters<SlotAnswer>()
@@ -43,7 +43,7 @@ final class ClientDriver: @unchecked Sendable {
     let clockJumps = Atomic<Int>(0)
 
     // Used only on the loop.
-    private var runtime: ClientRuntime<DecisionPath>
+    private var runtime: ClientRuntime<SharedAllowances>
     /// The identifiers of the reservations that wait for a decision, by the numbers of their requests.
     private var reserving: [UInt64: UInt64] = [:]
     private let recorder: TrafficRecorder
@@ -88,7 +88,7 @@ final class ClientDriver: @unchecked Sendable {
     /// whether that node is back.
     private static let secondsAfterForcedMove: ClosedRange<Int64> = 15...60
 
-    init(_ configuration: MillraceClient.Configuration, path: DecisionPath, lookup: RuleLookup, logger: Logger) {
+    init(_ configuration: MillraceClient.Configuration, path: SharedAllowances, lookup: RuleLookup, logger: Logger) {
         self.configuration = configuration
         self.path = path
         self.lookup = lookup
@@ -229,7 +229,7 @@ final class ClientDriver: @unchecked Sendable {
 
     /// Runs `body` on the loop with the runtime.
     func withRuntime<Result: Sendable>(
-        _ body: @escaping @Sendable (borrowing ClientRuntime<DecisionPath>) -> Result
+        _ body: @escaping @Sendable (borrowing ClientRuntime<SharedAllowances>) -> Result
     ) async throws -> Result {
         try await loop.submit { body(self.runtime) }.get()
     }

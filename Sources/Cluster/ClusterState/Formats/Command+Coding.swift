@@ -54,7 +54,7 @@ extension Command {
                 writer.write(cover.bounds, as: format)
                 guard format >= .keys else { return }
                 writer.write(cover.firstBound)
-                writer.write(setback: cover.setback)
+                writer.write(axisLag: cover.axisLag)
             }
         case .release(let chunk):
             writer.write(UInt8(5))
@@ -284,10 +284,10 @@ extension ByteReader {
     mutating func readCovers(_ format: Format) throws(DecodingFailure) -> [Cover] {
         let covers = try readEach(limit: RangeID.count, bytesEach: 29) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Cover in
-            var cover: Cover = Cover(
+            var cover = Cover(
                 range: try reader.readRange(), epoch: try reader.read(), stamp: try reader.readPoint(),
                 horizon: try reader.readPoint(), bounds: try reader.readBounds(format, limit: Command.maximumBounds))
-            if format >= .keys { (cover.firstBound, cover.setback) = (try reader.read(), try reader.readSetback()) }
+            if format >= .keys { (cover.firstBound, cover.axisLag) = (try reader.read(), try reader.readAxisLag()) }
             return cover
         }
         let bounds = covers.reduce(0) { $0 + $1.bounds.count }

@@ -6,7 +6,7 @@ extension RangeState {
     mutating func read(from reader: inout ByteReader, format: Format) throws(DecodingFailure) {
         epoch = try reader.read()
         let (node, incarnation) = (try reader.read(UInt32.self), try reader.read(UInt64.self))
-        owner = node == 0 ? nil : Tenant(node: NodeID(node), incarnation: incarnation)
+        owner = node == 0 ? nil : NodeProcessID(node: NodeID(node), incarnation: incarnation)
         (floor, stamp, horizon) = (try reader.readPoint(), try reader.readPoint(), try reader.readPoint())
         bounds.reset(floors: try reader.readFloors())
         bounds.load(try reader.readBounds(format))
@@ -20,7 +20,7 @@ extension RangeState {
         guard format >= .keys else { return }
         (wideFloor, isLegacy, appliedBounds) = (try reader.readPoint(), try reader.readBool(), try reader.read())
         guard appliedBounds < 1 << 62 else { throw DecodingFailure("\(appliedBounds) bounds in one tenure") }
-        (coveredEpoch, setback) = (try reader.read(), try reader.readSetback())
+        (coveredEpoch, axisLag) = (try reader.read(), try reader.readAxisLag())
         estimates = try reader.readEach(limit: ClusterMembers.maximumCount, bytesEach: 12) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Estimate in
             Estimate(node: try reader.readNode(), axis: try reader.readPoint())

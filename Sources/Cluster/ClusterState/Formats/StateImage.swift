@@ -10,7 +10,7 @@ import Slots
 public struct StateImage: Sendable {
     struct Range: Sendable {
         var epoch: UInt64
-        var owner: Tenant?
+        var owner: NodeProcessID?
         var floor: AxisTime
         var stamp: AxisTime
         var horizon: AxisTime
@@ -20,7 +20,7 @@ public struct StateImage: Sendable {
         var isLegacy: Bool
         var appliedBounds: UInt64
         var coveredEpoch: UInt64
-        var setback: Setback?
+        var axisLag: AxisLag?
         var estimates: [RangeState.Estimate]
     }
 
@@ -95,7 +95,7 @@ public struct StateImage: Sendable {
         writer.write(range.isLegacy)
         writer.write(range.appliedBounds)
         writer.write(range.coveredEpoch)
-        writer.write(setback: range.setback)
+        writer.write(axisLag: range.axisLag)
         writer.write(each: range.estimates) { writer, estimate in
             writer.write(estimate.node.rawValue)
             writer.write(estimate.axis.ns)

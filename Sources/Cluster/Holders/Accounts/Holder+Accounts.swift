@@ -108,7 +108,7 @@ extension Holder {
     ) {
         let limits: AccountLimits = limits(of: bucket, key: accounts.open[id]!.key)
         let first: PendingRequest? = requests.first?.request
-        var request: AccountRequest = AccountRequest(
+        var request = AccountRequest(
             account: id, limits: limits, purpose: first?.purpose ?? .take, cost: first?.cost ?? 0,
             count: UInt32(requests.count))
         (request.mayDrain, request.call) = (first?.isDemand ?? true, call)
@@ -161,7 +161,7 @@ extension Holder {
             for request in waiting { fail(request, cause, now: now) }
             return
         }
-        let view: AccountView = AccountView(
+        let view = AccountView(
             of: account, rate: directory.rate(of: bucket, key: key, plan: answer.plan),
             tier: policy.flatMap { policy in policy.index(of: answer.plan).map { policy.tiers[$0] } },
             answer: answer, heardAt: now)

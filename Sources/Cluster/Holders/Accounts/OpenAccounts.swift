@@ -51,12 +51,12 @@ struct OpenAccounts {
     /// No operation with a lower number waits for its answer.
     var oldestNumber: UInt64 = 1
     /// When an answer last came.
-    var heardAt: ClockTime = ClockTime(ns: .min)
+    var heardAt = ClockTime(ns: .min)
     /// Tokens that were counted for calls that have not passed.
     var unused: [(view: AccountView, tokens: Int64)] = []
     var waitingCount: Int = 0
     var loanCount: Int = 0
-    var nextReview: ClockTime = ClockTime(ns: .min)
+    var nextReview = ClockTime(ns: .min)
     /// The demand of accounts that were open a moment ago. Each has one place, which the next account may take.
     private var recent: [(id: BucketID, demand: AccountDemand)?] = []
 

@@ -200,7 +200,7 @@ public enum ClientCodec {
 
     private static func decodeRules(from reader: inout ByteReader) throws(DecodingFailure) -> ClientRules {
         ClientRules(
-            node: Tenant(node: NodeID(try reader.read()), incarnation: try reader.read()),
+            node: NodeProcessID(node: NodeID(try reader.read()), incarnation: try reader.read()),
             cluster: ClientRules.Cluster(
                 id: try reader.read(), secretHigh: try reader.read(), secretLow: try reader.read(),
                 rho: try reader.read()), version: try reader.read(), part: try reader.read(), parts: try reader.read(),

@@ -37,7 +37,7 @@ public struct ClientRules: Hashable, Sendable {
     }
 
     /// The node's process, to which the client's requests go.
-    public var node: Tenant
+    public var node: NodeProcessID
     public var cluster: Cluster
     /// The newest log entry that the rules reflect. Rules with a higher version replace those with a lower one.
     public var version: UInt64
@@ -47,7 +47,7 @@ public struct ClientRules: Hashable, Sendable {
     public var rules: [VersionedRule]
 
     public init(
-        node: Tenant, cluster: Cluster, version: UInt64,
+        node: NodeProcessID, cluster: Cluster, version: UInt64,
         part: UInt16, parts: UInt16, rules: [VersionedRule]
     ) {
         self.node = node

@@ -77,7 +77,7 @@ public struct Assigner: Sendable {
         public var assignments: [Assignment] = []
         public var handOvers: [(to: NodeID, range: RangeID, epoch: UInt64)] = []
         /// The processes that are about to stop, and need not wait for others.
-        public var mayStop: [Tenant] = []
+        public var mayStop: [NodeProcessID] = []
     }
 
     /// Takes the status of a follower, or of this node itself.
@@ -310,7 +310,7 @@ public struct Assigner: Sendable {
         var status: NodeStatus?
 
         /// Whether it serves a range that was assigned to `owner`, as far as the leader can see.
-        func serves(_ range: RangeID, of owner: Tenant, epoch: UInt64) -> Bool {
+        func serves(_ range: RangeID, of owner: NodeProcessID, epoch: UInt64) -> Bool {
             guard isAlive else { return false }
             guard let status else { return true }
             if status.incarnation != owner.incarnation { return false }
@@ -335,16 +335,16 @@ public struct Assigner: Sendable {
 
     /// The draining processes, once all of them have given their ranges back. A release needs a majority, so none may
     /// stop before. Each waits two heartbeats, in which the leader hears of others that are stopped with it.
-    private func stoppable(state: borrowing ReplicatedState) -> [Tenant] {
+    private func stoppable(state: borrowing ReplicatedState) -> [NodeProcessID] {
         let draining = members.entries.filter { $0.value.drainsSince != nil && isAlive($0.key) }
         guard !draining.isEmpty else { return [] }
         guard draining.allSatisfy({ tick >= $0.value.drainsSince! + detection / 4 }) else { return [] }
         for member in isClosing ? members.entries.filter({ isAlive($0.key) }) : draining {
             guard let status = member.value.status, status.served == 0 else { return [] }
-            let tenant = Tenant(node: member.key, incarnation: status.incarnation)
-            if RangeID.all.contains(where: { state.owner(of: $0) == tenant }) { return [] }
+            let processID = NodeProcessID(node: member.key, incarnation: status.incarnation)
+            if RangeID.all.contains(where: { state.owner(of: $0) == processID }) { return [] }
         }
-        return draining.map { Tenant(node: $0.key, incarnation: $0.value.status!.incarnation) }
+        return draining.map { NodeProcessID(node: $0.key, incarnation: $0.value.status!.incarnation) }
     }
 
     /// When all ranges have been served for a while, asks for a few of those that another node should have.

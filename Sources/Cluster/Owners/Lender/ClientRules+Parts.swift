@@ -6,7 +6,7 @@ public import LimiterCore
 extension ClientRules {
     /// All rules for a client, in parts of moderate size.
     public static func parts(
-        of rules: [VersionedRule], genesis: Genesis, version: UInt64, node: Tenant
+        of rules: [VersionedRule], genesis: Genesis, version: UInt64, node: NodeProcessID
     ) -> [ClientRules] {
         var groups: [[VersionedRule]] = [[]]
         var bytes = 0

@@ -29,7 +29,7 @@ struct Anchors {
         // An anchor from an entry that was applied late is behind by as much.
         let lag = anchors[range.index].map { stamp - $0.stamp - (clock - $0.clock) } ?? 0
         if anchors[range.index]?.epoch != epoch || lag > Anchors.maximumLag { changes += 1 }
-        var anchor: Anchor = Anchor(epoch: epoch, stamp: stamp, clock: clock, appliedAt: clock)
+        var anchor = Anchor(epoch: epoch, stamp: stamp, clock: clock, appliedAt: clock)
         // The last cover of a leader that has died is applied only after an election. The one before it says better
         // when the axis reached this stamp.
         if let known = anchors[range.index], known.epoch == epoch, let appliedAt = known.appliedAt {

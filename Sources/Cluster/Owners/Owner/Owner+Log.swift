@@ -116,7 +116,7 @@ extension Owner {
                     firstBound: tenures[range].isLegacy
                         ? 0 : tenures[range].proposedBounds - UInt64(tenures[range].pendingBounds.count)))
             if !tenures[range].isCovered {
-                covers[covers.count - 1].setback = brackets.setback(of: range, axis: axis, now: now, drift: drift)
+                covers[covers.count - 1].axisLag = brackets.axisLag(of: range, axis: axis, now: now, drift: drift)
             }
             tenures[range].pendingBounds.removeFirst(taken)
             count { $0.boundsProposed += UInt64(taken) }
@@ -130,7 +130,7 @@ extension Owner {
     private mutating func propose(_ covers: [Cover], now: ClockTime) {
         if stalledSince == nil { stalledSince = now }
         inFlight.append(CoverBatch(number: nextBatch, since: now, proposedAt: now, covers: covers))
-        proposals.append(.covers(covers, RequestID(incarnation: tenant.incarnation, number: nextBatch)))
+        proposals.append(.covers(covers, RequestID(incarnation: processID.incarnation, number: nextBatch)))
         nextBatch += 1
         count { $0.coverBatches += 1 }
     }
@@ -216,7 +216,7 @@ extension Owner {
         guard !covers.isEmpty else { return }
         // The number stays the same, so the first copy that is applied counts. Otherwise a log that is slower than the
         // timeout would never seem to answer.
-        proposals.append(.covers(covers, RequestID(incarnation: tenant.incarnation, number: inFlight[i].number)))
+        proposals.append(.covers(covers, RequestID(incarnation: processID.incarnation, number: inFlight[i].number)))
     }
 
     private mutating func giveUpWaiters(now: ClockTime) {

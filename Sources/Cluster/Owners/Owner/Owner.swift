@@ -7,13 +7,13 @@ public import LimiterCore
 ///
 /// It has no clock and does no I/O. `now` is this process's clock, read after the event's bytes arrived.
 public struct Owner: ~Copyable {
-    public let tenant: Tenant
+    public let processID: NodeProcessID
     var tenures: RangeMap<Tenure>
     /// The newest epoch of each range in which this process was the owner. An epoch that has ended here never begins
     /// again.
     private var lastEpochs = [UInt64](repeating: 0, count: RangeID.count)
     var anchors = Anchors()
-    var brackets: TakeoverBrackets = TakeoverBrackets()
+    var brackets = TakeoverBrackets()
     /// Whether ranges were assigned since the last tick. A process that has just started has only old stamps.
     var mayHaveNewPeers = false
     var conversations = Conversations<NodeID>(maximumCount: Owner.maximumConversations)
@@ -36,7 +36,7 @@ public struct Owner: ~Copyable {
     var commitTime: Int64 = 2_000_000
     var waitingCount = 0
     /// When records were last swept.
-    var sweptAt: ClockTime = ClockTime(ns: 0)
+    var sweptAt = ClockTime(ns: 0)
     /// Requests that give back more than is known to be spent. They wait for the holders' next reports.
     var pendingReturns: [(range: RangeID, waiter: Tenure.Waiter)] = []
     /// When the current stall began: proposals have been in flight since then, and none has been applied.
@@ -153,8 +153,8 @@ public struct Owner: ~Copyable {
     /// The owner counts as cut off from the log if none of its proposals is applied for this long.
     static let logTimeout: Int64 = 1_000_000_000
 
-    public init(tenant: Tenant) {
-        self.tenant = tenant
+    public init(processID: NodeProcessID) {
+        self.processID = processID
         tenures = RangeMap { _ in Tenure() }
     }
 
@@ -224,7 +224,7 @@ public struct Owner: ~Copyable {
             case .released(let range):
                 end(range)
             case .done(let request, _):
-                guard request.incarnation == tenant.incarnation else { continue }
+                guard request.incarnation == processID.incarnation else { continue }
                 batchApplied(request.number, state: state, now: now)
             case .rulesChanged, .membersChanged, .slots, .accounts, .upgraded:
                 continue
@@ -275,8 +275,8 @@ public struct Owner: ~Copyable {
         brackets = TakeoverBrackets()
     }
 
-    /// Whether a tenant is this process, and not an earlier one on the same node.
-    private func isOurs(_ owner: Tenant?) -> Bool { owner == tenant }
+    /// Whether an owner is this process, and not an earlier one on the same node.
+    private func isOurs(_ owner: NodeProcessID?) -> Bool { owner == processID }
 
     private mutating func takeOver(_ range: RangeID, state: borrowing ReplicatedState, now: ClockTime) {
         counters.takeovers += 1

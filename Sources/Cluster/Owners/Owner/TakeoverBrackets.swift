@@ -1,7 +1,7 @@
 import ClusterState
 import LimiterCore
 
-/// An upper limit of each range's axis, from which a new owner computes its ``Setback`` (design, section 4).
+/// An upper limit of each range's axis, from which a new owner computes its ``AxisLag`` (design, section 4).
 ///
 /// A holder's brackets do not serve here: it has none for a range without requests, and may have one of a tenure that
 /// never counts.
@@ -38,10 +38,10 @@ struct TakeoverBrackets {
         }
     }
 
-    /// The setback of a new tenure whose axis reads `axis` now; nil without a bracket.
-    func setback(of range: RangeID, axis: AxisTime, now: ClockTime, drift: DriftBound) -> Setback? {
+    /// The axis lag of a new tenure whose axis reads `axis` now; nil without a bracket.
+    func axisLag(of range: RangeID, axis: AxisTime, now: ClockTime, drift: DriftBound) -> AxisLag? {
         guard let known = brackets[range.index] else { return nil }
         let highest: AxisTime = known.axis + drift.longest(max(0, now - known.askedAt))
-        return Setback(since: known.epoch, time: max(0, highest - axis))
+        return AxisLag(since: known.epoch, time: max(0, highest - axis))
     }
 }

@@ -42,7 +42,7 @@ extension Tenure {
         }
         let time: Int64 = min(loans.rate.convert(unused, to: tags[buckets[at].tag]), lentTime(of: id, axis: axis))
         if time > 0 {
-            var bucket: OwnedBucket = OwnedBucket(id: id, terms: named.terms, record: buckets[at])
+            var bucket = OwnedBucket(id: id, terms: named.terms, record: buckets[at])
             let start: AxisTime = loans.span.end - time
             fileSpent(of: &bucket, axis: axis)
             returned.add(ReturnedSpans.Part(start: start, free: start, end: loans.span.end), to: &bucket, at: axis)

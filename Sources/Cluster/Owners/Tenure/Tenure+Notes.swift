@@ -39,7 +39,7 @@ struct RecordNote {
 
     /// The record, without its tag.
     func record(of bound: Bound, axis: AxisTime) -> BucketRecord {
-        var record: BucketRecord = BucketRecord(tat: bound.time - lookAhead, proposed: bound.time)
+        var record = BucketRecord(tat: bound.time - lookAhead, proposed: bound.time)
         (record.isEstimate, record.mayFall) = (isEstimate, mayFall)
         guard spentTokens > 0, record.tat > axis else { return record }
         let isAll: Bool = spentTokens == RecordNote.allSpent

@@ -38,7 +38,7 @@ extension Tenure {
     /// Puts another rate in force. The log's bound is in the old rate's virtual time, so it is replaced.
     mutating func convert(_ bucket: inout OwnedBucket, to tag: LimitTag, log: borrowing RangeState, axis: AxisTime) {
         let old = bucket.record
-        let lent: AxisSpan = AxisSpan(
+        let lent = AxisSpan(
             start: convertedTat(of: bucket, to: tag, without: lentTime(of: bucket.id, axis: axis), axis: axis),
             end: convertedTat(of: bucket, to: tag, axis: axis))
         var new = BucketRecord(tat: lent.end, loweredAt: old.loweredAt)

@@ -74,7 +74,7 @@ struct Tenure: ~Copyable {
     var nextExpiry = AxisTime.never
     var activities = KeyedTable<Activity>(capacity: .max)
     /// The long allowances of the keys in ``activities``.
-    var longAllowances: LentSpans = LentSpans(capacity: 4 * Tenure.maximumActivities)
+    var longAllowances = LentSpans(capacity: 4 * Tenure.maximumActivities)
     /// The keys among those whose rate has changed since they lent.
     var earlierLoans: [BucketID: EarlierLoans] = [:]
     /// When ``activities`` are reviewed next.

@@ -17,7 +17,7 @@ package struct AccountAdmission: Sendable {
     }
 }
 
-extension DecisionPath {
+extension SharedAllowances {
     /// Decides a request to an account as ``decide(_:cost:drift:now:)`` does, and also returns the admission.
     package func decide(
         keepingAdmissionOf account: RequestedBucket, cost: Int64, drift: DriftBound, now: ClockTime

@@ -22,7 +22,7 @@ extension RequestedBucket {
 
     /// An account. Its terms say only that a request can cost up to `maximumCost`.
     init(account id: BucketID, range: RangeID, limit: Int64, maximumCost: Int64) {
-        let terms: BucketTerms = BucketTerms(emissionInterval: 1, tolerance: maximumCost, unit: 1, isExact: false)
+        let terms = BucketTerms(emissionInterval: 1, tolerance: maximumCost, unit: 1, isExact: false)
         self.init(id: id, range: range, terms: terms, burst: limit)
         kind = .account
     }
@@ -46,7 +46,7 @@ extension RequestedBucket {
         case .windowOfCalendar: end = .calendar(CalendarUnit(rawValue: UInt8(accountValue))!)
         case .windowAt: end = .at(accountValue)
         }
-        let window: CallerWindow = CallerWindow(checked: wholeBurst, end: end, options: windowOptions)
+        let window = CallerWindow(checked: wholeBurst, end: end, options: windowOptions)
         return replacesRule ? .windowInRule(ruleHash, window) : .window(window)
     }
 

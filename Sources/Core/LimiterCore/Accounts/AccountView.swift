@@ -90,7 +90,7 @@ package final class AccountView: Sendable {
     private func time(until end: Int64, now: ClockTime) -> Int64 { max(0, end - answer.time - max(0, now - heardAt)) }
 
     private func standing(of window: AccountAnswer.Window, after spent: Int64, now: ClockTime) -> LimitStanding {
-        var standing: LimitStanding = LimitStanding(
+        var standing = LimitStanding(
             kind: .quota, limit: window.limit, used: max(0, (Amount(window.used) + spent).value),
             resetAfter: time(until: window.end, now: now), window: window.length)
         (standing.unit, standing.previousUsed) = (window.unit, window.previousUsed)
@@ -103,7 +103,7 @@ package final class AccountView: Sendable {
         limits.reserveCapacity(answer.windows.count + 1)
         if let rate {
             // A bucket that was not asked belongs to a key whose requests are refused. So it is full, or soon will be.
-            let full: Decision = Decision(outcome: .allowed, limit: rate.burst, remaining: rate.burst)
+            let full = Decision(outcome: .allowed, limit: rate.burst, remaining: rate.burst)
             limits.append(LimitStanding(rate: rate, decided ?? full))
         }
         for window in answer.windows { limits.append(standing(of: window, after: spent, now: now)) }

@@ -35,7 +35,7 @@ extension AllowanceStore {
             $0.accounts.take(cost, of: account, now: now)
         }
         guard case .taken(let view, let spent) = finding else { return nil }
-        var held: HeldTokens = HeldTokens(bucket: account, key: key, cost: cost, since: now, takenAt: now)
+        var held = HeldTokens(bucket: account, key: key, cost: cost, since: now, takenAt: now)
         if let rate = view.rate(for: account) {
             guard let ofRate = hold(rate, key: key, cost: cost, drift: drift, now: now)?.held else {
                 withTable(for: account.id) { $0.accounts.putBack(cost, of: view) }

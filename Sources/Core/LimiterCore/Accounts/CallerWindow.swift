@@ -19,18 +19,18 @@ public struct CallerWindow: Hashable, Sendable, BitwiseCopyable {
         public init(rawValue: UInt8) { self.rawValue = rawValue }
 
         /// The tokens of refused requests count too, until the window is used up.
-        public static let countsRefused: Options = Options(rawValue: 1)
+        public static let countsRefused = Options(rawValue: 1)
         /// A request that does not fit takes what is left, and is admitted.
-        public static let saturates: Options = Options(rawValue: 2)
+        public static let saturates = Options(rawValue: 2)
         /// Each admitted request sets the end anew. Such requests get no allowances.
-        public static let extends: Options = Options(rawValue: 4)
+        public static let extends = Options(rawValue: 4)
         /// A request opens the window even if it takes nothing.
-        public static let opensOnLook: Options = Options(rawValue: 8)
+        public static let opensOnLook = Options(rawValue: 8)
         /// An open window ends as if it had been opened with this request's numbers.
-        public static let followsEnd: Options = Options(rawValue: 16)
+        public static let followsEnd = Options(rawValue: 16)
         /// A request of any sign that would leave the counter below 0 or above the tokens is refused. With
         /// ``saturates``, the counter moves to the nearer bound instead, also downwards.
-        public static let isBounded: Options = Options(rawValue: 32)
+        public static let isBounded = Options(rawValue: 32)
     }
 
     /// The windows that can replace a rule's limits: those of Envoy's units. A reset of a key has to find them all.

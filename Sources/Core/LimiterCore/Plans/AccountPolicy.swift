@@ -22,7 +22,7 @@ package final class AccountPolicy: Sendable {
     private let addresses: [(range: AddressRange, plan: PlanID)]
 
     package init(_ rule: Rule) {
-        let own: Tier = Tier(id: .none, limit: rule.limitsRate ? rule.limit : nil, quotas: rule.quotas)
+        let own = Tier(id: .none, limit: rule.limitsRate ? rule.limit : nil, quotas: rule.quotas)
         let others: [Tier] = rule.plans.map { plan in
             Tier(
                 id: PlanID(name: plan.name), name: plan.name, limit: plan.isUnlimited ? nil : plan.limit ?? own.limit,

@@ -46,7 +46,7 @@ public struct AddressRange: Hashable, Sendable, CustomStringConvertible {
 
     var network: Network { Network(prefix: base >> (128 - length), length: length) }
 
-    private static let colon: UInt8 = UInt8(ascii: ":")
+    private static let colon = UInt8(ascii: ":")
 
     private static func number(_ text: ArraySlice<UInt8>, radix: Int, digits: Int) -> Int? {
         // `Int` would also accept a sign.

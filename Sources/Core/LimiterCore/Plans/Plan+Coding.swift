@@ -95,7 +95,7 @@ extension ByteReader {
             TimeZoneRules.Change(time: Int64(try reader.read(UInt32.self)), offset: try reader.read())
         }
         do {
-            let zone: TimeZoneRules = try TimeZoneRules(name: name, offset: offset, changes: changes)
+            let zone = try TimeZoneRules(name: name, offset: offset, changes: changes)
             return .calendar(unit, zone: zone, startDay: Int(day))
         } catch {
             throw DecodingFailure("\(error)")

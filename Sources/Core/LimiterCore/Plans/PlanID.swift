@@ -5,10 +5,10 @@ public struct PlanID: Hashable, Sendable, BitwiseCopyable {
     package let rawValue: UInt64
 
     /// No plan: the rule's own limits.
-    public static let none: PlanID = PlanID(rawValue: 0)
+    public static let none = PlanID(rawValue: 0)
 
     /// The rule's own limits, even if the key looks like an address in a plan's range. No name has this number.
-    package static let outsideRanges: PlanID = PlanID(rawValue: 1)
+    package static let outsideRanges = PlanID(rawValue: 1)
 
     package init(rawValue: UInt64) { self.rawValue = rawValue }
 
@@ -18,7 +18,7 @@ public struct PlanID: Hashable, Sendable, BitwiseCopyable {
     /// The plan with this name.
     public init(name: String) {
         // Requests name plans, so this must not allocate.
-        var hash: FNV1a = FNV1a()
+        var hash = FNV1a()
         for byte in name.utf8 { hash.combine(UInt64(byte)) }
         rawValue = hash.value | 1 << 63
     }

@@ -42,7 +42,7 @@ extension Rule {
         return spread.flatMap { $0.unit == 1 ? $0 : nil } ?? Rule.fastestLimit
     }
 
-    private static let fastestLimit: Limit = try! Limit(tokens: 10_000_000, per: 1_000_000_000, burst: 1_000_000_000)
+    private static let fastestLimit = try! Limit(tokens: 10_000_000, per: 1_000_000_000, burst: 1_000_000_000)
 
     /// About the size of its quotas and plans in a message, in bytes.
     package var accountBytes: Int {

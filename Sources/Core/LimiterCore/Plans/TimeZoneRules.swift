@@ -21,7 +21,7 @@ public struct TimeZoneRules: Hashable, Sendable {
     public let changes: [Change]
 
     /// Coordinated Universal Time.
-    public static let utc: TimeZoneRules = try! TimeZoneRules(name: "UTC", offset: 0, changes: [])
+    public static let utc = try! TimeZoneRules(name: "UTC", offset: 0, changes: [])
     /// The longest name, in bytes.
     public static let maximumNameLength: Int = 64
     /// The maximum number of changes.

@@ -50,7 +50,7 @@ extension AllowanceStore {
     }
 }
 
-extension DecisionPath {
+extension SharedAllowances {
     /// A specialised copy of the function that all stores share.
     public func submit(_ call: Call, drift: DriftBound, now: ClockTime) -> Submission {
         submit(call, key: call.request.key, drift: drift, now: now)

@@ -34,7 +34,7 @@ public final class Trials: DecisionSink {
     }
 }
 
-extension DecisionPath {
+extension SharedAllowances {
     /// Passes a request to the recorder and to its trial rule.
     public func tell(_ request: WatchedRequest) {
         guard let directory else { return }

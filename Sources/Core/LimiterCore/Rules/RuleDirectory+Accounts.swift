@@ -4,7 +4,7 @@
 extension RuleDirectory {
     /// The same account for a request that names a plan; nil if its rule has no such plan.
     public func bucket(_ bucket: RequestedBucket, plan name: String) -> RequestedBucket? {
-        let plan: PlanID = PlanID(name: name)
+        let plan = PlanID(name: name)
         guard bucket.isAccount, policy(of: bucket)?.index(of: plan) != nil else { return nil }
         var named: RequestedBucket = bucket
         named.plan = plan
@@ -24,7 +24,7 @@ extension RuleDirectory {
     /// The account of a bucket's key. If its rule has no accounts, only a block can be in it.
     package func account(of bucket: RequestedBucket, key: [UInt8]) -> RequestedBucket {
         guard !bucket.isAccount else { return bucket }
-        var account: RequestedBucket = RequestedBucket(
+        var account = RequestedBucket(
             account: identity(of: bucket, key: key.span.bytes).id, range: bucket.range, limit: bucket.burst,
             maximumCost: Quota.maximumTokens)
         account.takeSettings(of: bucket)
@@ -108,7 +108,7 @@ extension RuleDirectory {
         }
         let limit: Int64 = largest.max()!
         let countsAll: Bool = rule.quotas.contains(where: \.countsRefused)
-        var account: RequestedBucket = RequestedBucket(
+        var account = RequestedBucket(
             account: .none, range: bucket.range, limit: limit, maximumCost: countsAll ? Quota.maximumTokens : limit)
         account.takeSettings(of: bucket)
         return account

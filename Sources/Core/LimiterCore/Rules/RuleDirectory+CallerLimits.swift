@@ -28,7 +28,7 @@ extension RuleDirectory {
     @inline(__always)
     private func bucket(_ limit: Limit, after prefix: SipState, key: RawSpan) -> RequestedBucket {
         let (range, id) = KeyedHash.bucket(prefix, key: key, identity: limit.identity) { _ in limit.tolerance }
-        var bucket: RequestedBucket = RequestedBucket(id: id, range: range, limit: limit)
+        var bucket = RequestedBucket(id: id, range: range, limit: limit)
         bucket.isWatched = isRecorded
         return bucket
     }
@@ -36,7 +36,7 @@ extension RuleDirectory {
     @inline(__always)
     private func account(_ window: CallerWindow, after prefix: SipState, key: RawSpan) -> RequestedBucket {
         let (range, id) = KeyedHash.bucket(prefix, key: key, identity: (0, 0)) { _ in 0 }
-        var bucket: RequestedBucket = RequestedBucket(
+        var bucket = RequestedBucket(
             account: id, range: range, limit: window.tokens, maximumCost: Quota.maximumTokens)
         bucket.become(window)
         return bucket

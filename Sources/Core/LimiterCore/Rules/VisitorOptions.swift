@@ -8,7 +8,7 @@ public struct VisitorOptions: Hashable, Sendable {
     public let methods: [String]
 
     /// What a rule has unless it says otherwise.
-    public static let standard: VisitorOptions = try! VisitorOptions()
+    public static let standard = try! VisitorOptions()
     /// The possible values of ``ipv6Prefix``.
     public static let ipv6Prefixes: ClosedRange<Int> = 1...128
     /// The maximum number of methods.

@@ -106,7 +106,7 @@ extension AllowanceTable {
         guard let span = take(bucket.id, from: time, to: time, unit: bucket.terms.emissionInterval, scaled: scaled),
             let standing = standing(bucket.id, scaled: scaled)
         else { return nil }
-        let tat: AxisTime = AxisTime(ns: max(standing.lastTat.ns, standing.axis.ns) - standing.held)
+        let tat = AxisTime(ns: max(standing.lastTat.ns, standing.axis.ns) - standing.held)
         return (span, bucket.decision(allowed: true, cost: cost, tat: tat, at: standing.axis))
     }
 

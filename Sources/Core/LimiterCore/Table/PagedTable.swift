@@ -53,7 +53,7 @@ public struct PagedTable<Value: BitwiseCopyable & Sendable>: Sendable {
     @inlinable subscript(position: UInt64, bits bits: Int) -> [Cell] {
         @inline(__always) get { address(at: position, bits: bits).pointee }
         @inline(__always) _modify {
-            let index: Int = Int(position >> (64 - bits))
+            let index = Int(position >> (64 - bits))
             if bits > depth { yield &halves[index] } else { yield &pages[index] }
         }
     }
@@ -62,7 +62,7 @@ public struct PagedTable<Value: BitwiseCopyable & Sendable>: Sendable {
     /// longer than the search.
     @inlinable @inline(__always)
     func address(at position: UInt64, bits: Int) -> UnsafePointer<[Cell]> {
-        let index: Int = Int(position >> (64 - bits))
+        let index = Int(position >> (64 - bits))
         return bits > depth ? halves.address(of: index) : pages.address(of: index)
     }
 

@@ -1,7 +1,7 @@
 import EnvoyRateLimit
 import GRPCMessages
 import LimiterCore
-import Quotas
+import DataPlaneShares
 import SwiftProtobuf
 
 /// A data plane's report on one bucket, with the bucket's limit.

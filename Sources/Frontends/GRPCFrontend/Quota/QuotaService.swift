@@ -5,7 +5,7 @@ import GRPCMessages
 import LimiterCore
 import NIOCore
 import NIOHTTP2
-import Quotas
+import DataPlaneShares
 import Synchronization
 
 /// `RateLimitQuotaService` for all connections of the server: takes the data planes' reports, and sends them
@@ -21,7 +21,7 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
     }
 
     private let eventLoop: any EventLoop
-    private let path: DecisionPath
+    private let path: SharedAllowances
     private let handler: any PendingRequestHandler
     private let network: (any QuotaNetwork)?
     private let lastStream = Atomic<UInt64>(0)
@@ -38,7 +38,7 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
     static let maximumWaitingReports = 65_536
 
     init(
-        eventLoop: any EventLoop, path: DecisionPath, handler: any PendingRequestHandler,
+        eventLoop: any EventLoop, path: SharedAllowances, handler: any PendingRequestHandler,
         network: (any QuotaNetwork)?, maximumBytes: Int
     ) {
         table = SubscriptionTable(maximumBytes: maximumBytes)

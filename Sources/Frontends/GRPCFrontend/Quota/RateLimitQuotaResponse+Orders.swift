@@ -1,5 +1,5 @@
 import GRPCMessages
-import Quotas
+import DataPlaneShares
 import SwiftProtobuf
 
 extension RateLimitQuotaResponse {

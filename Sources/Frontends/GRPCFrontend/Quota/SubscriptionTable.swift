@@ -1,7 +1,7 @@
 import Basics
 import EnvoyRateLimit
 import LimiterCore
-import Quotas
+import DataPlaneShares
 
 /// The buckets to which data planes have subscribed at this node, and what has to be sent and bought for them.
 ///
@@ -168,7 +168,7 @@ struct SubscriptionTable {
         _ report: QuotaReport, from stream: QuotaStreamID, to bucket: RequestedBucket, key: [UInt8], at now: ClockTime
     ) -> Bool {
         // An account keeps its identity when its rule changes, but needs a new division.
-        let bucketID: BucketID = BucketID(
+        let bucketID = BucketID(
             high: bucket.id.high, low: bucket.id.low ^ (bucket.isAccount ? bucket.ruleVersion : 0))
         var plane = streams[stream]?[report.name]
         if let known = plane, subscriptions[known]?.bucket != bucketID {

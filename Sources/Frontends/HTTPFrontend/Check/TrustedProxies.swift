@@ -8,7 +8,7 @@ public struct TrustedProxies: Equatable, Sendable, CustomStringConvertible {
     private let networks: [AddressRange]
 
     /// The proxies on the node's own machine.
-    public static let loopback: TrustedProxies = try! TrustedProxies(parsing: "127.0.0.0/8,::1")
+    public static let loopback = try! TrustedProxies(parsing: "127.0.0.0/8,::1")
     /// The maximum number of networks. Each address in `X-Forwarded-For` is compared with all of them.
     public static let maximumNetworks = 256
 

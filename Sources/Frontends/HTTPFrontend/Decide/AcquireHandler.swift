@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 import LimiterCore
 import NIOCore
 import NIOHTTP1
@@ -53,7 +53,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     private var lastActive = NIODeadline.now()
     private var idleCheck: Scheduled<Void>?
     /// The place of the connection, until the client is known.
-    private var strangerPlace: FrontendBudget.Place?
+    private var strangerPlace: BufferBudget.Place?
     /// The number of bytes that the decoder has got since it last found a part of a request.
     private var undecodedBytes = 0
     private var longestHead = 0
@@ -71,7 +71,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     /// The memory that a short decoded request needs, in bytes.
     static let requestBytes = 1_536
 
-    init(router: Router, mailbox: AcquireMailbox, date: HTTPDate, idleTime: TimeAmount, place: FrontendBudget.Place) {
+    init(router: Router, mailbox: AcquireMailbox, date: HTTPDate, idleTime: TimeAmount, place: BufferBudget.Place) {
         strangerPlace = place
         self.router = router
         self.mailbox = mailbox
@@ -82,7 +82,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     // MARK: Lifecycle
 
     /// Adds this handler to the pipeline of a connection, behind NIO's HTTP decoder, and a pacer before the decoder.
-    func join(_ channel: any Channel, budget: FrontendBudget) throws {
+    func join(_ channel: any Channel, budget: BufferBudget) throws {
         let pipeline = channel.pipeline.syncOperations
         let decoder = try pipeline.handler(type: ByteToMessageHandler<HTTPRequestDecoder>.self)
         encoder = try pipeline.context(handlerType: HTTPResponseEncoder.self)

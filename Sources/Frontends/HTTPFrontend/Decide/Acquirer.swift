@@ -6,7 +6,7 @@ import RuleFiles
 
 /// Answers `POST /v1/acquire`, from this node's table if possible, otherwise through the runtime.
 struct Acquirer: Sendable {
-    let path: DecisionPath
+    let path: SharedAllowances
     let handler: any PendingRequestHandler
     let pending: PendingDecisions
     let turn: Turn

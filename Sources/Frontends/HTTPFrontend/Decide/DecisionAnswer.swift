@@ -124,7 +124,7 @@ struct DecisionAnswer {
                 value.add(";t=", decision.isAllowed ? secondsUntilMore(after: decision) : retrySeconds)
             }
         } else if !isUnlimited(decision) {
-            let list: LimitList = LimitList(rule: rule, decision)
+            let list = LimitList(rule: rule, decision)
             if decision.account != nil { fields.add(Self.policyName) { list.writePolicies(into: &$0) } }
             fields.add(Self.rateLimitName) { list.writeStates(retrySeconds: retrySeconds, into: &$0) }
         }

@@ -71,7 +71,7 @@ struct LimitList {
     private func timeUntilMore(of limit: LimitStanding) -> Int64 {
         guard limit.kind == .rate else { return limit.resetAfter }
         guard limit.remaining < limit.limit else { return 0 }
-        let others: Int128 = Int128(limit.window) * Int128(limit.limit - limit.remaining - 1) / Int128(limit.limit)
+        let others = Int128(limit.window) * Int128(limit.limit - limit.remaining - 1) / Int128(limit.limit)
         // The answer to a request that waits for its turn is sent after that.
         return Int64(clamping: Int128(limit.resetAfter) - others - Int128(decision.dueIn))
     }

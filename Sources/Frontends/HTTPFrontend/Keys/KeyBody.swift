@@ -9,7 +9,7 @@ enum KeyBody {
 
     /// `{"plan":"pro","blockFor":"1h"}`, with one of the fields or both.
     static func actions(_ body: Span<UInt8>) throws(ScanError) -> [KeyRequest.Action] {
-        var json: JSONScanner = JSONScanner()
+        var json = JSONScanner()
         let actions: [KeyRequest.Action] = try actions(&json, body)
         try end(&json, body)
         return actions
@@ -28,7 +28,7 @@ enum KeyBody {
 
     /// `{"keys":{"a":{"plan":"pro"},"b":{"plan":null}}}`. `keys` is their number.
     static func items(_ body: Span<UInt8>) throws(ScanError) -> (items: [KeyRequest.Item], keys: Int) {
-        var json: JSONScanner = JSONScanner()
+        var json = JSONScanner()
         var (items, seen): ([KeyRequest.Item], Set<[UInt8]>) = ([], [])
         try object(&json, body, fields: ["keys"]) {
             (json: inout JSONScanner, body: Span<UInt8>, _: String) throws(ScanError) in

@@ -10,7 +10,7 @@ import RuleFiles
 struct KeyRoutes: Sendable {
     let control: any NodeControl
     /// For bodies with many keys.
-    private let parsing: WorkQueue = WorkQueue()
+    private let parsing = WorkQueue()
 
     /// Answers a request about the key in the path.
     func respond(
@@ -22,7 +22,7 @@ struct KeyRoutes: Sendable {
             throw Problem.malformed(
                 "the key is \(target.key.count) bytes long", remedy: "use a key of 1 to \(Rule.maximumKeyBytes) bytes")
         }
-        var request: KeyRequest = KeyRequest(rule: rule, items: [])
+        var request = KeyRequest(rule: rule, items: [])
         for (name, value) in target.query {
             guard name == "plan" else { throw AdminRoutes.unknownParameter(name, possible: "'plan'") }
             request.plan = value

@@ -11,9 +11,9 @@ import RuleFiles
 extension KeyStatus {
     /// `now` dates the end of a bucket's refill. All other times are the cluster's.
     init(_ state: KeyState, now: Date = Date()) {
-        let now: Int64 = Int64(exactly: (now.timeIntervalSince1970 * 1e9).rounded()) ?? 0
+        let now = Int64(exactly: (now.timeIntervalSince1970 * 1e9).rounded()) ?? 0
         let limits: [Limit] = state.limits.map { standing in
-            var limit: Limit = Limit(
+            var limit = Limit(
                 kind: standing.kind == .rate ? .rate : .quota, limit: standing.limit, used: standing.used,
                 remaining: standing.remaining, resetAfterMs: DecisionAnswer.ceiling(standing.resetAfter, 1_000_000))
             if standing.kind == .quota {

@@ -1,6 +1,6 @@
 public import AccessTokens
 import Basics
-public import FrontendBudget
+public import Connections
 import HTTPTypes
 import HummingbirdCore
 public import LimiterCore
@@ -31,7 +31,7 @@ public final class HTTPServer: Service {
         /// Whose tokens are accepted, as `Authorization: Bearer …`. `/healthz` and `/readyz` need none.
         public var access: PortAccess
         /// The connections, and the memory for half-read requests, that all front ends of the node share.
-        public var budget: FrontendBudget
+        public var budget: BufferBudget
         /// How long a connection may be idle before it is closed, in seconds.
         public var idleSeconds: Int
         /// How long a graceful shutdown waits for the current requests, in seconds. Then it closes their connections.
@@ -47,7 +47,7 @@ public final class HTTPServer: Service {
 
         public init(
             host: String = "127.0.0.1", port: Int = 8080, access: PortAccess = .open,
-            budget: FrontendBudget = FrontendBudget(), idleSeconds: Int = 75, shutdownSeconds: Int = 5
+            budget: BufferBudget = BufferBudget(), idleSeconds: Int = 75, shutdownSeconds: Int = 5
         ) {
             self.host = host
             self.port = port
@@ -75,7 +75,7 @@ public final class HTTPServer: Service {
     /// Creates a server. `path` decides requests at once if it can; the others go to `handler`. `control` answers the
     /// rest.
     public convenience init(
-        _ configuration: Configuration, path: DecisionPath, handler: any PendingRequestHandler,
+        _ configuration: Configuration, path: SharedAllowances, handler: any PendingRequestHandler,
         control: any NodeControl,
         group: any EventLoopGroup = MultiThreadedEventLoopGroup.singleton, logger: Logger
     ) {
@@ -185,7 +185,7 @@ public final class HTTPServer: Service {
             }
             return try await HTTPServer.read(requests, maximum: maximum, into: memory)
         }
-        if let length = response.body.contentLength, length > FrontendBudget.freeBytes {
+        if let length = response.body.contentLength, length > BufferBudget.freeBytes {
             if let problem = memory.holdResponse(length) { response = problem.response }
         }
         // Once the connection has taken the response, its `InputPacer` counts it.
@@ -203,7 +203,7 @@ public final class HTTPServer: Service {
         guard var body = try await requests.nextOfBody() else { return ByteBuffer() }
         do {
             while true {
-                if body.readableBytes > FrontendBudget.freeBytes { try memory.holdRequest(body.readableBytes) }
+                if body.readableBytes > BufferBudget.freeBytes { try memory.holdRequest(body.readableBytes) }
                 // Nearly all bodies have only one part.
                 guard var part = try await requests.nextOfBody() else { break }
                 guard body.readableBytes + part.readableBytes <= maximum else {

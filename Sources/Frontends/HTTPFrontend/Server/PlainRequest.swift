@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 import HTTPTypes
 import NIOCore
 import NIOHTTP1
@@ -19,7 +19,7 @@ struct PlainRequest {
     private var length: Int?
 
     /// The maximum length of its body, in bytes. Up to this, a request needs no share of the budget.
-    static let maximumBytes = FrontendBudget.freeBytes
+    static let maximumBytes = BufferBudget.freeBytes
 
     /// Nil if the request is not plain.
     init?(_ head: HTTPRequestHead) {

@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 import HummingbirdCore
 import Logging
 import NIOCore
@@ -7,12 +7,12 @@ import NIOHTTP1
 /// Sets up an HTTP/1.1 connection around Hummingbird's handlers, or refuses it if the node has too many.
 struct PreparedChannel: ServerChildChannel {
     let base: HTTP1Channel
-    let budget: FrontendBudget
+    let budget: BufferBudget
     let respond: RequestLoop.Responder
     /// Called before the HTTP handlers are added, for example to add TLS.
     let prepare: (@Sendable (any Channel) throws -> Void)?
     /// Called after the HTTP handlers are added, unless the connection is refused.
-    let extend: @Sendable (any Channel, FrontendBudget.Place) throws -> Void
+    let extend: @Sendable (any Channel, BufferBudget.Place) throws -> Void
 
     /// The number of unsent bytes at which a connection gets no further answers.
     static let maximumUnsentBytes = 16 << 10
@@ -32,7 +32,7 @@ struct PreparedChannel: ServerChildChannel {
         }
     }
 
-    private func admit(_ channel: any Channel) throws -> FrontendBudget.Place? {
+    private func admit(_ channel: any Channel) throws -> BufferBudget.Place? {
         try prepare?(channel)
         try limitBuffers(of: channel)
         guard let place = budget.enter(channel) else {

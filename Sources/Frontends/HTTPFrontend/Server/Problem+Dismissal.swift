@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 
 extension Problem {
     /// The answer for a client that has lost its part of the node's budget.

@@ -1,16 +1,16 @@
-import FrontendBudget
+import Connections
 import NIOCore
 import Synchronization
 
 /// The memory that a large request or its response uses, as an allotment of the node's budget.
 final class RequestMemory: Sendable {
-    private let allotment: Mutex<FrontendBudget.Allotment>
+    private let allotment: Mutex<BufferBudget.Allotment>
     private let channel: any Channel
     private let isAnswering = Atomic(false)
     private let isEvicted = Atomic(false)
 
-    init(budget: FrontendBudget, channel: any Channel) {
-        allotment = Mutex(FrontendBudget.Allotment(of: budget))
+    init(budget: BufferBudget, channel: any Channel) {
+        allotment = Mutex(BufferBudget.Allotment(of: budget))
         self.channel = channel
     }
 

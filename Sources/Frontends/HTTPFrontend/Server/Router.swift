@@ -1,7 +1,7 @@
 import AccessTokens
 import AdminAPI
 import Descriptors
-import FrontendBudget
+import Connections
 import HTTPTypes
 import HummingbirdCore
 import NIOCore

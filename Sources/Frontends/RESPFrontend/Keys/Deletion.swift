@@ -20,7 +20,7 @@ struct Deletion {
     /// How many resets start together. Each has a timeout, which must not run while it waits behind all others.
     private static let batchSize: Int = 128
     /// A reset does not look at the limit.
-    private static let anyLimit: Limit = try! Limit(tokens: 1, per: 1_000_000_000, burst: 1)
+    private static let anyLimit = try! Limit(tokens: 1, per: 1_000_000_000, burst: 1)
 
     /// The keys must differ from each other. `connection` is the upper half of the requests' numbers.
     init(keys: [[UInt8]], in directory: RuleDirectory, connection: UInt32, place: UInt32) {
@@ -30,7 +30,7 @@ struct Deletion {
             let bucket: RequestedBucket = directory.bucket(limit: Deletion.anyLimit, key: key.span.bytes)
             let window: RequestedBucket = directory.bucket(window: .look, key: key.span.bytes)
             for target in [bucket, window] {
-                let number: UInt64 = UInt64(connection) << 32 | UInt64(place &+ UInt32(unsent.count))
+                let number = UInt64(connection) << 32 | UInt64(place &+ UInt32(unsent.count))
                 unsent.append(Call(resetting: target, key: key).numbered(number).request)
             }
         }
@@ -56,7 +56,7 @@ struct Deletion {
 
     /// Handles a decision. False if none of its resets waits for it.
     mutating func take(_ decision: Decision, number: UInt32) -> Bool {
-        let index: Int = Int(number &- place)
+        let index = Int(number &- place)
         guard index < findings.count - unsent.count, findings[index] == nil else { return false }
         underWay -= 1
         findings[index] = decision.resetAfter > 0

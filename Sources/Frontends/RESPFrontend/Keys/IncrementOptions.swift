@@ -68,7 +68,7 @@ struct IncrementOptions {
     private mutating func scan(_ parser: borrowing CommandParser, _ bytes: UnsafeRawBufferPointer) throws(Fault)
         -> Places
     {
-        var places: Places = Places()
+        var places = Places()
         var at: Int = 2
         while at < parser.argumentCount {
             let word: UnsafeRawBufferPointer = parser.argument(at, in: bytes)

@@ -42,7 +42,7 @@ extension Session {
     /// The reply to a command about a window, from the runtime's decision.
     mutating func windowReply(to awaited: AwaitedDecision, _ decision: Decision) -> ReplyQueue.Reply {
         let form: AwaitedDecision.Form = awaited.form
-        let counter: WindowCounter = WindowCounter(decision, cost: 0)
+        let counter = WindowCounter(decision, cost: 0)
         if form == .increment { return .increment(value: counter.value, added: counter.added) }
         return encoded(in: awaited.version) { output in
             guard let left = counter.millisecondsLeft else {

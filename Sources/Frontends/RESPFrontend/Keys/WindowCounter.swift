@@ -24,6 +24,6 @@ struct WindowCounter {
 
 extension CallerWindow {
     /// The numbers for a request that only looks at a key's window, or resets it. They never open one.
-    static let look: CallerWindow = try! CallerWindow(
+    static let look = try! CallerWindow(
         tokens: Quota.maximumTokens, end: .after(1_000_000_000), options: .isBounded)
 }

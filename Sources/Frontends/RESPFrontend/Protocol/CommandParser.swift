@@ -186,7 +186,7 @@ public struct CommandParser: ~Copyable {
     private static func length(_ base: UnsafePointer<UInt8>, at start: Int, count: Int) -> Length {
         // Nearly all lengths have one digit or two.
         if start &+ 4 <= count {
-            let word: UInt32 = UInt32(littleEndian: UnsafeRawPointer(base + start).loadUnaligned(as: UInt32.self))
+            let word = UInt32(littleEndian: UnsafeRawPointer(base + start).loadUnaligned(as: UInt32.self))
             let (first, second) = (Int(base[start] &- UInt8(ascii: "0")), Int(base[start &+ 1] &- UInt8(ascii: "0")))
             let lineEnd: UInt32 = 0x0A0D
             if first <= 9, word >> 8 & 0xFFFF == lineEnd { return .found(first, end: start &+ 3) }

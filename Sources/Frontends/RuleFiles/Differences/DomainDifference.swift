@@ -38,7 +38,7 @@ public struct DomainDifference: Equatable, Sendable, Decodable {
         guard let old, let new else { return }
         if old.countingName != new.countingName {
             // A descriptor with spaces would be in quotes.
-            let change: Change = Change(
+            let change = Change(
                 descriptor: "way of counting", before: old.countingName, after: new.countingName)
             descriptors.insert(change, at: 0)
         }

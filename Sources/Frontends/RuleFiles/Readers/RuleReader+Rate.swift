@@ -101,7 +101,7 @@ extension RuleReader {
 
     /// The month or the year, if a text ends with a word for one.
     static func calendarUnit(endingText text: String) -> CalendarUnit? {
-        let word: String = String(text.reversed().prefix(while: \.isLetter).reversed())
+        let word = String(text.reversed().prefix(while: \.isLetter).reversed())
         if word == "M" || ["mo", "month", "months", "monthly"].contains(word.lowercased()) { return .month }
         return ["y", "yr", "year", "years", "yearly"].contains(word.lowercased()) ? .year : nil
     }

@@ -54,14 +54,14 @@ extension TimeZoneRules {
     }
 
     private init?(_ zone: TimeZone, name: String) {
-        var date: Date = Date(timeIntervalSince1970: Double(TimeZoneRules.span.lowerBound))
-        let first: Int32 = Int32(zone.secondsFromGMT(for: date))
+        var date = Date(timeIntervalSince1970: Double(TimeZoneRules.span.lowerBound))
+        let first = Int32(zone.secondsFromGMT(for: date))
         var changes: [Change] = []
         while let next = zone.nextDaylightSavingTimeTransition(after: date), next > date,
             next.timeIntervalSince1970 < Double(TimeZoneRules.span.upperBound)
         {
             date = next
-            let offset: Int32 = Int32(zone.secondsFromGMT(for: date))
+            let offset = Int32(zone.secondsFromGMT(for: date))
             guard offset != changes.last?.offset ?? first else { continue }
             changes.append(Change(time: Int64(date.timeIntervalSince1970), offset: offset))
         }

@@ -44,7 +44,7 @@ struct YearlyChanges {
                 guard var day = calendar.date(from: change.day) else { continue }
                 // The fifth weekday of a month stands for its last.
                 if calendar.component(.month, from: day) != change.day.month { day -= 7 * 86_400 }
-                let time: Int64 = Int64(day.timeIntervalSince1970) + Int64(change.seconds)
+                let time = Int64(day.timeIntervalSince1970) + Int64(change.seconds)
                 changes.append(.init(time: time, offset: Int32(change.newOffset)))
             }
         }

@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 import NIOCore
 import Wire
 
@@ -17,7 +17,7 @@ final class ClientLink {
     /// When the client last sent anything.
     var lastHeard: NIODeadline
     /// The memory that it uses: the part of its next message that has arrived, and what it has not read.
-    private var allotment: FrontendBudget.Allotment
+    private var allotment: BufferBudget.Allotment
     /// The number of bytes of its next message that have arrived.
     var unfinishedBytes = 0
     /// Messages that wait for a flush, or for the previous write.
@@ -31,7 +31,7 @@ final class ClientLink {
 
     init(
         id: UInt64, hello: ClientHello, port: PeerTransport.Audience, connection: PeerConnection,
-        budget: FrontendBudget, at now: NIODeadline
+        budget: BufferBudget, at now: NIODeadline
     ) {
         self.id = id
         name = Refusal.printable(hello.name)
@@ -40,7 +40,7 @@ final class ClientLink {
         version = hello.version
         self.port = port
         self.connection = connection
-        allotment = FrontendBudget.Allotment(of: budget)
+        allotment = BufferBudget.Allotment(of: budget)
         lastHeard = now
     }
 

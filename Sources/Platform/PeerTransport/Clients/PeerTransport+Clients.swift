@@ -1,5 +1,5 @@
 import Basics
-import FrontendBudget
+import Connections
 import Logging
 public import NIOCore
 import Wire

@@ -9,7 +9,7 @@ import Wire
 
 extension PeerTransport {
     /// The origin that marks a relay frame as an introduction.
-    static let introducer: NodeID = NodeID(0)
+    static let introducer = NodeID(0)
 
     /// Sets what this node says about itself to the peers that are connected now, and to those that connect later.
     public func introduce(with introduction: [UInt8]) {

@@ -20,7 +20,7 @@ package struct TailScan: Equatable, Sendable {
             while i + 8 <= raw.count {
                 let stored: UInt64 = raw.baseAddress!.load(fromByteOffset: i, as: UInt64.self)
                 if stored != 0 {
-                    let word: UInt64 = UInt64(littleEndian: stored)
+                    let word = UInt64(littleEndian: stored)
                     contentEnd = i + 8 - word.leadingZeroBitCount / 8
                     if UInt32(truncatingIfNeeded: word) == RecordHeader.magic { candidates.append(i) }
                 }

@@ -57,7 +57,7 @@ struct EncodedRules {
         if let part = parts[message.part], part.rules == message.rules { return part }
         // The rules have changed, and may need fewer parts now.
         parts = parts.filter { $0.key < message.parts }
-        var part: Part = Part(rules: message.rules)
+        var part = Part(rules: message.rules)
         var newer: [VersionedRule] = message.rules
         for dialect in Dialect.allCases {
             let known: [VersionedRule] = dialect.known(of: newer)

@@ -10,7 +10,7 @@ import NIOPosix
 import NodeRuntime
 import Observations
 import PeerTransport
-import Quotas
+import DataPlaneShares
 import RESPFrontend
 import Raft
 import Slots
@@ -35,7 +35,7 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     let loop: any EventLoop
-    let path: DecisionPath
+    let path: SharedAllowances
     private let wal: WriteAheadLog
     private let axesFile: AxesFile
     private let logger: Logger
@@ -48,7 +48,7 @@ final class NodeDriver: @unchecked Sendable {
     /// Receives the demand of other nodes' data planes.
     let demandReceiver = Callback<(DemandNotice, NodeID)>()
     let quotaFigures = Mutex(QuotaFigures())
-    let roster: Mutex<Roster>
+    let knownNodes: Mutex<KnownNodes>
     /// Receives the state of the cluster for Redis clients, many times a second.
     let topologyReceiver: Callback<Topology> = Callback()
     /// When the node last published that it is ready, and under which leader; nil while it is not ready.
@@ -66,7 +66,7 @@ final class NodeDriver: @unchecked Sendable {
     let electorsAtStart: [NodeID]
 
     // Only on the loop.
-    private var runtime: NodeRuntime<DecisionPath>
+    private var runtime: NodeRuntime<SharedAllowances>
     private var transport: PeerTransport!
     /// Who may make requests about keys from an embedded client. It is set with the transport.
     private var clientAccess: PortAccess!
@@ -94,7 +94,7 @@ final class NodeDriver: @unchecked Sendable {
     private var catchingUp = CatchingUp.notAsked
 
     init(
-        runtime: consuming NodeRuntime<DecisionPath>, loop: any EventLoop, wal: WriteAheadLog, axesFile: AxesFile,
+        runtime: consuming NodeRuntime<SharedAllowances>, loop: any EventLoop, wal: WriteAheadLog, axesFile: AxesFile,
         facts: NodeFacts, decisionLog: DecisionLog?, logger: Logger, onFatal: @escaping @Sendable (StartFailure) -> Void
     ) {
         self.loop = loop
@@ -105,7 +105,7 @@ final class NodeDriver: @unchecked Sendable {
         self.logger = logger
         self.decisionLog = decisionLog
         self.onFatal = onFatal
-        roster = Mutex(Roster(node: runtime.configuration.node, facts: facts))
+        knownNodes = Mutex(KnownNodes(node: runtime.configuration.node, facts: facts))
         clusterAtStart = runtime.cluster
         membersAtStart = runtime.membersAtStart
         electorsAtStart = runtime.electors
@@ -133,7 +133,7 @@ final class NodeDriver: @unchecked Sendable {
         self.clientAccess = clientAccess
         if searches { survey.names = [] }
         transport = PeerTransport(configuration: configuration, loop: loop, delegate: self, logger: logger)
-        transport.introduce(with: roster.withLock { $0.own.encoded })
+        transport.introduce(with: knownNodes.withLock { $0.own.encoded })
         wal.start(
             onDurable: { [weak self] number in self?.durable(number) },
             onFatal: { [onFatal] error in
@@ -261,7 +261,7 @@ final class NodeDriver: @unchecked Sendable {
         if let lastReady, lastReady.leader == leader, now - lastReady.at < NodeDriver.publishingInterval, !isDraining {
             return
         }
-        topologyReceiver.call(roster.withLock { $0.topology(leader: leader, isConnected: transport.isConnected) })
+        topologyReceiver.call(knownNodes.withLock { $0.topology(leader: leader, isConnected: transport.isConnected) })
         var new = isDraining ? "the node is stopping" : runtime.notReadyReason(now: now) ?? missingEntries(now)
         if runtime.isForming, let searchResult { new = new.map { "\($0); \(searchResult)" } }
         readinessBox.withLock { $0 = new }
@@ -341,7 +341,7 @@ final class NodeDriver: @unchecked Sendable {
         transport.acceptsUnknownMembers = runtime.mayHaveMissedMembers
         if let peers = outputs.peers {
             transport.setPeers(Dictionary(uniqueKeysWithValues: peers.map { ($0.node, $0.address) }))
-            roster.withLock { $0.keep(peers.map(\.node)) }
+            knownNodes.withLock { $0.keep(peers.map(\.node)) }
         }
         // Write the decision log before answering. Then it has every answer, even if the process is killed in between.
         for admission in outputs.admissions { decisionLog?.note(admission) }
@@ -398,7 +398,7 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     private func send(_ message: ClientMessage, to client: UInt64) {
-        let dialect: EncodedRules.Dialect = EncodedRules.Dialect(of: client, at: transport)
+        let dialect = EncodedRules.Dialect(of: client, at: transport)
         let isFirst: Bool = dialect == .firstRelease
         guard case .rules(let rules) = message else {
             guard dialect == .current || !message.needsAccounts else { return }
@@ -494,14 +494,14 @@ final class NodeDriver: @unchecked Sendable {
 
     /// Runs `body` on the loop with the runtime.
     func withRuntime<Result: Sendable>(
-        _ body: @escaping @Sendable (inout NodeRuntime<DecisionPath>, ClockTime) -> Result
+        _ body: @escaping @Sendable (inout NodeRuntime<SharedAllowances>, ClockTime) -> Result
     ) async throws -> Result {
         try await loop.submit { body(&self.runtime, SystemClock.now()) }.get()
     }
 
     /// Changes the runtime on the loop, and carries out what follows.
     func act<Result: Sendable>(
-        _ body: @escaping @Sendable (inout NodeRuntime<DecisionPath>) -> Result
+        _ body: @escaping @Sendable (inout NodeRuntime<SharedAllowances>) -> Result
     ) async throws -> Result {
         try await loop.submit { [self] in
             let result = body(&runtime)
@@ -581,7 +581,7 @@ final class NodeDriver: @unchecked Sendable {
 
     /// Proposes a change, and waits for its result.
     private func change(
-        _ propose: @escaping @Sendable (inout NodeRuntime<DecisionPath>) -> UInt64
+        _ propose: @escaping @Sendable (inout NodeRuntime<SharedAllowances>) -> UInt64
     ) async -> Completion.Result {
         let promise = loop.makePromise(of: Completion.Result.self)
         loop.execute { [self] in
@@ -638,14 +638,14 @@ extension NodeDriver: PeerTransportDelegate {
 
     func peerConnected(_ peer: NodeID) {
         logger.info("connected", metadata: ["peer": "\(peer)"])
-        roster.withLock { $0.connected(peer, hasIntroducedItself: transport.hasIntroducedItself(peer)) }
+        knownNodes.withLock { $0.connected(peer, hasIntroducedItself: transport.hasIntroducedItself(peer)) }
         observer.note(.connection, "node \(runtime.configuration.node) is connected to node \(peer)")
     }
 
     func peerIntroduced(_ peer: NodeID, with introduction: ArraySlice<UInt8>?) {
-        roster.withLock { roster in
-            roster.introduced(peer, with: introduction)
-            roster.keep(transport.statistics.peers.keys)
+        knownNodes.withLock { knownNodes in
+            knownNodes.introduced(peer, with: introduction)
+            knownNodes.keep(transport.statistics.peers.keys)
         }
     }
 
@@ -692,7 +692,7 @@ extension NodeDriver: PeerTransportDelegate {
         guard let credentials = transport.credentials(ofClient: client) else { return }
         switch ClientAuthority(for: request, by: credentials, access: clientAccess) {
         case .granted(let author):
-            let origin: ChangeOrigin = ChangeOrigin(author: author, wallTimeMs: SystemClock.wall() / 1_000_000)
+            let origin = ChangeOrigin(author: author, wallTimeMs: SystemClock.wall() / 1_000_000)
             runtime.receive(request, number: number, from: ClientID(client), by: origin, now: SystemClock.now())
         case .refused(let reason):
             send(.keyAnswer(number: number, .refused(reason)), to: client)

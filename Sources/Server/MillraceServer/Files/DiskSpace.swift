@@ -36,7 +36,7 @@ final class DiskSpace: FileWatcher {
     private func measure() -> Figures? {
         var disk: statvfs = statvfs()
         guard statvfs(folder, &disk) == 0 else { return nil }
-        let block: UInt64 = UInt64(disk.f_frsize)
+        let block = UInt64(disk.f_frsize)
         return Figures(free: UInt64(disk.f_bavail) &* block, size: UInt64(disk.f_blocks) &* block)
     }
 }

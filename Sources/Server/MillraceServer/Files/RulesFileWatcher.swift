@@ -157,7 +157,7 @@ private struct RulesInForce: Equatable, Sendable {
     var rules: [VersionedRule]
     var domains: [Domain]
 
-    init(_ runtime: borrowing NodeRuntime<DecisionPath>) {
+    init(_ runtime: borrowing NodeRuntime<SharedAllowances>) {
         rules = runtime.store.directory?.rules ?? []
         domains = runtime.domains
     }

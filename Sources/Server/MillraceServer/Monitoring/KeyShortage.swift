@@ -12,7 +12,7 @@ struct KeyShortage {
     }
 
     private var refusedAt: ClockTime?
-    private var noticedAt: ClockTime = ClockTime(ns: 0)
+    private var noticedAt = ClockTime(ns: 0)
 
     /// How long a shortage lasts after its last refusal, in nanoseconds. Otherwise the warning would flicker.
     private static let memory: Int64 = 10_000_000_000

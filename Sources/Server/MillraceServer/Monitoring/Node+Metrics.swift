@@ -1,13 +1,13 @@
 import Basics
 import Foundation
-import FrontendBudget
+import Connections
 import Holders
 import LimiterCore
 import NodeRuntime
 import Owners
 import PeerSecurity
 import PeerTransport
-import Quotas
+import DataPlaneShares
 import Raft
 import Synchronization
 import WriteAheadLog

@@ -20,7 +20,7 @@ struct NodeObserver {
     /// The meter's last result, and when it was read.
     private var measured: (rules: [RuleTraffic], delays: DurationHistogram) = ([], DurationHistogram())
     private var measuredAt: ClockTime?
-    private var shortage: KeyShortage = KeyShortage()
+    private var shortage = KeyShortage()
     private(set) var history = ClusterHistory()
     private var timeline: [TimelineEntry] = []
     private var isDiskSlow = false
@@ -87,7 +87,7 @@ struct NodeObserver {
     /// Somebody at this node watches the cluster. Keys get their present owners, since observations may be older than
     /// a takeover.
     mutating func look(
-        following key: FollowedKey?, _ runtime: borrowing NodeRuntime<DecisionPath>, now: ClockTime
+        following key: FollowedKey?, _ runtime: borrowing NodeRuntime<SharedAllowances>, now: ClockTime
     ) -> [NodeObservation] {
         var observations = watch.look(following: key, now: now)
         for i in observations.indices {
@@ -109,7 +109,7 @@ struct NodeObserver {
 
     /// Asks the other nodes and answers them, if it is time to.
     mutating func tick(
-        _ runtime: inout NodeRuntime<DecisionPath>, log: WriteAheadLog, transport: PeerTransport, now: ClockTime
+        _ runtime: inout NodeRuntime<SharedAllowances>, log: WriteAheadLog, transport: PeerTransport, now: ClockTime
     ) {
         checkDisk(log, transport)
         if measuredAt.map({ now - $0 >= Watch.period }) ?? true {
@@ -130,7 +130,7 @@ struct NodeObserver {
 
     /// Reads the counters, sends this node's summary to the others, and adds a second to the history.
     private mutating func measure(
-        _ runtime: borrowing NodeRuntime<DecisionPath>, transport: PeerTransport, now: ClockTime
+        _ runtime: borrowing NodeRuntime<SharedAllowances>, transport: PeerTransport, now: ClockTime
     ) {
         measuredAt = now
         measured = meter.read(
@@ -155,7 +155,7 @@ struct NodeObserver {
     }
 
     private mutating func observe(
-        _ runtime: inout NodeRuntime<DecisionPath>, following keys: [FollowedKey], now: ClockTime
+        _ runtime: inout NodeRuntime<SharedAllowances>, following keys: [FollowedKey], now: ClockTime
     ) -> NodeObservation {
         var observation = NodeObservation(node: node)
         (observation.rules, observation.delays) = measured
@@ -174,7 +174,7 @@ struct NodeObserver {
     }
 
     /// Names the limit whose new keys this node refuses. Metrics cannot, since callers may bring any number of limits.
-    private mutating func checkRoom(_ runtime: inout NodeRuntime<DecisionPath>, now: ClockTime) {
+    private mutating func checkRoom(_ runtime: inout NodeRuntime<SharedAllowances>, now: ClockTime) {
         guard let limit = runtime.takeLimitWithoutRoom(), let notice = shortage.refused(at: now) else { return }
         let name: String = limit.name(in: runtime.directory)
         logger.warning(

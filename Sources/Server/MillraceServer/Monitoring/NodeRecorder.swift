@@ -13,7 +13,7 @@ struct NodeRecorder {
     /// What the clients record; nil if nobody records.
     private var sampled: UInt32?
 
-    init(node: NodeID, path: DecisionPath) {
+    init(node: NodeID, path: SharedAllowances) {
         self.node = node
         recorder = TrafficRecorder(path: path, isClient: false)
     }

@@ -24,7 +24,7 @@ extension Settings {
         let level: Logger.Level? = try value("log-level", shape: "one of \(levels)") {
             .init(rawValue: $0.lowercased())
         }
-        var start: Start = Start(options: try nodeOptions(), logLevel: level ?? .info, warnings: warnings)
+        var start = Start(options: try nodeOptions(), logLevel: level ?? .info, warnings: warnings)
         if ListeningAddresses(start.options).all.count == 1 {
             start.warnings.append(
                 "no application can reach this node: open a port with --http, --resp, --grpc or --clients")
@@ -52,7 +52,7 @@ extension Settings {
             throw StartFailure(
                 .configuration, "--node is missing: give this node its number in the cluster, such as --node 1")
         }
-        var options: NodeOptions = try NodeOptions(
+        var options = try NodeOptions(
             node: node, members: try members(), address: try address("address"),
             dataFolder: try required("data", "name the folder for this node's log"))
         options.size = try number("size")

@@ -103,7 +103,7 @@ public struct Settings: Sendable {
     package static func check(
         _ file: TextFile, environment: [String: String] = ProcessInfo.processInfo.environment
     ) throws(StartFailure) -> [String] {
-        let settings: Settings = try Settings(file: file, environment: environment, flags: [:])
+        let settings = try Settings(file: file, environment: environment, flags: [:])
         let start: Start = try settings.start()
         do {
             return try start.warnings + (NodeFiles(start.options).rules?.warnings.map(\.description) ?? [])

@@ -9,7 +9,7 @@ struct CSVReader {
     /// The line on which the last row began.
     private(set) var line: Int = 1
     private let bytes: [UInt8]
-    private var separator: UInt8 = UInt8(ascii: ",")
+    private var separator = UInt8(ascii: ",")
     private var offset: Int = 0
     private var currentLine: Int = 1
 

@@ -8,7 +8,7 @@ import TerminalOutput
 extension KeyCommand {
     /// `millrace key load`.
     struct Load: AsyncParsableCommand {
-        static let configuration: CommandConfiguration = CommandConfiguration(
+        static let configuration = CommandConfiguration(
             abstract: "Store the plans of many keys from a CSV file.",
             discussion: """
                 The file has a key and a plan in each row, with commas, semicolons or tabs between them. It may have \
@@ -40,7 +40,7 @@ extension KeyCommand {
         func run() async throws {
             try await withExitCodes {
                 try RulesCommand.checkName(rule)
-                let client: HTTPClient = try HTTPClient(target.http)
+                let client = try HTTPClient(target.http)
                 let (name, table) = try read()
                 try await check(table, of: name, with: client)
                 if !dryRun { try await store(table, with: client) }
@@ -87,7 +87,7 @@ extension KeyCommand {
         }
 
         private func store(_ table: PlanTable, with client: HTTPClient) async throws {
-            let progress: CommandProgress = CommandProgress("key load", total: table.rows.count)
+            let progress = CommandProgress("key load", total: table.rows.count)
             defer { progress.end() }
             for batch in table.batches {
                 do {

@@ -8,7 +8,7 @@ import RuleFiles
 
 /// `millrace key`: the state of single keys.
 struct KeyCommand: AsyncParsableCommand {
-    static let configuration: CommandConfiguration = CommandConfiguration(
+    static let configuration = CommandConfiguration(
         commandName: "key", abstract: "Show, reset or block a key, store its plan, or grant it tokens.",
         discussion: """
               millrace key show api user:42
@@ -74,7 +74,7 @@ struct KeyCommand: AsyncParsableCommand {
     }
 
     struct Show: AsyncParsableCommand {
-        static let configuration: CommandConfiguration = CommandConfiguration(
+        static let configuration = CommandConfiguration(
             abstract: "Show a key's plan, block and usage, now and in the window before.")
 
         @OptionGroup var subject: Subject
@@ -83,7 +83,7 @@ struct KeyCommand: AsyncParsableCommand {
     }
 
     struct Reset: AsyncParsableCommand {
-        static let configuration: CommandConfiguration = CommandConfiguration(
+        static let configuration = CommandConfiguration(
             abstract: "Forget a key's usage and grants, and end its block. Its plan stays.")
 
         @OptionGroup var subject: Subject
@@ -94,7 +94,7 @@ struct KeyCommand: AsyncParsableCommand {
     }
 
     struct Block: AsyncParsableCommand {
-        static let configuration: CommandConfiguration = CommandConfiguration(
+        static let configuration = CommandConfiguration(
             abstract: "Refuse all requests of a key for a time.")
 
         @OptionGroup var subject: Subject
@@ -112,7 +112,7 @@ struct KeyCommand: AsyncParsableCommand {
     }
 
     struct Unblock: AsyncParsableCommand {
-        static let configuration: CommandConfiguration = CommandConfiguration(
+        static let configuration = CommandConfiguration(
             abstract:
                 "End a key's block. Its usage stays, so its next refusal may block it again: 'reset' forgets both.")
 
@@ -124,7 +124,7 @@ struct KeyCommand: AsyncParsableCommand {
     }
 
     struct StorePlan: AsyncParsableCommand {
-        static let configuration: CommandConfiguration = CommandConfiguration(
+        static let configuration = CommandConfiguration(
             commandName: "plan", abstract: "Store a key's plan, or remove it. Its usage stays.")
 
         @OptionGroup var subject: Subject
@@ -149,7 +149,7 @@ struct KeyCommand: AsyncParsableCommand {
     }
 
     struct Grant: AsyncParsableCommand {
-        static let configuration: CommandConfiguration = CommandConfiguration(
+        static let configuration = CommandConfiguration(
             abstract: "Add tokens to the current window of each of a key's quotas.")
 
         @OptionGroup var subject: Subject
@@ -165,7 +165,7 @@ struct KeyCommand: AsyncParsableCommand {
     }
 
     struct History: AsyncParsableCommand {
-        static let configuration: CommandConfiguration = CommandConfiguration(
+        static let configuration = CommandConfiguration(
             abstract: "Show who changed which key and when, newest first.",
             discussion: """
                 The cluster remembers the last \(PastKeyChange.maximumCount) resets, and as many other changes. Of a \
@@ -210,7 +210,7 @@ struct KeyCommand: AsyncParsableCommand {
     /// Percent-encodes all but letters and digits.
     private static func encoded(_ bytes: some Sequence<UInt8>) -> String {
         bytes.map { byte in
-            let character: Character = Character(Unicode.Scalar(byte))
+            let character = Character(Unicode.Scalar(byte))
             if character.isASCII, character.isLetter || character.isNumber { return String(character) }
             return "%" + String(0x100 + Int(byte), radix: 16, uppercase: true).dropFirst()
         }.joined()

@@ -87,7 +87,7 @@ enum KeyStatusText {
 
     /// A time in its two largest units, such as `4d 14h`.
     private static func span(seconds: Double) -> String {
-        let whole: Int = Int(min(max(1, seconds.rounded(.up)), 1e12))
+        let whole = Int(min(max(1, seconds.rounded(.up)), 1e12))
         let parts: [(value: Int, unit: String)] = [
             (whole / 86_400, "d"), (whole / 3_600 % 24, "h"), (whole / 60 % 60, "m"), (whole % 60, "s"),
         ]

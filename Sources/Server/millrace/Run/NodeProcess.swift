@@ -25,7 +25,7 @@ struct NodeProcess {
 
     func run() async throws {
         // From here on, SIGHUP does not end the process. Opening a log may take seconds.
-        let hangUps: UnixSignalsSequence = await UnixSignalsSequence(trapping: .sighup)
+        let hangUps = await UnixSignalsSequence(trapping: .sighup)
         let logger = Logger(label: "millrace")
         let files = OpenFileLimit.raise() / nodes.count
         let group = MultiThreadedEventLoopGroup(numberOfThreads: Node.frontEndThreads)
@@ -45,7 +45,7 @@ struct NodeProcess {
         // Operators do not need the service group's own log messages.
         var quiet = logger
         quiet.logLevel = max(logger.logLevel, .error)
-        let reloads: Reloads = Reloads(
+        let reloads = Reloads(
             hangUps: hangUps, nodes: running, endsWithTerminal: endsWithTerminal && isatty(STDOUT_FILENO) == 1)
         try await ServiceGroup(
             services: [reloads, NodeGroup(running)], gracefulShutdownSignals: [.sigterm, .sigint], logger: quiet

@@ -23,7 +23,7 @@ struct ClientMessageTests {
             let earlier = VersionedRule.Earlier(version: generator.number(), limit: limit, overrides: rule.overrides)
             return .rules(
                 ClientRules(
-                    node: Tenant(node: NodeID(generator.number()), incarnation: generator.number()),
+                    node: NodeProcessID(node: NodeID(generator.number()), incarnation: generator.number()),
                     cluster: ClientRules.Cluster(
                         id: generator.number(), secretHigh: generator.number(), secretLow: generator.number(),
                         rho: generator.number()), version: generator.number(), part: generator.number(),
@@ -153,7 +153,7 @@ struct ClientMessageTests {
                 rule: try Rule(name: "r\(i)", limit: limit).overriding(i % 100 == 0 ? overrides : []), version: 3)
         }
         let genesis = Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters())
-        let node = Tenant(node: NodeID(1), incarnation: 9)
+        let node = NodeProcessID(node: NodeID(1), incarnation: 9)
         let parts = ClientRules.parts(of: rules, genesis: genesis, version: 7, node: node)
         #expect(parts.count > 2)
         #expect(parts.allSatisfy { ClientCodec.encode(.rules($0)).count < 400_000 })

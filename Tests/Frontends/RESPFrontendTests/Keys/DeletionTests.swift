@@ -6,7 +6,7 @@ import Testing
 @Suite struct DeletionTests {
     @Test(arguments: ["DEL", "UNLINK"])
     func itResetsKeysAndCountsThoseThatExisted(command: String) throws {
-        var conversation: Conversation = Conversation(try TestNode())
+        var conversation = Conversation(try TestNode())
         let taking: String =
             "CL.THROTTLE a 0 1 60\nGCRA b 0 1 60\nINCREX b UBOUND 1 EX 60 ENX\nINCREX c UBOUND 1 EX 60 ENX"
         let first: String = conversation.send(taking)
@@ -17,14 +17,14 @@ import Testing
     }
 
     @Test func itLeavesTheKeysOfRules() throws {
-        var conversation: Conversation = Conversation(try TestNode())
+        var conversation = Conversation(try TestNode())
         #expect(conversation.send("MR.ACQUIRE vip k\nDEL k\nMR.ACQUIRE vip k").hasSuffix("|:0|*5|:1|:1|:0|:1|:1"))
     }
 
     @Test func itWaitsForEarlierRequestsAndHoldsBackLaterOnes() throws {
-        let node: TestNode = try TestNode()
+        let node = try TestNode()
         node.limiter.isHolding = true
-        var conversation: Conversation = Conversation(node)
+        var conversation = Conversation(node)
         #expect(conversation.send("CL.THROTTLE k 0 1 60\nDEL k\nCL.THROTTLE k 0 1 60") == "")
         for expected: [Purpose] in [[.take], [.reset, .reset], [.take]] {
             let requests: [PendingRequest] = conversation.takeRequests()
@@ -39,17 +39,17 @@ import Testing
     }
 
     @Test func itNeedsOnlyOnePlaceForReplies() throws {
-        var options: RESPServer.Options = RESPServer.Options()
+        var options = RESPServer.Options()
         options.maximumWaiting = 1
-        var conversation: Conversation = Conversation(try TestNode(), options)
+        var conversation = Conversation(try TestNode(), options)
         let keys: String = (1...63).map(String.init).joined(separator: " ")
         #expect(conversation.send("INCREX 63 UBOUND 1 EX 60\nDEL \(keys)\nPING") == "*2|:1|:1|:1|+PONG")
     }
 
     @Test func aResetThatIsNotConfirmedIsAnError() throws {
-        let node: TestNode = try TestNode()
+        let node = try TestNode()
         node.limiter.isHolding = true
-        var conversation: Conversation = Conversation(node)
+        var conversation = Conversation(node)
         #expect(conversation.send("DEL k") == "")
         let places: [UInt32] = conversation.takeRequests().map { conversation.place($0) }
         for _ in 0..<2 { _ = conversation.session.decided(places[1], .unavailable(.timeout, limit: 1)) }
@@ -60,8 +60,8 @@ import Testing
     }
 
     @Test func aKeyThatIsTooLongResetsNothing() throws {
-        var conversation: Conversation = Conversation(try TestNode())
-        let long: String = String(repeating: "k", count: Rule.maximumKeyBytes + 1)
+        var conversation = Conversation(try TestNode())
+        let long = String(repeating: "k", count: Rule.maximumKeyBytes + 1)
         #expect(conversation.send(words: ["DEL", "a", long]).hasPrefix("-ERR the key is"))
         #expect(conversation.session.counts[.submitted] == 0)
     }

@@ -8,8 +8,8 @@ import Testing
     private static let limiter: String = "INCREX k UBOUND 5 EX 60 ENX"
 
     @Test func aWindowAdmitsItsLimitAndThenEnds() throws {
-        let node: TestNode = try TestNode()
-        var conversation: Conversation = Conversation(node)
+        let node = try TestNode()
+        var conversation = Conversation(node)
         #expect(conversation.send("GET k\nTTL k\nPTTL k") == "$-1|:-2|:-2")
         #expect(conversation.send("INCREX k BYINT 4 UBOUND 5 EX 60 ENX") == "*2|:4|:4")
         node.clock.advance(seconds: 10.500_1)
@@ -34,7 +34,7 @@ import Testing
         ("BYINT -9223372036854775808 LBOUND 0 SATURATE", "0|:-3|:60"),
     ])
     func optionsChangeTheCounterAndItsExpiry(options: String, replies: String) throws {
-        var conversation: Conversation = Conversation(try TestNode())
+        var conversation = Conversation(try TestNode())
         _ = conversation.send("INCREX k BYINT 3 UBOUND 5 EX 60")
         #expect(conversation.send("INCREX k \(options)\nTTL k") == "*2|:\(replies)")
     }
@@ -53,7 +53,7 @@ import Testing
         ("PX 9223372036854775807", "invalid expire time in 'increx' command"),
     ])
     func wrongOptionsGetTheErrorsOfRedis(options: String, error: String) throws {
-        var conversation: Conversation = Conversation(try TestNode())
+        var conversation = Conversation(try TestNode())
         #expect(conversation.send("INCREX k \(options)") == "-ERR \(error)")
     }
 
@@ -66,23 +66,23 @@ import Testing
         ("UBOUND 5 PXAT 9223372036854775807", "2116"),
     ])
     func formsThatAreNoLimiterAreToldWhatToWrite(options: String, advice: String) throws {
-        var conversation: Conversation = Conversation(try TestNode())
+        var conversation = Conversation(try TestNode())
         let answer: String = conversation.send("INCREX k \(options)")
         #expect(answer.hasPrefix("-ERR ") && answer.contains(advice), "\(answer)")
         #expect(conversation.session.counts[.submitted] == 0)
     }
 
     @Test func aBusyKeyIsDecidedFromItsAllowance() throws {
-        let node: TestNode = try TestNode()
-        var conversation: Conversation = Conversation(node)
+        let node = try TestNode()
+        var conversation = Conversation(node)
         try lend(2, to: &conversation, node: node)
         #expect(conversation.send("\(Self.limiter)\n\(Self.limiter)\n\(Self.limiter)") == "*2|:4|:1|*2|:5|:1|*2|:5|:0")
         #expect(conversation.session.counts[.decidedHere] == 3)
     }
 
     @Test func anAllowanceDoesNotOvertakeAnEarlierRequest() throws {
-        let node: TestNode = try TestNode()
-        var conversation: Conversation = Conversation(node)
+        let node = try TestNode()
+        var conversation = Conversation(node)
         try lend(2, to: &conversation, node: node)
         node.limiter.isHolding = true
         #expect(conversation.send("GET k\n\(Self.limiter)") == "")
@@ -94,11 +94,11 @@ import Testing
     }
 
     @Test func aKeyWithoutRoomLooksUsedUp() throws {
-        let node: TestNode = try TestNode()
+        let node = try TestNode()
         node.limiter.isHolding = true
-        var conversation: Conversation = Conversation(node)
+        var conversation = Conversation(node)
         _ = conversation.send(Self.limiter)
-        var decision: Decision = Decision(outcome: .limited, limit: 5)
+        var decision = Decision(outcome: .limited, limit: 5)
         decision.hasNoRoom = true
         decision.account = AccountDetails(limits: [.init(kind: .quota, limit: 5, used: 0, resetAfter: 0, window: 1)])
         _ = conversation.session.decided(conversation.place(conversation.session.requests[0]), decision)
@@ -106,13 +106,13 @@ import Testing
     }
 
     @Test func aReplyHasTheProtocolVersionOfItsCommand() throws {
-        var conversation: Conversation = Conversation(try TestNode())
+        var conversation = Conversation(try TestNode())
         let answer: String = conversation.send("GET k\nHELLO 3\nGET k\nRESET")
         #expect(answer.hasPrefix("$-1|%7|") && answer.hasSuffix("|_|+RESET"), "\(answer)")
     }
 
     @Test func itWorksInTransactionsScriptsAndDatabases() throws {
-        var conversation: Conversation = Conversation(try TestNode())
+        var conversation = Conversation(try TestNode())
         let script: String =
             "return redis.call('INCREX', KEYS[1], 'BYINT', ARGV[1], 'LBOUND', 0, 'UBOUND', 5, 'SATURATE', 'EX', 9, 'ENX')"
         #expect(conversation.send(words: ["EVAL", script, "1", "k", "2"]) == "*2|:2|:2")
@@ -127,7 +127,7 @@ import Testing
         ("del", ":-2|*2|+write|+fast|:1|:-1|:1"),
     ])
     func clientsCanFindTheKeys(command: String, description: String) throws {
-        var conversation: Conversation = Conversation(try TestNode())
+        var conversation = Conversation(try TestNode())
         #expect(conversation.send("COMMAND INFO \(command)").contains("|\(command)|\(description)|"))
     }
 
@@ -137,9 +137,9 @@ import Testing
         var account: RequestedBucket = try #require(conversation.session.requests.first).bucket
         account.listsLimits = false
         #expect(conversation.send("") == "*2|:3|:3")
-        var answer: AccountAnswer = AccountAnswer()
+        var answer = AccountAnswer()
         answer.windows = [.init(limit: 5, used: 3, previousUsed: 0, end: 60_000_000_000, length: 1, unit: nil)]
-        let view: AccountView = AccountView(
+        let view = AccountView(
             of: account, rate: nil, tier: nil, answer: answer, heardAt: node.clock.now)
         node.path.withTable(for: account.id) {
             $0.accounts.byAccount[account.id] = .init(view: view, until: ClockTime(ns: .max), tokens: tokens, spent: 0)

@@ -6,7 +6,7 @@ import MillraceServer
 extension Bench {
     /// `millrace bench increx`: three nodes beside Redis's own limiter.
     struct Increx: AsyncParsableCommand {
-        static let configuration: CommandConfiguration = CommandConfiguration(
+        static let configuration = CommandConfiguration(
             abstract: "CL.THROTTLE and INCREX against INCREX in Redis 8.8 with two replicas.",
             discussion: """
                 Each load gets three new nodes as processes, and a new Redis with two replicas and append-only files. \
@@ -93,7 +93,7 @@ extension Bench.Increx {
     private func start(_ row: Row, _ driven: Driven, redis: URL, in owner: BenchProcesses) async throws -> [Contender] {
         let millrace: URL = program.map { URL(filePath: $0) } ?? CommandLineSupport.program("millrace")
         func cluster(_ name: String, of program: URL) async throws -> Contender {
-            let nodes: NodeProcesses = try NodeProcesses(program, in: owner)
+            let nodes = try NodeProcesses(program, in: owner)
             try await nodes.settled()
             let ports: [Int] = (1...3).map { nodes.respPort(of: driven == .one ? 1 : $0) }
             return Contender(name, servers: Array(nodes.processes.values), ports: ports, command: row.throttle)
@@ -112,7 +112,7 @@ extension Bench.Increx {
     }
 
     private func measure(_ contenders: inout [Contender], keys: Int, depth: Int, redis: URL, title: String) {
-        let benchmark: InstalledProgram = InstalledProgram(at: redis.appending(path: "redis-benchmark"))
+        let benchmark = InstalledProgram(at: redis.appending(path: "redis-benchmark"))
         for round in 0..<rounds {
             Bench.tell(title, round: round, of: rounds)
             for i in contenders.indices {

@@ -8,7 +8,7 @@ import TerminalOutput
 extension Bench {
     /// `millrace bench keys`: what millions of live keys cost.
     struct Keys: AsyncParsableCommand {
-        static let configuration: CommandConfiguration = CommandConfiguration(
+        static let configuration = CommandConfiguration(
             abstract: "Memory, speed and delays with millions of live keys, beside INCREX in Redis 8.8.",
             discussion: """
                 It fills one Redis and three nodes with keys of 5 a day. One node gets the load, so it owns all keys. \
@@ -41,7 +41,7 @@ extension Bench {
         func run() async throws {
             try await withExitCodes {
                 let folder: URL = try RedisPeer.folder(of: redis)
-                let benchmark: InstalledProgram = InstalledProgram(at: folder.appending(path: "redis-benchmark"))
+                let benchmark = InstalledProgram(at: folder.appending(path: "redis-benchmark"))
                 let theirs: [Level] = try await BenchProcesses.with { processes in
                     let peer: RedisPeer = try await RedisPeer.start(from: folder, .none, in: processes)
                     return try fill(peer.processes, "Redis", port: peer.port, with: Keys.counter, by: benchmark)
@@ -108,7 +108,7 @@ extension Bench.Keys {
             let (syncs, start): (DelayWatch, Date) = (.ofSyncs(in: nodes.folder), Date())
             defer { _ = (keys.stop(), syncs.stop()) }
             try await body()
-            let figures: String = String(
+            let figures = String(
                 format: "%5.0f s    longest wait of another key %5.0f ms, of a bare sync %5.0f ms",
                 -start.timeIntervalSinceNow, keys.stop(), syncs.stop())
             let now: UInt64 = nodes.status(of: watched)?.term ?? term

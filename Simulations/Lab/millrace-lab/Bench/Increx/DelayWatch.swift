@@ -32,7 +32,7 @@ final class DelayWatch: Sendable {
     /// Asks a node for new keys whose limit needs the log. So each request waits for all that a node can wait for.
     static func ofKeys(port: Int) -> DelayWatch {
         DelayWatch(pauseMicroseconds: 5_000) {
-            let probe: LatencyProbe = try LatencyProbe(port: port)
+            let probe = try LatencyProbe(port: port)
             return { number in
                 let command: [UInt8] = respCommand(["CL.THROTTLE", "watch:\(port):\(number)", "0", "1", "10"])
                 _ = try probe.median(of: [command], lines: 6)
@@ -45,7 +45,7 @@ final class DelayWatch: Sendable {
         DelayWatch(pauseMicroseconds: 20_000) {
             let path: URL = folder.appending(path: UUID().uuidString)
             try Data([0]).write(to: path)
-            let file: FileHandle = try FileHandle(forWritingTo: path)
+            let file = try FileHandle(forWritingTo: path)
             return { _ in
                 guard pwrite(file.fileDescriptor, "x", 1, 0) == 1, fdatasync(file.fileDescriptor) == 0 else {
                     throw StartFailure(.disk, "cannot write '\(path.path)'")

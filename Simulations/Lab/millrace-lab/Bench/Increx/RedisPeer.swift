@@ -46,7 +46,7 @@ struct RedisPeer {
             let primary: [String] = port == ports[0] ? [] : ["--replicaof", "127.0.0.1", "\(ports[0])"]
             return try owner.start(folder.appending(path: "redis-server"), arguments + primary)
         }
-        let cli: InstalledProgram = InstalledProgram(at: folder.appending(path: "redis-cli"))
+        let cli = InstalledProgram(at: folder.appending(path: "redis-cli"))
         for _ in 0..<600 where processes.allSatisfy(\.isRunning) {
             try await Task.sleep(for: .milliseconds(100))
             let info: String = try cli.output(["-p", "\(ports[0])", "INFO", "replication"])

@@ -4,7 +4,7 @@ import Synchronization
 
 /// One key that is asked for again and again, and its reference.
 final class HotKeyBenchmark {
-    private let path: DecisionPath
+    private let path: SharedAllowances
     private let directory: RuleDirectory
     private let name = Array("requests-per-user".utf8)
     private let key = Array("user:4711".utf8)
@@ -17,7 +17,7 @@ final class HotKeyBenchmark {
         let (name, key) = (self.name, self.key)
         let hash = KeyedHash(secret: (0x0123_4567_89ab_cdef, 0xfedc_ba98_7654_3210))
         seed = hash.seed(ofRule: name.span.bytes)
-        path = DecisionPath(capacity: 4096, clock: { ClockTime(ns: table_walk_clock_ns()) })
+        path = SharedAllowances(capacity: 4096, clock: { ClockTime(ns: table_walk_clock_ns()) })
         do {
             let limit = try Limit(tokens: 1000, per: 1_000_000_000, burst: 1000)
             let names = ["logins", String(decoding: name, as: UTF8.self), "searches"]

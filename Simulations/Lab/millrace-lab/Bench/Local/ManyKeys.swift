@@ -4,7 +4,7 @@ import LimiterCore
 final class ManyKeys {
     private static let shards = 64
 
-    private let path: DecisionPath
+    private let path: SharedAllowances
     private let drift = DriftBound(partsPerBillion: 500_000)
     private let table: TableWalk
     private let ids: [BucketID]
@@ -17,7 +17,7 @@ final class ManyKeys {
         guard count > 0 else { throw LocalBench.Failure(description: "at least one key is needed, not \(count)") }
         // Shards fill a little unevenly.
         let capacity = count + count / 10 + 4096
-        path = DecisionPath(capacity: capacity, shards: ManyKeys.shards, clock: { ClockTime(ns: 0) })
+        path = SharedAllowances(capacity: capacity, shards: ManyKeys.shards, clock: { ClockTime(ns: 0) })
         guard let table = TableWalk(capacity: capacity, shards: ManyKeys.shards) else {
             throw LocalBench.Failure(description: "no memory for a table of \(count) keys: ask for fewer")
         }

@@ -12,14 +12,14 @@ final class BenchProcesses: Sendable {
 
     /// Calls `body`, and then ends all processes that it has started.
     static func with<Result>(_ body: (BenchProcesses) async throws -> Result) async throws -> Result {
-        let processes: BenchProcesses = try BenchProcesses()
+        let processes = try BenchProcesses()
         defer { processes.end() }
         return try await body(processes)
     }
 
     /// Starts a server. Its output is dropped.
     func start(_ program: URL, _ arguments: [String]) throws -> Process {
-        let process: Process = Process()
+        let process = Process()
         (process.executableURL, process.arguments) = (program, arguments)
         (process.standardOutput, process.standardError) = (FileHandle.nullDevice, FileHandle.nullDevice)
         try Leftovers.start(process)
@@ -70,7 +70,7 @@ extension Process {
 
     /// Its resident memory now, and the most that it has had, in bytes.
     func memory() throws -> (now: Double, peak: Double) {
-        let text: String = try String(contentsOfFile: "/proc/\(processIdentifier)/status", encoding: .utf8)
+        let text = try String(contentsOfFile: "/proc/\(processIdentifier)/status", encoding: .utf8)
         func bytes(_ field: String) -> Double {
             let line: Substring = text.split(separator: "\n").first { $0.hasPrefix(field) } ?? ""
             return 1_024 * (Double(line.filter(\.isNumber)) ?? 0)
@@ -81,7 +81,7 @@ extension Process {
     /// The processor time that it and its finished children have used, in seconds.
     func processorTime() throws -> Double {
         try checkRunning()
-        let text: String = try String(contentsOfFile: "/proc/\(processIdentifier)/stat", encoding: .utf8)
+        let text = try String(contentsOfFile: "/proc/\(processIdentifier)/stat", encoding: .utf8)
         // The fields after the program's name begin with the third. The 14th to the 17th are the times.
         let fields: [Substring] = text.split(separator: ")").last?.split(separator: " ") ?? []
         let ticks: Double = fields.dropFirst(11).prefix(4).compactMap { Double($0) }.reduce(0, +)

@@ -17,12 +17,12 @@ public final class AcceptPauseHandler: ChannelInboundHandler, RemovableChannelHa
     /// How often a paused listener checks whether the budget has room again.
     public static let checkInterval = TimeAmount.milliseconds(5)
 
-    private let budget: FrontendBudget?
+    private let budget: BufferBudget?
     private let onPause: (any Error) -> Void
     private var isPaused = false
 
     /// Creates a handler that calls `onPause` with the error whenever an error pauses the listener.
-    public init(budget: FrontendBudget? = nil, onPause: @escaping (any Error) -> Void) {
+    public init(budget: BufferBudget? = nil, onPause: @escaping (any Error) -> Void) {
         self.budget = budget
         self.onPause = onPause
     }

@@ -1,6 +1,6 @@
 import Basics
 import LimiterCore
-import Quotas
+import DataPlaneShares
 
 /// A division whose steps can stand in expectations.
 final class TestDivision {

@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 import NIOCore
 import NIOEmbedded
 import Testing
@@ -31,7 +31,7 @@ import Testing
             let last = listener.options.last { $0.option is ChannelOptions.Types.AutoReadOption }
             return last?.value as? Bool ?? true
         }
-        let budget = FrontendBudget(maximumConnections: 2, maximumRefusals: 1)
+        let budget = BufferBudget(maximumConnections: 2, maximumRefusals: 1)
         try listener.pipeline.syncOperations.addHandler(AcceptPauseHandler(budget: budget) { _ in })
         let accepted = (0..<3).map { _ in EmbeddedChannel() }
         for channel in accepted.prefix(2) {

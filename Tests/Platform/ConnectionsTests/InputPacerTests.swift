@@ -1,4 +1,4 @@
-import FrontendBudget
+import Connections
 import NIOCore
 import NIOEmbedded
 import Testing
@@ -11,7 +11,7 @@ import Testing
 
         var seen: [String] = []
         var isHungry = false
-        let decodedBytes = FrontendBudget.freeBytes
+        let decodedBytes = BufferBudget.freeBytes
 
         func takePortion(of input: ByteBuffer) -> Int { input.readableBytes < 2 ? 0 : 2 }
         func read(context: ChannelHandlerContext) { if isHungry { context.read() } }
@@ -22,7 +22,7 @@ import Testing
         }
     }
 
-    private let budget = FrontendBudget(maximumBytes: 100)
+    private let budget = BufferBudget(maximumBytes: 100)
 
     private func connect(_ reader: Reader) throws -> EmbeddedChannel {
         let channel = EmbeddedChannel(handlers: [InputPacer(for: reader, budget: budget), reader])

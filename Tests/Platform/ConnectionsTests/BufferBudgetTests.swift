@@ -1,8 +1,8 @@
-import FrontendBudget
+import Connections
 import Synchronization
 import Testing
 
-@Suite struct FrontendBudgetTests {
+@Suite struct BufferBudgetTests {
     /// Counts how often a connection had to free its memory.
     final class Evictions: Sendable {
         private let value = Atomic(0)
@@ -11,22 +11,22 @@ import Testing
     }
 
     @Test func smallRequestsNeedNoShare() {
-        let budget = FrontendBudget(maximumBytes: 0)
+        let budget = BufferBudget(maximumBytes: 0)
         let evictions = Evictions()
-        var allotment = FrontendBudget.Allotment(of: budget)
-        let isFree = allotment.hold(FrontendBudget.freeBytes) { evictions.action }
+        var allotment = BufferBudget.Allotment(of: budget)
+        let isFree = allotment.hold(BufferBudget.freeBytes) { evictions.action }
         #expect(isFree)
-        let isMore = allotment.hold(FrontendBudget.freeBytes + 1) { evictions.action }
+        let isMore = allotment.hold(BufferBudget.freeBytes + 1) { evictions.action }
         #expect(!isMore)
         #expect(evictions.count == 0, "the result says enough")
     }
 
     @Test func theLargestShareIsRemovedOnce() {
-        let budget = FrontendBudget(maximumBytes: 100)
+        let budget = BufferBudget(maximumBytes: 100)
         let (greedy, modest) = (Evictions(), Evictions())
-        let free = FrontendBudget.freeBytes
-        var first = FrontendBudget.Allotment(of: budget)
-        var second = FrontendBudget.Allotment(of: budget)
+        let free = BufferBudget.freeBytes
+        var first = BufferBudget.Allotment(of: budget)
+        var second = BufferBudget.Allotment(of: budget)
         let isFirstHeld = first.hold(free + 90) { greedy.action }
         let isSecondHeld = second.hold(free + 20) { modest.action }
         #expect(isFirstHeld && isSecondHeld)
@@ -40,10 +40,10 @@ import Testing
     }
 
     @Test func sharesEndWhenTheyAreDestroyed() {
-        let budget = FrontendBudget(maximumBytes: 100)
+        let budget = BufferBudget(maximumBytes: 100)
         do {
-            var allotment = FrontendBudget.Allotment(of: budget)
-            _ = allotment.hold(FrontendBudget.freeBytes + 100) { {} }
+            var allotment = BufferBudget.Allotment(of: budget)
+            _ = allotment.hold(BufferBudget.freeBytes + 100) { {} }
             #expect(budget.heldBytes == 100)
         }
         #expect(budget.heldBytes == 0)

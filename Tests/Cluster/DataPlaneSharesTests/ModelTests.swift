@@ -1,6 +1,6 @@
 import Basics
 import LimiterCore
-import Quotas
+import DataPlaneShares
 import TestSupport
 import Testing
 
@@ -51,12 +51,12 @@ import Testing
         for load in [0.7, 3] {
             var model = Model(
                 try Self.limit(limit.tokens, per: limit.seconds), inWindows: true, planes: 3, nodes: nodes, seed: 1)
-            let rate: Double = Double(limit.tokens / limit.seconds)
+            let rate = Double(limit.tokens / limit.seconds)
             let demand: [Double] = [0.8, 0.1, 0.1].map { $0 * load * rate }
             model.run(seconds: 20, demand: demand)
             let before: Int = model.admitted
             let parts: [Int] = Self.tenths(&model, seconds: 20, demand: demand)
-            let used: Double = Double(model.admitted - before) / (20 * rate * min(1, load))
+            let used = Double(model.admitted - before) / (20 * rate * min(1, load))
             #expect(used > 0.8 && (7...9).contains(parts[0]), "load \(load): \(used), \(parts)")
             #expect(model.admitted <= model.bought)
         }

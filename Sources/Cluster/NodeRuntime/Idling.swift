@@ -5,7 +5,7 @@ import Raft
 ///
 /// A node rests when it has followed its leader, or led, for a while with nothing but heartbeats. Its timers are less
 /// exact then, by up to one heartbeat. Safety does not depend on ticks.
-struct Rest {
+struct Idling {
     /// How long a node must be idle before it rests, in nanoseconds.
     static let idleTime: Int64 = 2_000_000_000
 
@@ -15,7 +15,7 @@ struct Rest {
     private var busyAt: UInt64 = 0
 
     init(_ timing: NodeConfiguration.Timing) {
-        idleTicks = timing.ticks(Rest.idleTime)
+        idleTicks = timing.ticks(Idling.idleTime)
         heartbeatTicks = Int(timing.ticks(timing.heartbeat))
     }
 

@@ -1,7 +1,7 @@
 import TestSupport
 import Testing
 
-@testable import FrontendBudget
+@testable import Connections
 
 @Suite struct AllotmentsTests {
     @Test func sharesUpToTheLimit() {

@@ -1,6 +1,6 @@
 import Basics
 import LimiterCore
-import Quotas
+import DataPlaneShares
 import TestSupport
 import Testing
 

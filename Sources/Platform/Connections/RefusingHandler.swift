@@ -10,7 +10,7 @@ public final class RefusingHandler: ChannelInboundHandler {
     /// How long the client may take to read the error and close its side.
     private let timeout: TimeAmount
 
-    public init(answer: String, budget: FrontendBudget) {
+    public init(answer: String, budget: BufferBudget) {
         self.answer = ByteBuffer(string: answer)
         timeout = budget.refusalTimeout
     }

@@ -1,7 +1,7 @@
 import Basics
 import GRPCFrontend
 import LimiterCore
-import Quotas
+import DataPlaneShares
 import Synchronization
 
 extension NodeDriver: QuotaNetwork {

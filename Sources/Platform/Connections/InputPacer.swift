@@ -12,7 +12,7 @@ public final class InputPacer: ChannelDuplexHandler {
 
     /// Nil once the connection is closing.
     private var reader: (any PacedReader)?
-    private var allotment: FrontendBudget.Allotment
+    private var allotment: BufferBudget.Allotment
     /// Input that has not been passed on yet.
     private var input: ByteBuffer?
     /// Whether ``input`` may contain a whole portion.
@@ -26,9 +26,9 @@ public final class InputPacer: ChannelDuplexHandler {
     /// A buffer of about this size is not worth a copy.
     private static let smallBytes = 1 << 10
 
-    public init(for reader: any PacedReader, budget: FrontendBudget) {
+    public init(for reader: any PacedReader, budget: BufferBudget) {
         self.reader = reader
-        allotment = FrontendBudget.Allotment(of: budget)
+        allotment = BufferBudget.Allotment(of: budget)
     }
 
     public func handlerRemoved(context: ChannelHandlerContext) { stop() }

@@ -23,14 +23,14 @@ struct NodeFacts: Equatable, Sendable {
     var isDiskNearlyFull: Bool = false
 
     /// The facts of a node that tells none.
-    static let ofFirstVersion: NodeFacts = NodeFacts(version: "0.1.0", respAddress: nil)
+    static let ofFirstVersion = NodeFacts(version: "0.1.0", respAddress: nil)
 
     private static let maximumVersionBytes: Int = 64
     /// A host, its brackets, a colon and a port.
     private static let maximumAddressBytes: Int = Address.maximumHostBytes + 8
 
     var encoded: [UInt8] {
-        var writer: ByteWriter = ByteWriter()
+        var writer = ByteWriter()
         writer.write(version)
         writer.write(respAddress?.description ?? "")
         writer.write(phase.rawValue)
@@ -42,7 +42,7 @@ struct NodeFacts: Equatable, Sendable {
 extension NodeFacts {
     /// Nil if the bytes are malformed. Terminals and replies show the texts, so they must be plain.
     init?(decoding bytes: ArraySlice<UInt8>) {
-        var reader: ByteReader = ByteReader(slice: bytes)
+        var reader = ByteReader(slice: bytes)
         guard let version: String = try? reader.readString(limit: Self.maximumVersionBytes),
             let address: String = try? reader.readString(limit: Self.maximumAddressBytes),
             let phase: UInt8 = try? reader.read(), !version.isEmpty, Self.isPlain(version), Self.isPlain(address)

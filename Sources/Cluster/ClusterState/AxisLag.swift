@@ -1,6 +1,6 @@
 /// How far a tenure's axis is behind those of earlier tenures, at most. A node may have stored only an earlier axis
 /// when an outage begins. Its reading then counts, less this time (design, section 4).
-package struct Setback: Hashable, Sendable {
+package struct AxisLag: Hashable, Sendable {
     /// The first epoch for which this holds.
     package let since: UInt64
     /// In nanoseconds.
@@ -11,7 +11,7 @@ package struct Setback: Hashable, Sendable {
 
     /// Nil if no axis can fall back by `time`.
     package init?(since: UInt64, time: Int64) {
-        guard (0...Setback.longest).contains(time) else { return nil }
+        guard (0...AxisLag.longest).contains(time) else { return nil }
         (self.since, self.time) = (since, time)
     }
 }

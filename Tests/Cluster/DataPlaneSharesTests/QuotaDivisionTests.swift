@@ -1,6 +1,6 @@
 import Basics
 import LimiterCore
-import Quotas
+import DataPlaneShares
 import Testing
 
 /// Scripts of what happens to one bucket, step by step.

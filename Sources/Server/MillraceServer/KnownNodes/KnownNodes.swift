@@ -2,7 +2,7 @@ import Basics
 import RESPFrontend
 
 /// What a node knows about the nodes of its cluster, besides what the log says.
-struct Roster: Equatable, Sendable {
+struct KnownNodes: Equatable, Sendable {
     let node: NodeID
     private(set) var own: NodeFacts
     /// What each peer said last. One that this process has never met is missing.

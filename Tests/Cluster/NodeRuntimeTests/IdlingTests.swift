@@ -7,7 +7,7 @@ import TestSupport
 import Testing
 
 /// An idle node counts several ticks at once.
-@Suite struct RestTests {
+@Suite struct IdlingTests {
     private func restingCluster(seed: UInt64) throws -> SimulatedCluster {
         let cluster = cluster(seed: seed, [try Rule(name: "r", limit: limit(100, burst: 20))])
         try #require(cluster.run(atMost: 5 * second) { $0.resting == $0.living })

@@ -5,8 +5,8 @@ import Testing
 private let second: Int64 = 1_000_000_000
 private let drift = DriftBound(partsPerBillion: 0)
 
-private func makePath(capacity: Int = 1024, observer: (any AdmissionObserver)? = nil) -> DecisionPath {
-    DecisionPath(capacity: capacity, shards: 4, clock: { ClockTime(ns: 0) }, observer: observer)
+private func makePath(capacity: Int = 1024, observer: (any AdmissionObserver)? = nil) -> SharedAllowances {
+    SharedAllowances(capacity: capacity, shards: 4, clock: { ClockTime(ns: 0) }, observer: observer)
 }
 
 private func makeDirectory(version: UInt64, onLimit: OnLimit = .reject, shadow: Bool = false) throws -> RuleDirectory {
@@ -21,7 +21,7 @@ private func bucket(_ directory: RuleDirectory, _ key: String = "k") throws -> R
     return try #require(found)
 }
 
-private func install(_ path: DecisionPath, _ bucket: RequestedBucket, tokens: Int64, tat: Int64 = 0) -> Bool {
+private func install(_ path: SharedAllowances, _ bucket: RequestedBucket, tokens: Int64, tat: Int64 = 0) -> Bool {
     path.withTable(for: bucket.id) {
         $0.install(
             bucket.id, span: (AxisTime(ns: 10), AxisTime(ns: 10 + tokens * bucket.terms.emissionInterval)),
@@ -38,7 +38,7 @@ private final class Witness: AdmissionObserver {
 }
 
 @Suite("Decision path")
-struct DecisionPathTests {
+struct SharedAllowancesTests {
     @Test("requests that an allowance covers are admitted, and the others are left to the owner")
     func story() throws {
         let witness = Witness()

@@ -89,7 +89,7 @@ public protocol AdmissionObserver: Sendable {
 /// A decision here (an admission from an allowance, or a sure refusal) costs one clock reading, one keyed hash, one
 /// uncontended lock and one cache line. Everything else becomes a ``PendingRequest`` for the runtime. Safe to use from
 /// any thread.
-public final class DecisionPath: Sendable {
+public final class SharedAllowances: Sendable {
     /// Padded to cache lines, so that two shards' locks never share one.
     private struct Shard: ~Copyable {
         let table: Mutex<AllowanceTable>
@@ -204,7 +204,7 @@ public final class DecisionPath: Sendable {
     private func shard(of id: BucketID) -> Int { Int(truncatingIfNeeded: id.high >> 32) & shardMask }
 }
 
-extension DecisionPath: AllowanceStore {
+extension SharedAllowances: AllowanceStore {
     @inline(__always)
     public func withTable<Result>(for id: BucketID, _ body: (inout AllowanceTable) -> Result) -> Result {
         shards[shard(of: id)].table.withLock { body(&$0) }

@@ -1,5 +1,5 @@
 /// The process that owns a range. A restarted node is a different process.
-public struct Tenant: Hashable, Sendable {
+public struct NodeProcessID: Hashable, Sendable {
     public var node: NodeID
     public var incarnation: UInt64
 

@@ -6,7 +6,7 @@ import Wire
 ///
 /// Requests up to ``freeBytes`` need no allotment. So requests for tokens are always served, whatever other
 /// clients send. Safe to use from any thread.
-public final class FrontendBudget: Sendable {
+public final class BufferBudget: Sendable {
     /// The maximum number of open connections.
     public let maximumConnections: Int
     /// The maximum number of refused connections whose clients have not closed their side yet.
@@ -51,7 +51,7 @@ public final class FrontendBudget: Sendable {
 
     /// The place of one connection in the budget.
     public struct Place: Sendable {
-        fileprivate let budget: FrontendBudget
+        fileprivate let budget: BufferBudget
         fileprivate let number: UInt64
         fileprivate let address: String
 
@@ -107,12 +107,12 @@ public final class FrontendBudget: Sendable {
 
     /// The memory that one connection or request uses. The allotment ends when this value is destroyed.
     public struct Allotment: ~Copyable {
-        private let budget: FrontendBudget
+        private let budget: BufferBudget
         /// The number of the current allotment. Each gets a new one.
         private var number: UInt64 = 0
         private var bytes = 0
 
-        public init(of budget: FrontendBudget) { self.budget = budget }
+        public init(of budget: BufferBudget) { self.budget = budget }
 
         deinit { if bytes > 0 { budget.release(number) } }
 
@@ -123,7 +123,7 @@ public final class FrontendBudget: Sendable {
         /// once, on any thread.
         @inline(__always)
         public mutating func hold(_ held: Int, evict: () -> @Sendable () -> Void) -> Bool {
-            let wanted = max(0, held - FrontendBudget.freeBytes)
+            let wanted = max(0, held - BufferBudget.freeBytes)
             return wanted == bytes || change(to: wanted, evict)
         }
 
