@@ -122,6 +122,11 @@ extension Holder {
                     waiting.step?.axis = verdict.axis
                     if waiting.request.purpose == .reset { forget(reset: waiting.request, store: store, now: now) }
                     var decision = decision(waiting.request, verdict, number: k, now: now)
+                    // Others now wait longer than the table knows, unless this verdict has come with an answer.
+                    if decision.isAllowed, decision.resetAfter > waiting.request.bucket.terms.room(for: .normal) {
+                        let (id, scaled): (BucketID, Int64) = (waiting.request.bucket.id, drift.longest(now.ns))
+                        store.withTable(for: id) { $0.doubtRefusals(of: id, scaled: scaled) }
+                    }
                     if verdict.mark == .blocked, role.isClient {
                         // A client is told how long to wait, and not the cluster's time.
                         let rate = LimitStanding(rate: waiting.request.bucket, decision)

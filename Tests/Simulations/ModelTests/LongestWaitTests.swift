@@ -1,7 +1,6 @@
 import LimiterModel
+import ModelRuns
 import Testing
-
-@testable import ModelRuns
 
 /// A refusal has the longest wait, also right after another refusal.
 struct LongestWaitTests {
@@ -10,15 +9,15 @@ struct LongestWaitTests {
     @Test func anEmptyBucketHidesNoBlock() {
         let run = ModelRun(Model.Rule("r", rate: daily(1)))
         run.take(1)
-        _ = run.answers(to: .key(rule: "r", key: "k", .block(seconds: 3 * day)), at: 0, times: 1)
-        for _ in 0..<2 { #expect(run.answers(to: one, at: 0, times: 1)[0].retryAfter > 2 * day) }
+        _ = run.answers(to: .key(rule: "r", key: "k", .block(seconds: 3 * day)), at: 0)
+        for _ in 0..<2 { #expect(run.answers(to: one, at: 0)[0].retryAfter > 2 * day) }
     }
 
     @Test func anEmptyBucketHidesNoOtherPermit() {
         let run = ModelRun(Model.Rule("r", rate: daily(1)), Model.Rule("s", quotas: quota(1, in: 30 * day)))
         let both: Model.Call = .acquire([Model.Permit("r", "k", cost: 1), Model.Permit("s", "k", cost: 1)])
         run.call(both)
-        _ = run.answers(to: one, at: 0, times: 1)
+        _ = run.answers(to: one, at: 0)
         #expect(run.call(both).retryAfter > 29 * day)
     }
 
