@@ -12,6 +12,11 @@ struct GeneratedScriptTests {
         #expect(report == nil, "\(report ?? "")")
     }
 
+    /// This script cuts a node off between a reservation's rate and the log.
+    @Test func aReservationOutsideTheLogSaysSo() {
+        #expect(ModelRun.report(seed: 36, steps: 50, shrinks: false) == nil)
+    }
+
     @Test func theGeneratorDrawsEveryFieldOfARule() throws {
         var generator = ScriptGenerator(seed: 1)
         let rules = try (0..<200).flatMap { try RuleFile.parse(generator.rule("r\($0)").file, file: "rules.yaml") }

@@ -34,6 +34,8 @@ extension Holder {
         let joint = JointAnswer(decisions, refusing: refusing)
         var decision: Decision = decisions[joint.deciding]
         if isAdmitted, failure == nil { decision.outcome = .allowed }
+        // Only this node may know the reservation, and its caller must end it here.
+        if call.steps.verdict?.isIsolated == true { decision.isIsolated = true }
         answer(call, decision, joint)
         decided[decided.count - 1].admissions = permits.map(\.admission)
     }
