@@ -90,6 +90,7 @@ extension Holder {
             deadlines.insert(ticket, at: waiting.deadline)
             let place = place(of: waiting.request, in: &items, now: now)
             items[place].add(waiting.request, ticket: ticket, reservation: waiting.reservation)
+            waiting.step?.refund?.epoch = epochs[waiting.request.bucket.range.index]
             if let refund = waiting.step?.refund { items[place].refunds.append(refund) }
         }
         return items

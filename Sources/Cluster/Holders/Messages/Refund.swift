@@ -15,6 +15,8 @@ package struct Refund: Hashable, Sendable {
     /// How long the whole cost takes to drain at least, in nanoseconds. If it is 0, the owner takes back only a
     /// reservation that it knows, which is safe to repeat.
     package var drainTime: Int64
+    /// The range's epoch in its holder's log. An earlier tenure takes no repeat: a later one may have had the first.
+    package var epoch: UInt64 = 0
 }
 
 extension Refund {
@@ -26,12 +28,13 @@ extension Refund {
         writer.write(varying: unused)
         writer.write(takenAt.ns)
         writer.write(varying: drainTime)
+        writer.write(epoch)
     }
 
     init(from reader: inout ByteReader) throws(DecodingFailure) {
         self.init(
             key: try reader.readBucketID(), bucket: try reader.readBucketID(), reservation: try reader.read(),
             cost: try reader.readVarying(), unused: try reader.readVarying(), takenAt: AxisTime(ns: try reader.read()),
-            drainTime: try reader.readVarying())
+            drainTime: try reader.readVarying(), epoch: try reader.read())
     }
 }

@@ -26,6 +26,7 @@ extension Tenure {
 
     /// Takes back the unused tokens that have not drained. Returns their time, and the rate in which that is written.
     mutating func take(_ refund: Refund, log: borrowing RangeState, axis: AxisTime) -> (Int64, BucketTerms)? {
+        guard refund.drainTime > 0 || refund.epoch <= epoch else { return nil }
         guard let record = record(of: refund.key, log: log, axis: axis) else {
             _ = reserved.end(refund.reservation, unused: 0, of: refund.key, axis: axis)
             return nil
