@@ -125,20 +125,28 @@ extension NodeRuntime {
         for (id, rate) in owner.conversions.takeAll() where state.accounts.reservations.hasAny(of: id) {
             submit(.drains(id, interval: rate.emissionInterval, unit: rate.unit), for: .nobody, now: now)
         }
+        // Plain commands come after the allowances that return for them, and before the holder borrows again.
+        preparePlainLists(now: now)
+        let hasReturned: Bool = !plainLists.ready.isEmpty && submitOwnOperations(now: now)
+        sendPlainLists(now: now)
         holder.serveAccounts(store: store, now: now)
-        let own = holder.takeAccountOperations()
-        if let own {
-            for (number, operation) in zip(own.first..., own.operations) {
-                submit(operation, for: .holder(number), now: now)
-            }
-        }
+        let hasAsked: Bool = submitOwnOperations(now: now)
         var batches: [AccountBatch] = accountBatcher.flush(applied: state.applied, now: now, isTick: isTick)
         for i in batches.indices where state.format >= .calls { batches[i].deadline = deadline(now: now) }
         // A batch that is not appended is lost. The batcher repeats it later.
         for i in batches.indices where raft.role != .leader || stamp(&batches[i], now: now) {
             _ = propose(.accounts(batches[i]))
         }
-        return own != nil || !batches.isEmpty
+        return hasReturned || hasAsked || !batches.isEmpty
+    }
+
+    /// Passes the holder's operations to the batcher. Returns whether there were any.
+    private mutating func submitOwnOperations(now: ClockTime) -> Bool {
+        guard let own = holder.takeAccountOperations() else { return false }
+        for (number, operation) in zip(own.first..., own.operations) {
+            submit(operation, for: .holder(number), now: now)
+        }
+        return true
     }
 
     /// Handles a batch that has counted, in the order of its operations.
@@ -151,6 +159,7 @@ extension NodeRuntime {
                 changed(by: request, now: now)
             }
             if case .ended(let ended?) = outcome { holder.expectRest(of: ended, store: store, now: now) }
+            if case .plain(let commands) = batch.operations[i] { applied(commands, now: now) }
             guard i < callers.count else { continue }
             deliver(outcome, to: callers[i], now: now)
             if case .request(let request) = batch.operations[i], case .answer(let answer) = outcome, answer.lent > 0 {
@@ -184,6 +193,7 @@ extension NodeRuntime {
             guard let at = changes.firstIndex(where: { $0.number == number }) else { return }
             changes.remove(at: at)
             complete(number, answer.refusal == .quota ? .applied(state.applied) : .unknown)
+        case (.plain(let number), _): answerPlainList(number, outcome, now: now)
         case (.nobody, _): break
         case (.holder, _), (.client, _), (.keyRequest, _), (.change, _):
             preconditionFailure("\(outcome) is not the kind of outcome that \(caller) waits for")

@@ -27,6 +27,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// The clients that have answers to send.
     var answeredClients: [ClientID] = []
     var keyRequests = KeyRequests()
+    var plainLists = PlainLists()
     var clientCalls = ClientCalls()
     var wallClocks: WallClocks
     var leapWatch = LeapWatch()

@@ -1,3 +1,4 @@
+package import Accounts
 public import ClusterState
 public import Holders
 public import LimiterCore
@@ -102,6 +103,8 @@ public struct Outputs: Sendable {
     public var slotAnswers: [(number: UInt64, answer: SlotAnswer)] = []
     /// Answers to requests about keys, by number.
     public var keyAnswers: [(number: UInt64, answer: KeyAnswer)] = []
+    /// Answers to lists of plain commands.
+    package var plainAnswers: [(sink: Int, number: UInt64, answer: PlainAnswer)] = []
     /// Keys that were blocked, to send now to all connected clients that know accounts.
     public var blockedKeys: [KeyRequest] = []
     public var events: [NodeEvent] = []
@@ -143,6 +146,7 @@ public struct Outputs: Sendable {
         completions.clear()
         slotAnswers.clear()
         keyAnswers.clear()
+        plainAnswers.clear()
         blockedKeys.clear()
         resets.clear()
         events.clear()

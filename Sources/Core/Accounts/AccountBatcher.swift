@@ -14,6 +14,7 @@ package struct AccountBatcher: Sendable {
         case keyRequest(UInt64)
         /// A change that ends with a completion, like one of the rules.
         case change(UInt64)
+        case plain(UInt64)
         case nobody
     }
 
@@ -34,14 +35,14 @@ package struct AccountBatcher: Sendable {
         var operation: AccountOperation
         var caller: Caller
         var since: ClockTime
-        /// Whether it may take a place in the budget.
-        var isNew: Bool = false
+        /// The places that it may take in the budget.
+        var places: Int = 0
 
         /// Whether nobody waits for it any more. Returned tokens are never too late.
         func isLate(at now: ClockTime) -> Bool {
             guard now - since > AccountBatcher.requestTimeout else { return false }
             return switch operation {
-            case .request, .lockOut, .reserve, .end: true
+            case .request, .lockOut, .reserve, .end, .plain: true
             case .change, .setClock, .readClock: now - since > AccountBatcher.changeTimeout
             case .putBack, .drains: false
             }
@@ -86,7 +87,7 @@ package struct AccountBatcher: Sendable {
     /// How long the node's estimate of the cluster's time holds. Wall clocks may jump, and the node may be cut off.
     private static var anchorLife: Int64 { 1_000_000_000 }
     /// Operations that have waited so long for a batch are dropped, since nobody waits for them any more.
-    private static var requestTimeout: Int64 { 1_250_000_000 }
+    package static var requestTimeout: Int64 { 1_250_000_000 }
     package static var changeTimeout: Int64 { 5_000_000_000 }
     /// How long after it was proposed a batch may reach the leader's log.
     package static var travelTime: Int64 { 3_000_000_000 }
@@ -102,22 +103,27 @@ package struct AccountBatcher: Sendable {
         now: ClockTime
     ) -> AccountOutcome? {
         var pending = Pending(operation: operation, caller: caller, since: now)
+        if case .plain(let commands) = operation {
+            let room = table.room(for: commands.all, pending: pendingNewKeys, budget: context.budget)
+            pending.operation = .plain(PlainCommands(commands.all, room: room.allowed))
+            pending.places = room.expected
+        }
         if case .request(var request) = operation {
             request.mayOpen = table.hasRoom(for: request.limits, pending: pendingNewKeys, budget: context.budget)
             let estimate: ClusterClock? = clock(of: table, now: now)
             let ruling = table.ruling(on: request, at: estimate ?? table.clock, drift: context.drift)
-            if context.isCurrent, request.call == 0, pendingByAccount[request.account] == nil,
+            if context.isCurrent, request.call == 0, pendingByAccount[request.account] == nil, !table.isPlain(request),
                 let answer = answer(by: ruling, knowsTime: estimate != nil)
             {
                 return counted(.answer(answer), of: operation)
             }
-            (pending.operation, pending.isNew) = (.request(request), ruling.isNew && request.mayOpen)
+            (pending.operation, pending.places) = (.request(request), ruling.isNew && request.mayOpen ? 1 : 0)
         }
         if case .lockOut(_, let rule) = operation {
             guard table.hasRoom(for: .rule(rule, plan: .none), pending: pendingNewKeys, budget: context.budget) else {
                 return .answer(AccountAnswer(.noRoom))
             }
-            pending.isNew = true
+            pending.places = 1
         }
         // Tokens that come back have room of their own.
         let isReturn: Bool = if case .putBack = operation { true } else { false }
@@ -125,7 +131,7 @@ package struct AccountBatcher: Sendable {
             return Self.failure(.overloaded, of: operation)
         }
         if let account = operation.account { pendingByAccount[account, default: 0] += 1 }
-        if pending.isNew { pendingNewKeys += 1 }
+        pendingNewKeys += pending.places
         queue.append(pending)
         return nil
     }
@@ -253,7 +259,7 @@ package struct AccountBatcher: Sendable {
     }
 
     private mutating func end(_ pending: Pending) {
-        if pending.isNew { pendingNewKeys -= 1 }
+        pendingNewKeys -= pending.places
         guard let account = pending.operation.account, let count = pendingByAccount[account] else { return }
         pendingByAccount[account] = count > 1 ? count - 1 : nil
     }
@@ -262,6 +268,10 @@ package struct AccountBatcher: Sendable {
         if case .answer(let answer) = outcome, answer.refusal == .noRoom, case .request(let request) = operation {
             refusedKeys += UInt64(request.count)
             limitWithoutRoom = BudgetedLimit(request.limits)
+        }
+        if case .plain(let results) = outcome, results.contains(where: { $0.failure == .noRoom }) {
+            refusedKeys += UInt64(results.count { $0.failure == .noRoom })
+            limitWithoutRoom = .plainKeys
         }
         return outcome
     }
@@ -273,6 +283,7 @@ extension AccountOperation {
         switch self {
         case .change(let request, _): 256 + 12 * request.items.count + request.textBytes
         case .reserve(let reserved, _): reserved.parts.reduce(64) { $0 + 128 + $1.watchedKey.count }
+        case .plain(let commands): commands.maximumBytes
         default: 80
         }
     }

@@ -13,9 +13,10 @@ package struct AccountImage: Sendable {
     fileprivate var clockSteps: [ClockStep]
     fileprivate var era: UInt8
     fileprivate var knowsCalls: Bool
+    fileprivate var plain: PlainTable
 
     /// About the size of its encoding, and rather more.
-    package var expectedBytes: Int { 60 * counters.count + 28 * blocks.count + 32 * plans.count }
+    package var expectedBytes: Int { 60 * counters.count + 28 * blocks.count + 32 * plans.count + 48 * plain.count }
 
     package func encode(into writer: inout ByteWriter) {
         writer.write(clock.time)
@@ -67,6 +68,7 @@ package struct AccountImage: Sendable {
             writer.write(entry.deadline)
             writer.write(entry.isKept)
         }
+        plain.encode(into: &writer, at: clock)
     }
 }
 
@@ -92,7 +94,7 @@ extension AccountTable {
     package func image() -> AccountImage {
         AccountImage(
             clock: clock, counters: counters, blocks: blocks, plans: plans, changes: history.all, proposers: proposers,
-            reservations: reservations, clockSteps: clockSteps, era: era, knowsCalls: knowsCalls)
+            reservations: reservations, clockSteps: clockSteps, era: era, knowsCalls: knowsCalls, plain: plain)
     }
 
     /// Reads what ``AccountImage/encode(into:)`` has written into an empty table.
@@ -141,7 +143,9 @@ extension AccountTable {
             (reader: inout ByteReader) throws(DecodingFailure) -> Proposer in
             Proposer(process: try reader.readNodeProcessID(), number: try reader.read(), since: try reader.read())
         }
-        if knowsCalls { try readClockAndReservations(from: &reader) }
+        guard knowsCalls else { return }
+        try readClockAndReservations(from: &reader)
+        try plain.read(from: &reader)
     }
 
     private mutating func readClockAndReservations(from reader: inout ByteReader) throws(DecodingFailure) {

@@ -62,6 +62,9 @@ extension ByteWriter {
             write(varying: unit - 1)
         case .setClock: write(UInt8(8))
         case .readClock: write(UInt8(9))
+        case .plain(let commands):
+            write(UInt8(12))
+            write(commands)
         }
     }
 
@@ -169,6 +172,7 @@ extension ByteReader {
             return .drains(try readBucketID(), interval: try readVarying(), unit: try readVarying(upTo: .max - 1) + 1)
         case 8: return .setClock
         case 9: return .readClock
+        case 12: return .plain(try readPlainCommands())
         case let kind: throw DecodingFailure("an unknown operation \(kind) on accounts")
         }
     }

@@ -63,13 +63,15 @@ public enum AccountOperation: Hashable, Sendable {
     case setClock
     /// Does nothing, but its batch brings the cluster's clock up to date.
     case readClock
+    /// Redis's plain commands, and the scripts of libraries.
+    case plain(PlainCommands)
 
     /// Neighbours in a batch with the same number count together or not at all, unless it is 0.
     package var call: UInt32 {
         switch self {
         case .request(let request): request.call
         case .reserve(_, let call): call
-        case .putBack, .lockOut, .change, .end, .drains, .setClock, .readClock: 0
+        case .putBack, .lockOut, .change, .end, .drains, .setClock, .readClock, .plain: 0
         }
     }
 
@@ -77,7 +79,7 @@ public enum AccountOperation: Hashable, Sendable {
     var isOfFormat11: Bool {
         switch self {
         case .request, .putBack, .lockOut, .change: call == 0
-        case .reserve, .end, .drains, .setClock, .readClock: false
+        case .reserve, .end, .drains, .setClock, .readClock, .plain: false
         }
     }
 
@@ -90,7 +92,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .request(let request): request.account
         case .putBack(let returned): returned.account
         case .lockOut(let account, _): account
-        case .change, .reserve, .end, .drains, .setClock, .readClock: nil
+        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain: nil
         }
     }
 
@@ -101,7 +103,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .request(let request): limits = request.limits
         case .putBack(let returned): limits = returned.limits
         case .lockOut(_, let rule): return rule
-        case .change, .reserve, .end, .drains, .setClock, .readClock: return nil
+        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain: return nil
         }
         return if case .rule(let rule, _) = limits { rule } else { nil }
     }
@@ -121,4 +123,6 @@ public enum AccountOutcome: Hashable, Sendable {
     case changed(KeyAnswer)
     /// To the end of a reservation; nil if that was not open.
     indirect case ended(EndedReservation?)
+    /// To plain commands that were executed, one for each.
+    case plain([PlainResult])
 }

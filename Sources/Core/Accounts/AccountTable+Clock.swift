@@ -31,6 +31,7 @@ extension AccountTable {
         oldBlocks.forEach { id, block in
             store(block.until > old.time ? Block(until: block.until.moved(by: step), limit: block.limit) : nil, as: id)
         }
+        plain.move(by: step, from: old)
         reservations.updateAll { reserved in
             for i in reserved.parts.indices { reserved.parts[i].time = reserved.parts[i].time.moved(by: step) }
         }

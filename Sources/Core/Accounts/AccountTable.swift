@@ -16,6 +16,7 @@ package struct AccountTable: ~Copyable {
     var counters: ShardedTable<Counter> = ShardedTable()
     var blocks: ShardedTable<Block> = ShardedTable()
     var plans: ShardedTable<StoredPlan> = ShardedTable()
+    var plain = PlainTable()
     package internal(set) var reservations = ReservationTable<Reserved>()
     /// The last times that an operator has set the clock, and the number of all, modulo 256.
     var clockSteps: [ClockStep] = []
@@ -113,6 +114,8 @@ package struct AccountTable: ~Copyable {
     private mutating func apply(_ operation: AccountOperation, at index: LogIndex, drift: DriftBound) -> AccountOutcome
     {
         switch operation {
+        case .plain(let commands): return execute(commands, drift: drift)
+        case .request(let request) where isPlain(request): return .answer(decide(withoutLending: request, drift: drift))
         case .request(let request):
             let ruling: Ruling = ruling(on: request, at: clock, drift: drift)
             store(ruling, about: request.account)
@@ -210,16 +213,19 @@ package struct AccountTable: ~Copyable {
         var freed: [LimitNumber] = []
         counters.sweep(steps, where: { $0.isOver(at: clock) }, removed: { freed.append($0.limit) })
         blocks.sweep(steps, where: { $0.until <= clock.time }, removed: { freed.append($0.limit) })
+        plain.sweep(steps, at: clock)
         for limit in freed { recount(from: limit, to: nil) }
     }
 
     // MARK: The budget
 
     /// The number of counters, blocks and stored plans that this replica has.
-    package var counts: (counters: Int, blocks: Int, plans: Int) { (counters.count, blocks.count, plans.count) }
+    package var counts: (counters: Int, blocks: Int, plans: Int) {
+        (counters.count + plain.count, blocks.count, plans.count)
+    }
 
     /// The places that are left of `budget`.
-    package func free(of budget: Int) -> Int { budget - counters.count - blocks.count - plans.count }
+    package func free(of budget: Int) -> Int { budget - counters.count - plain.count - blocks.count - plans.count }
 
     /// Whether a limit may have a new key, beside `pending` ones that are on their way to the log. As at the owners, a
     /// limit may have eight keys for each free place, and the last 64th is only for rules (design, section 3).

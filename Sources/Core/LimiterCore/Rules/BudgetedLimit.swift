@@ -4,6 +4,8 @@ package enum BudgetedLimit: Equatable, Sendable {
     case rule(UInt64)
     case rate(BucketTerms)
     case window(CallerWindow)
+    /// All keys of Redis's plain commands and of libraries' scripts.
+    case plainKeys
 
     package init(_ limits: AccountLimits) {
         switch limits {

@@ -43,6 +43,7 @@ extension BudgetedLimit {
             let period: String = DurationText.render(milliseconds * 1_000_000)
             return "the callers' own limit of \(terms.tokens(in: terms.tolerance)) per \(period)"
         case .window(let window): return "the callers' own window of \(window.tokens)"
+        case .plainKeys: return "the store for Redis libraries"
         }
     }
 }

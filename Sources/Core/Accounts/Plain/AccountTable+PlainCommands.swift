@@ -1,0 +1,158 @@
+import LimiterCore
+
+// Redis's plain commands for counters.
+
+extension AccountTable {
+    /// One key while a command is executed.
+    struct PlainKey {
+        let id: BucketID
+        let group: UInt32
+        var value: PlainValue?
+        /// Whether the value is that of a window of `INCREX`.
+        var isWindow: Bool = false
+    }
+
+    /// Executes all commands, or none if one of them must wait for allowances.
+    mutating func execute(_ commands: PlainCommands, drift: DriftBound) -> AccountOutcome {
+        guard !recallAllowances(for: commands.all) else { return .answer(AccountAnswer(.notYet)) }
+        plain.sweep(2 * commands.all.count, at: clock)
+        var room: Int = commands.room
+        return .plain(
+            commands.all.map { command in
+                do throws(PlainFailure) { return try execute(command, room: &room, drift: drift) } catch {
+                    return PlainResult(failure: error)
+                }
+            })
+    }
+
+    private mutating func execute(
+        _ command: PlainCommand, room: inout Int, drift: DriftBound
+    ) throws(PlainFailure) -> PlainResult {
+        var key: PlainKey = plainKey(command.key, group: command.group)
+        switch command.action {
+        case .read: return result(key.value)
+        case .set(let number, let condition, let expiry, let reads):
+            if reads { _ = try key.value?.integer() }
+            let result: PlainResult = result(key.value, isDone: try condition.holds(for: key.value))
+            if result.isDone { try write(.integer(number), expiry, to: &key, room: &room) }
+            return result
+        case .add(let addition): return try add(addition, to: &key, room: &room)
+        case .expire(let expiry, let conditions):
+            guard let value = key.value, conditions.hold(from: value.expiry, to: time(of: expiry, for: value)) else {
+                return PlainResult()
+            }
+            try write(value.content, expiry, to: &key, room: &room)
+            return PlainResult(isDone: true)
+        case .delete:
+            defer { delete(&key) }
+            return result(key.value)
+        case .deleteGroup: return PlainResult(number: Int64(plain.delete(group: command.group, at: clock)))
+        case .increment(let window, let cost):
+            return try increment(key, by: cost, in: window, room: &room, drift: drift)
+        case .bucket(let bucket): return try take(from: bucket, &key, room: &room)
+        case .stamp(let time, let since, let cost, let limit, let life):
+            return try stamp(&key, with: time, since: since, cost: cost, limit: limit, life: life, room: &room)
+        case .countStamps(let since, let limit): return try countStamps(of: key, since: since, limit: limit)
+        case .slide(let counters): return try slide(counters, current: &key, room: &room)
+        case .period(let now, let start, let length, let counts):
+            return try period(of: &key, now: now, start: start, length: length, counts: counts, room: &room)
+        }
+    }
+
+    mutating func add(_ addition: Addition, to key: inout PlainKey, room: inout Int) throws(PlainFailure) -> PlainResult
+    {
+        guard let sum = try addition.applied(to: key.value?.integer(), expires: key.value?.expiry ?? 0 > 0) else {
+            return result(key.value)
+        }
+        try write(.integer(sum.total), sum.expiry, to: &key, room: &room)
+        var result: PlainResult = result(key.value, isDone: true)
+        (result.number, result.isNew) = (sum.total, sum.isNew)
+        return result
+    }
+
+    // MARK: One key
+
+    func result(_ value: PlainValue?, isDone: Bool = false) -> PlainResult {
+        var result = PlainResult(isDone: isDone)
+        guard let value else { return result }
+        result.left = value.expiry > 0 ? value.expiry - clock.milliseconds : -1
+        result.end = value.expiry > 0 ? max(0, (Amount(value.expiry) - clock.millisecondsAhead).value) : -1
+        switch value.content {
+        case .integer(let number): (result.kind, result.number) = (.integer, number)
+        case .bucket(let level, let time, false):
+            (result.kind, result.level) = (.bucket, level)
+            result.number = (time / 1_000 - clock.millisecondsAhead) / 1_000
+        case .bucket, .period, .stamps, .recalled: result.kind = .other
+        }
+        return result
+    }
+
+    /// An expiry as ``PlainValue/expiry`` has it.
+    private func time(of expiry: PlainCommand.Expiry, for value: PlainValue?) -> Int64 {
+        switch expiry {
+        case .kept: value?.expiry ?? 0
+        case .never: 0
+        case .after(let length): max(1, (Amount(clock.milliseconds) + length).value)
+        case .at(let time): max(1, (Amount(time) + clock.millisecondsAhead).value)
+        }
+    }
+
+    /// Stores a value. An expiry that has come already deletes the key.
+    mutating func write(
+        _ content: PlainValue.Content, _ expiry: PlainCommand.Expiry, to key: inout PlainKey, room: inout Int
+    ) throws(PlainFailure) {
+        let end: Int64 = time(of: expiry, for: key.value)
+        if end > 0, end <= clock.milliseconds, expiry != .kept { return delete(&key) }
+        if key.value == nil {
+            guard room > 0 else { throw .noRoom }
+            room -= 1
+        }
+        if key.isWindow { delete(&key) }
+        key.value = PlainValue(expiry: end, content: content, group: key.group)
+        plain.set(key.id, to: key.value)
+    }
+
+    mutating func delete(_ key: inout PlainKey) {
+        if key.isWindow { store(nil as Counter?, as: key.id) }
+        plain.set(key.id, to: nil)
+        (key.value, key.isWindow) = (nil, false)
+    }
+
+    // MARK: The budget
+
+    /// How many new places commands may take, and how many of those they are likely to. All plain keys count as one
+    /// limit of callers: see ``hasRoom(for:pending:budget:)``.
+    func room(for commands: [PlainCommand], pending: Int, budget: Int) -> (allowed: Int, expected: Int) {
+        let free: Int = free(of: budget) - pending
+        let available: Int = max(0, min((8 * free - plain.count - pending) / 9, free - budget / 64))
+        // No command takes more than two.
+        let allowed: Int = min(2 * commands.count, available)
+        if available > budget / 2 + allowed { return (allowed, allowed) }
+        let expected: Int = commands.reduce(0) { sum, command in
+            if case .stamp = command.action { return sum + 2 }
+            return command.action != .read && plain.value(command.key, at: clock) == nil ? sum + 1 : sum
+        }
+        return (allowed, min(allowed, expected))
+    }
+}
+
+extension PlainCommand.Condition {
+    fileprivate func holds(for value: PlainValue?) throws(PlainFailure) -> Bool {
+        switch self {
+        case .always: true
+        case .missing: value == nil
+        case .present: value != nil
+        case .equal(let number): try value?.integer() == number
+        case .different(let number): try value?.integer() != number
+        }
+    }
+}
+
+extension PlainCommand.ExpiryConditions {
+    /// No expiry is later than any other.
+    fileprivate func hold(from old: Int64, to new: Int64) -> Bool {
+        var facts: Self = old > 0 ? .hasOne : [.hasNone, .isEarlier]
+        if old > 0, new != old { facts.insert(new > old ? .isLater : .isEarlier) }
+        return isSubset(of: facts)
+    }
+}
