@@ -100,6 +100,15 @@ import WriteAheadLog
         #expect(TailScan(bytes, from: 113, place: Self.place).contentEnd == bytes.count)
     }
 
+    @Test(arguments: [4_095, 4_096, 8_191, 8_192, 12_288, 12_999])
+    func aByteAmongEmptyBlocksIsFound(position: Int) {
+        var bytes = [UInt8](repeating: 0, count: 13_000)
+        bytes[position] = 1
+        for offset in [0, 3, 8] {
+            #expect(TailScan(bytes, from: offset, place: Self.place).contentEnd == position + 1)
+        }
+    }
+
     @Test func fileNamesAreReadAsWritten() {
         for number in [UInt32(1), 255, .max] { #expect(FileName.segmentNumber(FileName.segment(number)) == number) }
         let mark = SnapshotMark(index: .max, term: 3)
