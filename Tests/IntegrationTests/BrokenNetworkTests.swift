@@ -23,7 +23,7 @@ extension SystemTests {
                 return [scene.leader]
             },
             // TCP would repeat lost bytes only long after the repair.
-            NetworkScenario("the leader is cut off for 3.2 s", seconds: 3.2) { scene in
+            NetworkScenario("the leader is cut off for 3.2 s", seconds: 3.2, isVariant: true) { scene in
                 try scene.network.cut(scene.followers.map { (scene.leader, $0) })
                 return [scene.leader]
             },
@@ -42,7 +42,7 @@ extension SystemTests {
                 try $0.network.reset($0.leader, $0.followers[0])
                 return []
             },
-            NetworkScenario("two followers are cut", seconds: usual, recovery: 0.8) { scene in
+            NetworkScenario("two followers are cut", seconds: usual, recovery: 0.8, isVariant: true) { scene in
                 try scene.network.cut([(scene.followers[0], scene.followers[1])])
                 return []
             },
@@ -62,7 +62,7 @@ extension SystemTests {
         ]
 
         static let losses = [
-            NetworkScenario("5 % of all packets are lost", seconds: usual, recovery: 0.5) { scene in
+            NetworkScenario("5 % of all packets are lost", seconds: usual, recovery: 0.5, isVariant: true) { scene in
                 try scene.network.lose(percent: 5)
                 return []
             },
@@ -78,7 +78,7 @@ extension SystemTests {
 
         static let failures =
             (1...3).map { id in
-                NetworkScenario("node \(id) restarts", seconds: 0, recovery: 0.5) { scene in
+                NetworkScenario("node \(id) restarts", seconds: 0, recovery: 0.5, isVariant: id > 1) { scene in
                     #expect(scene.cluster.terminate(scene.node(id)) == .exited(0))
                     pause(seconds: 1)
                     try scene.cluster.start(scene.node(id))
@@ -141,7 +141,7 @@ extension SystemTests {
             let network = try TestNetwork(nodes: nodes)
             network.delaysItself = Tier.isLong
             try ClusterHarness.run(nodes: nodes, in: network) { cluster in
-                for scenario in scenarios {
+                for scenario in scenarios where Tier.isLong || !scenario.isVariant {
                     do {
                         let result = try scenario.run(Self.streams, on: cluster, in: network)
                         print("  \(scenario.name): \(result)")

@@ -119,6 +119,8 @@ extension SystemTests {
                 // The first reports of the demand come after five seconds. It is 8:1:1.
                 while Date().timeIntervalSince(start) < 20 {
                     if Date().timeIntervalSince(start) < 11 { early = counts.withLock { $0.admitted } }
+                    // Each Envoy is still asked for more than the whole limit.
+                    pause(seconds: 0.03)
                     DispatchQueue.concurrentPerform(iterations: 3) { i in
                         for _ in 0..<[24, 3, 3][i] {
                             let answer = try? HTTPCall.send("GET /", port: ports[i], headers: ["x-user": "all"])

@@ -6,7 +6,7 @@ extension SystemTests {
     /// What crashes, stops and outages cost callers who are within their limits.
     @Suite(.timeLimit(.minutes(5)))
     struct FaultCostTests {
-        @Test("Six seconds after a crash, new keys have their whole limit", arguments: [3, 1])
+        @Test("Six seconds after a crash, new keys have their whole limit", arguments: Tier.sample([3, 1]))
         func newKeysAfterACrash(nodes: Int) throws {
             try ClusterHarness.run(nodes: nodes) { cluster in
                 cluster.kill(cluster.nodes[nodes - 1])
@@ -137,7 +137,7 @@ extension SystemTests {
             }
         }
 
-        @Test("All of the time after a clean stop counts", arguments: [3, 1])
+        @Test("All of the time after a clean stop counts", arguments: Tier.sample([3, 1]))
         func refillAfterAStop(nodes: Int) throws {
             try ClusterHarness.run(nodes: nodes, with: ["--outage-refill", "same-boot"]) { cluster in
                 let refill = try outage(of: cluster, by: SIGTERM, seconds: 3)

@@ -9,11 +9,12 @@ extension SystemTests {
     struct OldFolderTests {
         @Test(
             "A cluster starts on a release's folders at other addresses, with all rules and all usage",
-            arguments: [
-                "d699631-killed", "d699631-stopped", "d699631-snapshot-killed", "d699631-snapshot-stopped",
-                "46e70e1-stopped", "46e70e1-snapshot-killed", "46e70e1-snapshot-stopped",
-                "0cf80fe-stopped", "0cf80fe-snapshot-killed", "0cf80fe-snapshot-stopped",
-            ])
+            arguments: Tier.sample(
+                [
+                    "d699631-killed", "d699631-snapshot-killed", "46e70e1-stopped", "46e70e1-snapshot-killed",
+                    "0cf80fe-stopped", "0cf80fe-snapshot-killed", "d699631-stopped", "d699631-snapshot-stopped",
+                    "46e70e1-snapshot-stopped", "0cf80fe-snapshot-stopped",
+                ], first: 6))
         func folders(archive: String) throws {
             // Otherwise the buckets would refill for the age of the archive.
             let arguments: [String] = hasAccounts(archive) ? ["--outage-refill", "never"] : []
@@ -43,7 +44,8 @@ extension SystemTests {
 
         @Test(
             "One folder of a release begins a new cluster",
-            arguments: ["d699631-killed", "d699631-snapshot-stopped", "46e70e1-snapshot-killed", "0cf80fe-stopped"])
+            arguments: Tier.sample(
+                ["d699631-snapshot-stopped", "0cf80fe-stopped", "d699631-killed", "46e70e1-snapshot-killed"], first: 2))
         func oneFolder(archive: String) throws {
             func recover(_ node: ClusterHarness.Node) {
                 unpack(archive, for: node)

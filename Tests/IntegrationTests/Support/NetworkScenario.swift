@@ -23,18 +23,21 @@ struct NetworkScenario: Sendable {
     /// The maximum time from the repair of the network until every node admits again and gives no more errors,
     /// in seconds.
     let maximumRecovery: Double
+    /// Whether it varies the fault of another scenario, so that only the long tier needs it.
+    let isVariant: Bool
     /// Breaks something, and returns the nodes that are cut off from the majority.
     let begin: @Sendable (Scene) throws -> Set<Int>
 
     init(
         _ name: String, seconds: Double, pause: Double = 1.2, scarcePause: Double = 1.2, recovery: Double = 1.5,
-        _ begin: @escaping @Sendable (Scene) throws -> Set<Int>
+        isVariant: Bool = false, _ begin: @escaping @Sendable (Scene) throws -> Set<Int>
     ) {
         self.name = name
         self.seconds = seconds
         maximumPause = pause
         maximumScarcePause = scarcePause
         maximumRecovery = recovery
+        self.isVariant = isVariant
         self.begin = begin
     }
 

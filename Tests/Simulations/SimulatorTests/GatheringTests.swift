@@ -9,7 +9,7 @@ import Testing
         "Tokens that are put back can be admitted only once more",
         arguments: Tier.sample([Profile.calm, .clients, .clock, .all]))
     func returnedTokens(profile: Profile) throws {
-        for seed in 1...2 as ClosedRange<UInt64> {
+        for seed in Tier.sample(1...2 as ClosedRange<UInt64>) {
             var schedule = profile.schedule(seed: seed, seconds: 3)
             schedule.conditions.gatheringsPerSecond = 40
             schedule.conditions.clients = min(schedule.conditions.clients, 20)

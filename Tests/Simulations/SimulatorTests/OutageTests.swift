@@ -1,5 +1,6 @@
 import LimiterCore
 import ClusterState
+import TestSupport
 import Testing
 
 @testable import Simulator
@@ -12,7 +13,8 @@ struct OutageTests {
     /// All nodes crash at some step between an assignment and the moment at which they have stored its epoch.
     @Test(arguments: Move.allCases, [false, true])
     func anOutageRefillsRangesThatAreMoving(move: Move, reboots: Bool) throws {
-        for (seed, microseconds) in [0, 300, 1_000, 2_000, 4_000, 8_000, 12_000].enumerated() {
+        let delays: [Int] = [0, 300, 1_000, 2_000, 4_000, 8_000, 12_000]
+        for (seed, microseconds) in delays.enumerated() where Tier.isLong || seed.isMultiple(of: 2) {
             let cluster = SimulatedCluster(seed: UInt64(seed))
             cluster.judge(by: Invariant.all(rho: cluster.parameters.rho), until: 130 * second)
             cluster.form()

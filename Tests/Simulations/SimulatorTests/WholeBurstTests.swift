@@ -1,4 +1,5 @@
 import LimiterCore
+import TestSupport
 import Testing
 
 @testable import Simulator
@@ -53,7 +54,7 @@ struct WholeBurstTests {
         }
     }
 
-    @Test(arguments: [[0], [3], [0, 1, 2], [0, 1, 2, 3]])
+    @Test(arguments: Tier.sample([[3], [0, 1, 2, 3], [0], [0, 1, 2]], first: 2))
     func onlyACallerOverItsRateIsLockedOut(places: [Int]) throws {
         let cluster = try cluster(seed: 3)
         for _ in 0..<6 {
@@ -65,7 +66,7 @@ struct WholeBurstTests {
         }
     }
 
-    @Test(arguments: 0..<3, [false, true])
+    @Test(arguments: Tier.sample(0..<3), [false, true])
     func aCrashLocksNobodyOut(victim: Int, atClient: Bool) throws {
         let cluster = try cluster(seed: 4)
         let (place, keys) = (atClient ? 3 : (victim + 1) % 3, (0..<12).map { _ in cluster.newKey(locking) })
