@@ -120,7 +120,8 @@ let sources: [Target] = [
         "Slots", httpTypes, hummingbirdCore, lifecycle, logging, nioHTTP1, nioHTTPTypes, nioPosix,
         embed: ["Page/page.html", "Page/page.css", "Page/page.js", "OpenAPI/openapi.json"]),
     library(
-        "Sources/Frontends/RESPFrontend", "AccessTokens", "Connections", "Slots", crypto, lifecycle, logging,
+        "Sources/Frontends/RESPFrontend", "AccessTokens", "Accounts", "Connections", "Slots", crypto, lifecycle,
+        logging,
         nioPosix),
 
     library(
@@ -191,7 +192,7 @@ let testTargets: [Target] = [
     tests("Frontends/RuleFilesTests", "RuleFiles"),
     tests("Frontends/GRPCFrontendTests", "FrontendTestSupport", "GRPCFrontend", "RuleFiles"),
     tests("Frontends/HTTPFrontendTests", "FrontendTestSupport", "HTTPFrontend"),
-    tests("Frontends/RESPFrontendTests", "FrontendTestSupport", "RESPFrontend", nioEmbedded),
+    tests("Frontends/RESPFrontendTests", "FrontendTestSupport", "LimiterModel", "RESPFrontend", nioEmbedded),
     tests("Frontends/FrontendFuzzTests", "HTTPFrontend", "RESPFrontend", "Simulator"),
     tests("Server/MillraceServerTests", "MillraceServer", nioEmbedded),
     tests("Server/CommandTests", "millrace"),

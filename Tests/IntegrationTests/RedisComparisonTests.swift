@@ -1,5 +1,6 @@
 import Basics
 import Foundation
+import LimiterModel
 import TestSupport
 import Testing
 
@@ -7,7 +8,7 @@ extension SystemTests {
     /// Sends the same commands to a node and to a real Redis, and compares the replies.
     @Suite(.timeLimit(.minutes(5)))
     struct RedisComparisonTests {
-        @Test("INCREX, GET, TTL and DEL answer as Redis does")
+        @Test("INCREX and the plain commands answer as Redis does")
         func randomCommands() throws {
             let redis = try RealRedis()
             defer { redis.stop() }
@@ -20,8 +21,25 @@ extension SystemTests {
                     for _ in 0..<60 { try pair.compare(commands.batch()) }
                     try compareBusyKey(&pair, &commands)
                     try compareExpiry(&pair, key: "brief:\(seed)")
+                    try comparePlainCommands(&pair, seed: UInt64(seed))
                 }
             }
+        }
+
+        private func comparePlainCommands(_ pair: inout Pair, seed: UInt64) throws {
+            var (commands, random) = (CounterCommands(seed: seed), SplitMix64(seed: seed))
+            let now = Int64(Date().timeIntervalSince1970)
+            for _ in 0..<(Tier.isLong ? 2_000 : 60) {
+                let all: [[String]] = (0...random.below(16)).map { _ in
+                    random.chance(oneIn: 8) ? commands.mistake() : commands.next(now: now)
+                }
+                let timeless: [[String]] = all.filter { !Pair.asksForTime($0[0]) }
+                try pair.compare(random.chance(oneIn: 4) ? [["MULTI"]] + timeless + [["EXEC"]] : all)
+            }
+            // This key has allowances out.
+            let busy: [[String]] = Array(
+                repeating: ["INCREX", "lent:\(seed)", "UBOUND", "9999", "EX", "3000", "ENX"], count: 50)
+            for round in 0..<12 { try pair.compare(busy + (round < 10 ? [] : [["INCR", "lent:\(seed)"]])) }
         }
 
         /// Keeps a key busy until many of its requests were decided from allowances, and then uses up its window.
@@ -64,8 +82,10 @@ private struct Pair {
     /// The servers are not asked at the same moment. But the commands' expiries are 1,000 seconds apart.
     private static func isSameExpiry(_ our: Reply, _ their: Reply, for command: String) -> Bool {
         guard case .integer(let a) = our, case .integer(let b) = their, a > 0, b > 0 else { return false }
-        return command == "TTL" && abs(a - b) < 500 || command == "PTTL" && abs(a - b) < 500_000
+        return asksForTime(command) && abs(a - b) < (command.hasPrefix("P") ? 500_000 : 500)
     }
+
+    static func asksForTime(_ command: String) -> Bool { command.hasSuffix("TTL") || command.hasSuffix("TIME") }
 
     /// How many requests the node has decided from its table.
     func decidedAtOnce() throws -> Int {

@@ -1,3 +1,4 @@
+package import Accounts
 import ClusterState
 import Holders
 package import LimiterCore
@@ -10,6 +11,7 @@ extension SimulatedCluster {
     struct PlainCallers {
         fileprivate var decisions: [UInt64: (Decision) -> Void] = [:]
         fileprivate var slots: [UInt64: (SlotAnswer) -> Void] = [:]
+        fileprivate var lists: [UInt64: (PlainAnswer) -> Void] = [:]
         fileprivate var lastNumber: UInt64 = PlainCallers.numbers.lowerBound
 
         static let numbers: Range<UInt64> = 1 << 60..<1 << 61
@@ -61,6 +63,15 @@ extension SimulatedCluster {
         }
     }
 
+    /// Sends Redis's plain commands to a node. If it is down or dies, `heard` is never called.
+    package func execute(_ commands: [PlainCommand], at i: Int, heard: @escaping (PlainAnswer) -> Void) {
+        whenAwake(i) { [unowned self] _ in
+            let number: UInt64 = plainCallers.number()
+            plainCallers.lists[number] = heard
+            act(i) { runtime, now in runtime.submit(commands, sink: 0, number: number, now: now) }
+        }
+    }
+
     /// Takes, renews or gives back a slot.
     func ask(_ i: Int, _ request: SlotRequest, heard: @escaping (SlotAnswer) -> Void) {
         whenAwake(i) { [unowned self] _ in
@@ -77,6 +88,9 @@ extension SimulatedCluster {
             plainCallers.decisions.removeValue(forKey: decided.number)?(decided.decision)
         }
         for (number, answer) in process.outputs.slotAnswers { plainCallers.slots.removeValue(forKey: number)?(answer) }
+        for (_, number, answer) in process.outputs.plainAnswers {
+            plainCallers.lists.removeValue(forKey: number)?(answer)
+        }
         process.outputs.decided.removeAll { PlainCallers.numbers.contains($0.number) }
         process.outputs.slotAnswers.removeAll { PlainCallers.numbers.contains($0.0) }
         process.outputs.keyAnswers.removeAll { PlainCallers.numbers.contains($0.0) }

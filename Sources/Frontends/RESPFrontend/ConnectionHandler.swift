@@ -1,3 +1,4 @@
+import Accounts
 import Connections
 import LimiterCore
 import Logging
@@ -196,6 +197,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
         while true {
             writeReplies(on: context.eventLoop)
             send(context)
+            if let commands = session.takePlainCommands() { mailbox.submit(commands, of: number) }
             guard isStalled, isWritable, !session.isBlocked else { break }
             consumeInput()
         }
@@ -322,6 +324,11 @@ final class ConnectionHandler: ChannelDuplexHandler {
         guard context != nil else { return false }
         defer { proceed() }
         return session.answered(reply, answer)
+    }
+
+    func take(_ answer: PlainAnswer) {
+        session.answered(answer)
+        proceed()
     }
 
     /// Handles a decision of the runtime. True if the caller must call ``proceedIfComplete()`` afterwards.

@@ -1,16 +1,25 @@
+import Accounts
 import Connections
 import LimiterCore
 import NIOCore
 
 /// The connections of one event loop, and the mailbox that they share.
-final class ConnectionMailbox: LoopMailbox, @unchecked Sendable {
+final class ConnectionMailbox: LoopMailbox, PlainAnswerSink, @unchecked Sendable {
     private var connections: [UInt32: ConnectionHandler] = [:]
     private var lastNumber: UInt32 = 0
     /// The connections that have held replies back since the timer was set.
     private var holding: Set<UInt32> = []
+    private let plainHandler: any PlainCommandHandler
+    /// The lists of plain commands of this turn of the event loop, each with its connection's number.
+    private var plainLists: [(number: UInt64, commands: [PlainCommand])] = []
 
     /// How long a reply waits at most for the later ones of its pipeline.
     static let maximumHold: TimeAmount = .milliseconds(10)
+
+    init(eventLoop: any EventLoop, runtime: any PendingRequestHandler & PlainCommandHandler) {
+        plainHandler = runtime
+        super.init(eventLoop: eventLoop, handler: runtime)
+    }
 
     /// A number for a new connection. It forms the upper half of the connection's request numbers. No open connection
     /// has it, but numbers of closed connections are reused after 2^32 others.
@@ -52,6 +61,20 @@ final class ConnectionMailbox: LoopMailbox, @unchecked Sendable {
             if connection.take(decision, for: UInt32(truncatingIfNeeded: number)) { touched.append(connection) }
         }
         for connection in touched where !connection.proceedIfComplete() { hold(connection.number) }
+    }
+
+    /// Takes a connection's plain commands. They are submitted with those of others, at the end of this turn.
+    func submit(_ commands: [PlainCommand], of connection: UInt32) {
+        eventLoop.preconditionInEventLoop()
+        if plainLists.isEmpty {
+            plainLists.reserveCapacity(min(connections.count, 64))
+            eventLoop.execute { [self] in plainHandler.submit(plainLists.takeAll(), to: self) }
+        }
+        plainLists.append((UInt64(connection), commands))
+    }
+
+    func deliver(plain answers: [(number: UInt64, answer: PlainAnswer)]) {
+        eventLoop.execute { [self] in for (number, answer) in answers { connections[UInt32(number)]?.take(answer) } }
     }
 
     /// All connections share one timer, because cancelling a timer scans all timers of the loop.

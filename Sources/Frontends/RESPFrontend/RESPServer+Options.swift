@@ -31,6 +31,8 @@ extension RESPServer {
         public var topology = Topology.alone
         /// The names by which Sentinel clients may ask for the primary.
         public var sentinelNames: [String] = ["millrace"]
+        /// The libraries' scripts that it answers.
+        public var scripts: KnownScripts = .standard
         /// Called first for each new connection, for example to add TLS.
         public var prepareConnection: (@Sendable (any Channel) throws -> Void)?
 

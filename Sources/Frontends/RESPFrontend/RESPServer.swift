@@ -1,10 +1,12 @@
+package import Accounts
 import Connections
-public import LimiterCore
-public import Logging
-public import NIOCore
-public import NIOPosix
+package import LimiterCore
+package import Logging
+package import NIOCore
+import NIOPosix
 public import ServiceLifecycle
-public import Slots
+package import Slots
+import Synchronization
 
 #if canImport(Glibc)
     import Glibc
@@ -32,15 +34,16 @@ public final class RESPServer: Service {
     private let logger: Logger
 
     /// Creates a server. Its connections will run on the event loops of `group`.
-    public init(
-        _ options: Options, path: SharedAllowances, handler: any PendingRequestHandler & SlotHandler,
+    package init(
+        _ options: Options, path: SharedAllowances,
+        handler: any PendingRequestHandler & SlotHandler & PlainCommandHandler,
         group: any EventLoopGroup = MultiThreadedEventLoopGroup.singleton, logger: Logger
     ) {
         self.options = options
         self.group = group
         self.logger = logger
-        state = ServerState(options.topology)
-        mailboxes = group.makeIterator().map { ConnectionMailbox(eventLoop: $0, handler: handler) }
+        state = ServerState(options.topology) { handler.takesPlainCommands }
+        mailboxes = group.makeIterator().map { ConnectionMailbox(eventLoop: $0, runtime: handler) }
         gate = Gate(
             options: options, path: path, totals: totals, state: state, mailboxes: mailboxes, slots: handler,
             logger: logger)
@@ -59,6 +62,17 @@ public final class RESPServer: Service {
         for mailbox in mailboxes {
             mailbox.eventLoop.execute { for connection in mailbox.all() { connection.announce(move) } }
         }
+    }
+
+    /// What clients have sent that the server does not have. It writes the new entries to the log.
+    package func reviewUnsupported(now: ClockTime) -> UnsupportedRequests {
+        let (new, all) = state.unsupported.withLock { ($0.takeNew(now: now), $0) }
+        for entry in new {
+            logger.warning(
+                "a Redis client got an error, and may now admit everybody: see docs/guides/libraries.md",
+                metadata: ["request": "\(entry.text)"])
+        }
+        return all
     }
 
     // MARK: Running

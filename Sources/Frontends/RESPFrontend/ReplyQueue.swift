@@ -10,6 +10,8 @@ package struct ReplyQueue {
         case waiting(AwaitedDecision)
         /// The session's ``Deletion`` is not complete yet.
         case deleting
+        /// The log has not executed these plain commands yet. It stands for all their replies.
+        case counting
         /// The log has not decided yet.
         case waitingForSlot(SlotRequest)
         /// The request is admitted, but its turn has not come.
@@ -99,6 +101,7 @@ package struct ReplyQueue {
 
     /// The number of the first reply; nil if the queue is empty.
     package var first: UInt32? { isEmpty ? nil : head }
+    var last: UInt32? { isEmpty ? nil : head &+ UInt32(count - 1) }
 
     /// The replies in the queue, in order.
     package var waiting: [Reply] { (0..<UInt32(count)).map { ring[index(of: head &+ $0)] } }
@@ -108,7 +111,7 @@ package struct ReplyQueue {
         while count > 0 {
             let at = index(of: head)
             switch ring[at] {
-            case .waiting, .deleting, .waitingForSlot, .notDue: return
+            case .waiting, .deleting, .counting, .waitingForSlot, .notDue: return
             case .throttle(let reply): output.throttle(reply)
             case .increment(let value, let added): output.increment(value: value, added: added)
             case .bytes(let bytes), .granted(_, let bytes):

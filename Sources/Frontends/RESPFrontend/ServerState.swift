@@ -4,8 +4,14 @@ import Synchronization
 package final class ServerState: Sendable {
     let sentinel: Mutex<SentinelView>
     let scripts = Mutex(ScriptCache())
+    let unsupported = Mutex(UnsupportedRequests())
+    /// False while some nodes run a release without them.
+    let takesPlainCommands: @Sendable () -> Bool
 
-    package init(_ topology: Topology) { sentinel = Mutex(SentinelView(topology)) }
+    package init(_ topology: Topology, takesPlainCommands: @escaping @Sendable () -> Bool = { true }) {
+        sentinel = Mutex(SentinelView(topology))
+        self.takesPlainCommands = takesPlainCommands
+    }
 
     /// See ``SentinelView/update(_:now:)``.
     package func update(_ topology: Topology, now: Int64) -> SentinelView.Move? {

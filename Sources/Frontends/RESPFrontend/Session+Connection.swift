@@ -5,9 +5,6 @@ extension Session {
     /// Answers all commands except requests for tokens.
     mutating func other(_ command: CommandName, _ bytes: UnsafeRawBufferPointer) {
         switch command {
-        case .throttle, .increx, .acquire, .gcra, .enter, .renew, .leave, .get, .ttl, .pttl, .del, .unlink, .eval,
-            .evalSHA:
-            preconditionFailure("requests about tokens, slots and keys are handled elsewhere")
         case .multi:
             transaction = Transaction()
             output.simple("OK")
@@ -34,6 +31,7 @@ extension Session {
             // A browser sends an HTTP request because of a web page. Its lines must not be executed as commands.
             counts.add(.protocolErrors)
             end()
+        default: preconditionFailure("requests about tokens, slots and keys are handled elsewhere")
         }
     }
 

@@ -125,7 +125,7 @@ extension Session {
 
     /// Asks for tokens, and answers with the five integers of `CL.THROTTLE`.
     mutating func ask(_ bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64, drift: DriftBound) {
-        guard !undecided.conflict(with: bucket, key: key, cost: cost) else {
+        guard !hasResets, !undecided.conflict(with: bucket, key: key, cost: cost) else {
             postponed = (bucket, Array(key), cost, drift)
             return
         }

@@ -1,7 +1,7 @@
 /// `MULTI`, `EXEC` and `DISCARD`.
 ///
-/// `EXEC` executes the commands in order, like a pipeline. Commands of other clients may come in between, since the
-/// keys may have different owners.
+/// A transaction of plain commands is one step of the log. Any other is executed like a pipeline: commands of other
+/// clients may come in between, since token buckets have different owners.
 extension Session {
     /// Handles a command that comes after `MULTI`.
     mutating func handleInTransaction(_ command: CommandName, _ bytes: UnsafeRawBufferPointer) {
@@ -14,8 +14,7 @@ extension Session {
             guard let ended = transaction.take(), !ended.isAborted else {
                 return reply { $0.error("EXECABORT Transaction discarded because of previous errors.") }
             }
-            reply { $0.array(count: ended.count) }
-            unexecuted = ended.commands[...]
+            begin(ended)
         // They have several replies, which would not fit into the one of `EXEC`.
         case _ where command.changesSubscriptions: reject(.badArguments, "ERR Command not allowed inside a transaction")
         default:
@@ -24,8 +23,24 @@ extension Session {
                     .badArguments,
                     "ERR a transaction may have at most \(Transaction.maximumBytes) bytes of commands; split it")
             }
+            let isScript: Bool = command == .eval || command == .evalSHA
+            let meant: CommandName? = isScript ? self.command(ofScript: bytes, isText: command == .eval) : command
+            transaction?.note(meant, arguments: (isScript ? CommandParser.maximumArguments : parser.argumentCount) - 1)
             reply { $0.simple("QUEUED") }
         }
+    }
+
+    private mutating func begin(_ ended: Transaction) {
+        let isOneStep: Bool = ended.isOneStep && state.takesPlainCommands()
+        guard !isOneStep || ended.keyCount ?? 0 <= Transaction.maximumKeys else {
+            return refuse(
+                .badArguments, "EXECABORT a transaction may name \(Transaction.maximumKeys) keys at most; split it")
+        }
+        isInOneStep = isOneStep
+        reply { $0.array(count: ended.count) }
+        unexecuted = ended.commands[...]
+        while isInOneStep, !unexecuted.isEmpty { continueTransaction() }
+        isInOneStep = false
     }
 
     /// Executes the next command of `EXEC`. It takes them one by one, so that the limits for waiting replies hold.

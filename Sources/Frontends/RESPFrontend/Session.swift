@@ -35,6 +35,11 @@ package struct Session: ~Copyable {
     /// The same for slots, with the numbers of their replies.
     package var slotRequests: [(reply: UInt32, request: SlotRequest)] = []
     var undecided = UndecidedRequests()
+    /// The plain commands that go to the log next, and those that are there.
+    var gathered = PlainList()
+    var sent = PlainList()
+    /// Whether all replies join ``gathered``, because they belong to a transaction that the log executes in one step.
+    var isInOneStep: Bool = false
     /// The `DEL` for which all further commands wait.
     var deletion: Deletion?
     /// A request that waits for earlier ones to its key. All further commands wait for it.
@@ -87,11 +92,13 @@ package struct Session: ~Copyable {
 
     /// Whether no more commands may be consumed for now.
     @inline(__always)
-    package var isBlocked: Bool { isOutputFull || deletion != nil || postponed != nil && isPostponedInConflict }
+    package var isBlocked: Bool {
+        isOutputFull || gathered.isFull || deletion != nil || postponed != nil && isPostponedInConflict
+    }
 
     private var isPostponedInConflict: Bool {
         guard let (bucket, key, cost, _) = postponed else { return false }
-        return key.withUnsafeBytes { undecided.conflict(with: bucket, key: $0, cost: cost) }
+        return hasResets || key.withUnsafeBytes { undecided.conflict(with: bucket, key: $0, cost: cost) }
     }
 
     /// Whether there is no room for another reply.
@@ -100,7 +107,8 @@ package struct Session: ~Copyable {
     /// The memory of the replies that are not sent yet and of the commands of a transaction, in bytes.
     package var heldBytes: Int {
         output.count + replies.heldBytes + replies.waitingBytes + (transaction?.commands.count ?? 0)
-            + unexecuted.endIndex + (deletion?.heldBytes ?? 0) + (postponed?.key.count ?? 0)
+            + unexecuted.endIndex + (deletion?.heldBytes ?? 0) + (postponed?.key.count ?? 0) + gathered.heldBytes
+            + sent.heldBytes
     }
 
     /// Whether all commands are answered.
@@ -242,7 +250,7 @@ package struct Session: ~Copyable {
     /// Executes the command that the parser has just found in `bytes`, or adds it to the transaction.
     private mutating func execute(_ bytes: UnsafeRawBufferPointer) {
         guard let command = CommandName(parser.argument(0, in: bytes)) else {
-            return reject(.unknownCommands, unknownCommandText(bytes))
+            return rejectUnknownCommand(bytes)
         }
         let arity = command.arity
         guard arity >= 0 ? parser.argumentCount == arity : parser.argumentCount >= 0 &- arity else {
@@ -266,16 +274,12 @@ package struct Session: ~Copyable {
         case .gcra: gcra(bytes)
         case .enter: enter(bytes)
         case .renew, .leave: slot(command, bytes)
-        case .get: look(for: .value, bytes)
-        case .ttl: look(for: .secondsLeft, bytes)
-        case .pttl: look(for: .millisecondsLeft, bytes)
-        case .del, .unlink: delete(bytes)
+        case _ where command.isPlain: plain(command, bytes)
         case .eval, .evalSHA: evaluate(command, bytes)
         default:
             let mark = output.count
             other(command, bytes)
-            // The reply is already in the output. Move it to the queue if earlier ones are still waiting.
-            if !replies.isEmpty, output.count > mark { replies.append(.bytes(output.cut(from: mark))) }
+            if output.count > mark { holdReply(from: mark) }
         }
     }
 
@@ -283,6 +287,12 @@ package struct Session: ~Copyable {
     mutating func reply(_ write: (inout ReplyBuffer) -> Void) {
         let mark = output.count
         write(&output)
+        holdReply(from: mark)
+    }
+
+    /// Takes the last reply out of the output, if earlier ones are still waiting.
+    private mutating func holdReply(from mark: Int) {
+        if isInOneStep { return gather(.bytes(output.cut(from: mark))) }
         if !replies.isEmpty { replies.append(.bytes(output.cut(from: mark))) }
     }
 

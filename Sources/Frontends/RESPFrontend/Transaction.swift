@@ -9,6 +9,26 @@ package struct Transaction {
     /// Whether a command was refused, so that none may be executed.
     private(set) var isAborted = false
 
+    /// How many keys its commands have at most, while all of them can go to the log together.
+    private(set) var keyCount: Int? = 0
+    private var hasPlainCommand: Bool = false
+
+    /// The maximum number of keys of a transaction that the log executes in one step.
+    package static let maximumKeys: Int = 7_000
+
+    /// Whether the log executes it in one step.
+    var isOneStep: Bool { hasPlainCommand && keyCount != nil }
+
+    /// Notes what a queued command does; nil if that is not known.
+    mutating func note(_ command: CommandName?, arguments: Int) {
+        guard let command, command.isPlain || [.increx, .select, .ping, .echo].contains(command) else {
+            keyCount = nil
+            return
+        }
+        keyCount? += command.keys?.last == -1 ? arguments : 1
+        hasPlainCommand = hasPlainCommand || command.isPlain
+    }
+
     /// Adds a command. False if there is no room for it.
     mutating func add(_ command: UnsafeRawBufferPointer) -> Bool {
         if isAborted { return true }

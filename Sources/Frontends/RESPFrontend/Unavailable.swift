@@ -21,6 +21,16 @@ extension Decision.Cause {
         }
     }
 
+    /// The same for plain commands, which only the log decides.
+    var errorTextForLog: String {
+        switch self {
+        case .isolated: "CLUSTERDOWN this node cannot reach a majority of the nodes; retry, or ask another node"
+        case .timeout:
+            "CLUSTERDOWN no majority of the nodes answered in time, and the command may still count; retry with backoff"
+        default: errorText
+        }
+    }
+
     var counter: RESPCounter {
         switch self {
         case .isolated, .notUpgraded, .none: .isolated

@@ -39,6 +39,8 @@ struct UndecidedRequests {
     private var lanes: InlineArray<32, UInt32> = InlineArray(repeating: 0)
 
     var isEmpty: Bool { count == 0 }
+    /// How many of them are about the keys of `INCREX`.
+    var windowCount: Int { count - fingerprints.count }
 
     /// Whether an earlier request to this account may be undecided.
     @inline(__always)

@@ -45,13 +45,18 @@ final class FrontEnds: Service {
                 access: node.access(password: node.options.respPassword, setting: "--resp-password"),
                 budget: node.budget, shutdownTime: .seconds(Int64(FrontEnds.closingSeconds)))
             options.prepareConnection = node.files.tls?.prepare
+            options.scripts = node.options.redisScripts
             options.version = Node.version
             if let name = node.options.sentinelName, !options.sentinelNames.contains(name) {
                 options.sentinelNames.append(name)
             }
             options.topology = handler.knownNodes.withLock { $0.topology(leader: nil) { _ in false } }
             let server = RESPServer(options, path: node.path, handler: handler, group: group, logger: node.logger)
-            handler.topologyReceiver.set { [weak server] topology in server?.update(topology) }
+            handler.topologyReceiver.set { [weak server, weak handler] topology in
+                guard let server else { return }
+                server.update(topology)
+                handler?.publishUnsupported(of: server)
+            }
             return server
         }
         grpc = addresses[.grpc].map { address in

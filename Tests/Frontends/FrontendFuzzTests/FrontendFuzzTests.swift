@@ -21,6 +21,7 @@ import Testing
         "INCREX k2 BYINT 7 UBOUND 9 SATURATE EX 1\r\nPTTL k2\r\n",
         "INCREX k1 BYINT -1 LBOUND 0\r\nINCREX k3 UBOUND 1 EXAT 4000000000\r\n", "DEL k1 k2\r\nTTL k1\r\n",
         "MR.ACQUIRE sold k1 2\r\nMR.ACQUIRE sold k1 9 PLAN pro\r\n",
+        "DECRBY k1 7\r\nSET k2 9223372036854775807 PX 50\r\n",
     ]
     private static let bodies = [
         #"{"rule":"r","key":"k1","cost":1}"#, #"{"rule":"r","key":"k1","cost":20,"waitMs":500}"#,

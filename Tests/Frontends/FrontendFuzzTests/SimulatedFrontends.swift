@@ -63,6 +63,11 @@ final class SimulatedFrontends {
         unread += bytes
         let offered = unread
         unread.removeFirst(offered.withUnsafeBytes { session.consume($0) })
+        if let commands = session.takePlainCommands() {
+            cluster.execute(commands, at: node) { [weak self, connection] answer in
+                if self?.connection == connection { self?.session.answered(answer) }
+            }
+        }
         let requests = session.requests
         session.requests = []
         for request in requests {

@@ -20,12 +20,19 @@ struct Conversation: ~Copyable {
     mutating func send(_ text: String) -> String {
         let isHolding = node.limiter.isHolding
         feed(Array(text.split(separator: "\n").joined(separator: "\r\n").utf8) + [0x0d, 0x0a])
-        while !isHolding, !session.requests.isEmpty {
+        while !isHolding, executePlainCommands() || !session.requests.isEmpty {
             for request in takeRequests() { _ = session.decided(place(request), node.limiter.decide(request)) }
             session.writeReplies()
             feed([])
         }
         return take()
+    }
+
+    /// Has the log execute the plain commands that are due. Returns whether there were any.
+    mutating func executePlainCommands() -> Bool {
+        guard let commands = session.takePlainCommands() else { return false }
+        session.answered(node.limiter.execute(commands))
+        return true
     }
 
     /// Sends one command as clients do, so that its arguments may contain anything.

@@ -28,7 +28,7 @@ import Testing
         ("CLIENT SETINFO LIB-NAME \"x y\"", "-ERR lib-name cannot contain spaces, newlines or special characters."),
         ("CLIENT SETINFO other x", "-ERR Unrecognized option 'other'"),
         ("CLIENT LIST", "-ERR unknown subcommand 'LIST'. Try CLIENT HELP."),
-        ("COMMAND COUNT", ":36"), ("COMMAND DOCS", "*0"), ("COMMAND INFO nope", "*1|$-1"),
+        ("COMMAND COUNT", ":54"), ("COMMAND DOCS", "*0"), ("COMMAND INFO nope", "*1|$-1"),
         ("COMMAND INFO ping", "*1|*10|$4|ping|:-1|*1|+fast|:0|:0|:0|*0|*0|*0|*0"),
         ("COMMAND NOPE", "-ERR unknown subcommand 'NOPE'. Try COMMAND HELP."),
         ("RESET", "+RESET"), ("HELLO 4", "-NOPROTO unsupported protocol version"),
@@ -56,9 +56,9 @@ import Testing
     }
 
     @Test(arguments: [
-        ("GETDEL", "use DEL"), ("flushdb", "use DEL"), ("EXISTS", "a quantity of 0"), ("INCRBY", "INCREX key UBOUND"),
-        ("EXPIRE", "expire by themselves"), ("pexpireat", "expire by themselves"), ("SETEX", "expire by themselves"),
-        ("INCR", "CL.THROTTLE key"), ("WATCH", "without WATCH"), ("FCALL", "EVAL"), ("SCAN", "millrace top"),
+        ("GETDEL", "use DEL"), ("flushdb", "use DEL"), ("TYPE", "use GET"), ("HINCRBY", "INCREX key UBOUND"),
+        ("GETEX", "use EXPIRE"), ("mset", "use SET"),
+        ("ZADD", "CL.THROTTLE key"), ("WATCH", "without WATCH"), ("FCALL", "EVAL"), ("SCAN", "millrace top"),
         ("CLUSTER", "This instance has cluster support disabled"), ("LPUSH", "COMMAND LIST"),
     ])
     func aMissingCommandNamesTheWayThatWorks(command: String, way: String) throws {

@@ -25,7 +25,7 @@ import TestSupport
         _ = conversation.session.decided(conversation.place(requests[0]), node.limiter.decide(requests[0]))
         #expect(
             conversation.take() == "*5|:0|:1|:0|:-1|:1|$1|1|*5|:0|:100|:99|:-1|:1|*5|:0|:2|:1|:-1|:1"
-                + "|-ERR unknown command 'NOPE'; Millrace limits rates and stores no data, and COMMAND LIST shows its "
+                + "|-ERR unknown command 'NOPE'; Millrace limits rates and is no cache, and COMMAND LIST shows its "
                 + "commands|*5|:0|:3|:2|:-1|:1")
         #expect(conversation.send("PING") == "+PONG", "the queue is empty again")
     }

@@ -35,6 +35,8 @@ import TestSupport
         array("INCREX", "k", "BYINT", "2", "LBOUND", "0", "UBOUND", "5", "SATURATE", "PX", "900", "ENX"),
         "increx k ubound 9 exat 1020\r\nincrex k byint -1\r\nget k\r\nttl k\r\npttl k\r\nincrex k byfloat 1 persist\r\n",
         "cl.throttle k 1 2 3\r\ndel k j k\r\nmulti\r\nunlink k\r\nget k\r\nexec\r\nmr.acquire api k 1 plan pro\r\n",
+        "set k -5 nx get px 90\r\nincrby k 9223372036854775807\r\nexpireat k 9 gt\r\nmget k j\r\nhgetall k\r\n",
+        "multi\r\ndecr k\r\nincrex k ubound 2 saturate ex 1\r\nsetex k 1 x\r\nping\r\nexpiretime k\r\nexec\r\n",
         "*0\r\n*-1\r\n\r\n*1\r\n$4\r\nping\r\n",
     ]
 
@@ -62,7 +64,7 @@ import TestSupport
                 let piece = bytes.prefix(1 + mutator.below(bytes.count))
                 bytes = bytes.dropFirst(piece.count)
                 conversation.feed(Array(piece))
-                while !conversation.session.requests.isEmpty {
+                while conversation.executePlainCommands() || !conversation.session.requests.isEmpty {
                     for request in conversation.takeRequests() {
                         let decision =
                             mutator.below(2) == 0

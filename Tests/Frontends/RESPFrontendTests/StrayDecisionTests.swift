@@ -69,7 +69,7 @@ import TestSupport
         let commands = [
             "PING", "CL.THROTTLE a 4 1 40", "CL.THROTTLE a 4 1 40 0", "CL.THROTTLE a 4 1 40 6", "MR.ACQUIRE slow k",
             "CL.THROTTLE a 0 1 1152921504 9223372036854775807", "MR.ACQUIRE api k 0", "NOPE", "ECHO x",
-            "INCREX a UBOUND 4 EX 9", "GET a", "DEL a b",
+            "INCREX a UBOUND 4 EX 9", "GET a", "INCR a", "DEL a b",
         ]
         var asked = 0
         var replies = 0
@@ -89,6 +89,7 @@ import TestSupport
                 places += conversation.session.requests.map { UInt32(truncatingIfNeeded: $0.number) }
                 conversation.session.requests = []
             case 2:
+                _ = conversation.executePlainCommands()
                 if !later.isEmpty { conversation.session.due(later.remove(at: random.below(later.count))) }
             default:
                 let place = places[random.below(places.count)] &+ UInt32(random.below(3)) &- 1
@@ -98,6 +99,7 @@ import TestSupport
         }
         // In the end, the runtime decides everything. Each command must have one reply.
         for _ in 0..<3000 where conversation.unreadCount > 0 || !conversation.session.isSettled {
+            _ = conversation.executePlainCommands()
             places += conversation.session.requests.map { UInt32(truncatingIfNeeded: $0.number) }
             conversation.session.requests = []
             for place in places { _ = conversation.session.decided(place, Self.allowedLater(0)) }

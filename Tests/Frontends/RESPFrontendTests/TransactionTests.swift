@@ -21,7 +21,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("DISCARD", "+OK"), ("RESET", "+RESET"), ("SET k v\nPING\nEXEC", "+QUEUED|" + aborted),
+        ("DISCARD", "+OK"), ("RESET", "+RESET"), ("LPUSH k v\nPING\nEXEC", "+QUEUED|" + aborted),
         ("CL.THROTTLE k\nEXEC", aborted), ("SUBSCRIBE a\nEXEC", aborted), ("WATCH k\nEXEC", aborted),
     ])
     func aTransactionThatIsNotExecutedTakesNothing(ending: String, answer: String) throws {

@@ -1,3 +1,4 @@
+import Accounts
 import Basics
 import ClusterState
 import Holders
@@ -13,6 +14,7 @@ struct LoneNode: ~Copyable {
     private var now: ClockTime
     private var decided: [Holder.Decided] = []
     private var completions: [Completion] = []
+    private var plainAnswers: [PlainAnswer] = []
     var slotAnswers: [(number: UInt64, answer: SlotAnswer)] = []
 
     /// Forms the cluster.
@@ -38,6 +40,12 @@ struct LoneNode: ~Copyable {
         act { $0.submit(requests, sink: 0, now: $1) }
         tick(until: "all requests are decided") { $0.decided.count == requests.count }
         return decided.takeAll()
+    }
+
+    mutating func execute(_ commands: [PlainCommand]) -> PlainAnswer {
+        act { $0.submit(commands, sink: 0, number: 0, now: $1) }
+        tick(until: "the commands are executed") { !$0.plainAnswers.isEmpty }
+        return plainAnswers.removeLast()
     }
 
     mutating func change(_ rules: [RuleChange]) -> Completion.Result {
@@ -82,6 +90,7 @@ struct LoneNode: ~Copyable {
             if let directory = outputs.directory { runtime.store.setDirectory(directory) }
             decided += outputs.decided
             completions += outputs.completions
+            plainAnswers += outputs.plainAnswers.map(\.answer)
             slotAnswers += outputs.slotAnswers
             guard let write = outputs.writes.last else { return }
             runtime.written(write.number, now: now)

@@ -1,3 +1,4 @@
+package import Accounts
 import Basics
 package import ClusterState
 import Holders
@@ -67,6 +68,13 @@ package final class TestRuntime: PendingRequestHandler {
 
     /// Decides a request, even while others are held.
     package func decide(_ request: PendingRequest) -> Decision { withNode { $0.decide([request])[0].decision } }
+
+    package var isUpgraded: Bool { script.withLock { $0.isUpgraded } }
+
+    /// Executes plain commands, even while requests are held.
+    package func execute(_ commands: [PlainCommand]) -> PlainAnswer {
+        script.withLock { $0.failure }.map { .unavailable($0) } ?? withNode { $0.execute(commands) }
+    }
 
     private func answer(_ requests: [PendingRequest], to sink: any DecisionSink) {
         let failures: [Decision?] = script.withLock { requests.map($0.failure) }

@@ -1,10 +1,11 @@
+package import Accounts
 package import LimiterCore
 import NodeRuntime
 package import Slots
 import Synchronization
 
 /// The slots of a ``TestRuntime``, for a front end that takes one handler for slots and tokens.
-package final class TestSlots: SlotHandler, PendingRequestHandler {
+package final class TestSlots: SlotHandler, PendingRequestHandler, PlainCommandHandler {
     private struct Callers {
         var replies: [UInt64: @Sendable (SlotAnswer) -> Void] = [:]
         var lastNumber: UInt64 = 0
@@ -32,6 +33,12 @@ package final class TestSlots: SlotHandler, PendingRequestHandler {
     package func fail(_ answer: SlotAnswer) { callers.withLock { $0.failure = answer } }
 
     package func submit(_ requests: [PendingRequest], to sink: any DecisionSink) { runtime.submit(requests, to: sink) }
+
+    package var takesPlainCommands: Bool { runtime.isUpgraded }
+
+    package func submit(_ lists: [(number: UInt64, commands: [PlainCommand])], to sink: any PlainAnswerSink) {
+        sink.deliver(plain: lists.map { ($0.number, runtime.execute($0.commands)) })
+    }
 
     package func submit(_ request: SlotRequest, reply: @escaping @Sendable (SlotAnswer) -> Void) {
         if let failure = callers.withLock({ $0.failure }) { return reply(failure) }

@@ -30,7 +30,7 @@ package struct Addition: Hashable, Sendable {
     var limit: Int64
 
     package init(_ amount: Int64, _ expiry: PlainCommand.Expiry = .kept, _ style: Style = .always, limit: Int64 = 0) {
-        (self.amount, self.expiry, self.style, self.limit) = (amount, expiry, style, limit)
+        (self.amount, self.expiry, self.style, self.limit) = (amount, expiry, style, max(0, limit))
     }
 
     /// The counter and its expiry afterwards, and whether it has started anew; nil if nothing is added.

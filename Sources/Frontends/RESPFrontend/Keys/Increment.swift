@@ -15,7 +15,7 @@ struct Increment {
     static let usage: String = "INCREX key UBOUND limit EX seconds ENX"
 
     @inline(__always)
-    init(_ options: IncrementOptions) throws(IncrementOptions.Fault) {
+    init(_ options: IncrementOptions) throws(CommandFault) {
         try Increment.checkThatItLimits(options)
         var flags: CallerWindow.Options = .isBounded
         if options.saturates { flags.insert(.saturates) }
@@ -29,14 +29,14 @@ struct Increment {
         do throws(LimitError) {
             window = try CallerWindow(tokens: options.upperBound ?? Quota.maximumTokens, end: end, options: flags)
         } catch {
-            throw IncrementOptions.Fault("\(error): change UBOUND or the expiry")
+            throw CommandFault("\(error): change UBOUND or the expiry")
         }
         cost = min(max(options.amount, -Quota.maximumTokens), Quota.maximumTokens)
         isTooLarge = cost != options.amount && !options.saturates
     }
 
     @inline(__always)
-    private static func checkThatItLimits(_ options: IncrementOptions) throws(IncrementOptions.Fault) {
+    private static func checkThatItLimits(_ options: IncrementOptions) throws(CommandFault) {
         let reason: StaticString
         if options.persists {
             reason = "PERSIST keeps a key for ever"
@@ -49,6 +49,6 @@ struct Increment {
         } else {
             return
         }
-        throw IncrementOptions.Fault("Millrace limits rates and stores no data, and \(reason); write \(usage)")
+        throw CommandFault("Millrace limits rates and stores no data, and \(reason); write \(usage)")
     }
 }

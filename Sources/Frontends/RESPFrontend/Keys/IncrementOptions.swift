@@ -3,13 +3,6 @@
 ///     INCREX key [BYINT n | BYFLOAT f] [LBOUND l] [UBOUND u] [SATURATE]
 ///         [EX s | PX ms | EXAT s | PXAT ms | PERSIST] [ENX]
 struct IncrementOptions {
-    /// The error for a command that is wrong, without its code.
-    struct Fault: Error {
-        let text: String
-
-        init(_ text: String) { self.text = text }
-    }
-
     /// When the key expires.
     struct Expiry {
         let milliseconds: Int64
@@ -38,34 +31,38 @@ struct IncrementOptions {
     }
 
     /// Redis adds the time to a relative expiry, and refuses a sum that does not fit. This is about that bound.
-    private static let longestExpiry: Int64 = .max - 1 << 42
+    static let longestExpiry: Int64 = .max - 1 << 42
 
     /// Reads the command that `parser` has just found in `bytes`.
     @inline(__always)
-    init(_ parser: borrowing CommandParser, _ bytes: UnsafeRawBufferPointer) throws(Fault) {
+    init(_ parser: borrowing CommandParser, _ bytes: UnsafeRawBufferPointer) throws(CommandFault) {
         let places: Places = try scan(parser, bytes)
-        guard !places.isFloat else { throw Fault("Millrace counts whole tokens: write BYINT in place of BYFLOAT") }
+        guard !places.isFloat else {
+            throw CommandFault("Millrace counts whole tokens: write BYINT in place of BYFLOAT")
+        }
         if places.lowerBound > 0 {
             lowerBound = try IncrementOptions.integer(parser.argument(places.lowerBound, in: bytes), "LBOUND")
         }
         if places.upperBound > 0 {
             upperBound = try IncrementOptions.integer(parser.argument(places.upperBound, in: bytes), "UBOUND")
         }
-        guard lowerBound ?? .min <= upperBound ?? .max else { throw Fault("LBOUND can't be greater than UBOUND") }
+        guard lowerBound ?? .min <= upperBound ?? .max else {
+            throw CommandFault("LBOUND can't be greater than UBOUND")
+        }
         guard places.expiry > 0 else {
-            if keepsExpiry { throw Fault("ENX flag requires an expiration") }
+            if keepsExpiry { throw CommandFault("ENX flag requires an expiration") }
             return
         }
         let given: Int64 = try IncrementOptions.integer(parser.argument(places.expiry, in: bytes), "value")
         let (milliseconds, overflow) = given.multipliedReportingOverflow(by: places.isInSeconds ? 1_000 : 1)
         guard given > 0, !overflow, places.isAbsolute || milliseconds <= IncrementOptions.longestExpiry else {
-            throw Fault("invalid expire time in 'increx' command")
+            throw CommandFault("invalid expire time in 'increx' command")
         }
         expiry = Expiry(milliseconds: milliseconds, isAbsolute: places.isAbsolute)
     }
 
     @inline(__always)
-    private mutating func scan(_ parser: borrowing CommandParser, _ bytes: UnsafeRawBufferPointer) throws(Fault)
+    private mutating func scan(_ parser: borrowing CommandParser, _ bytes: UnsafeRawBufferPointer) throws(CommandFault)
         -> Places
     {
         var places = Places()
@@ -81,7 +78,7 @@ struct IncrementOptions {
             } else if word.spells("persist"), !persists, !keepsExpiry, places.expiry == 0 {
                 persists = true
             } else {
-                guard hasValue else { throw Fault("syntax error") }
+                guard hasValue else { throw CommandFault("syntax error") }
                 try note(word, value: parser.argument(at, in: bytes), at: at, in: &places)
                 at += 1
             }
@@ -93,7 +90,7 @@ struct IncrementOptions {
     @inline(__always)
     private mutating func note(
         _ word: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer, at: Int, in places: inout Places
-    ) throws(Fault) {
+    ) throws(CommandFault) {
         if word.spells("ubound"), places.upperBound == 0 {
             places.upperBound = at
         } else if word.spells("byint"), places.amount == 0 {
@@ -108,13 +105,15 @@ struct IncrementOptions {
         } else if word.spells("byfloat"), places.amount == 0 {
             (places.amount, places.isFloat) = (at, true)
         } else {
-            throw Fault("syntax error")
+            throw CommandFault("syntax error")
         }
     }
 
     @inline(__always)
-    private static func integer(_ text: UnsafeRawBufferPointer, _ name: StaticString) throws(Fault) -> Int64 {
-        guard let value = Decimal.parseStrictly(text) else { throw Fault("\(name) is not an integer or out of range") }
+    private static func integer(_ text: UnsafeRawBufferPointer, _ name: StaticString) throws(CommandFault) -> Int64 {
+        guard let value = Decimal.parseStrictly(text) else {
+            throw CommandFault("\(name) is not an integer or out of range")
+        }
         return value
     }
 }

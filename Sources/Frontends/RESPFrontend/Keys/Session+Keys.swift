@@ -1,3 +1,4 @@
+import Accounts
 import LimiterCore
 
 /// Redis's own commands for counters that expire. Such a counter is a window that the caller brings.
@@ -5,10 +6,14 @@ extension Session {
     /// `INCREX key [option ...]`
     mutating func increment(_ bytes: UnsafeRawBufferPointer) {
         let increment: Increment
-        do throws(IncrementOptions.Fault) {
+        do throws(CommandFault) {
             increment = try Increment(IncrementOptions(parser, bytes))
         } catch {
             return refuse(.badArguments, "ERR \(error.text)")
+        }
+        guard !hasPlainCommands else {
+            let (window, cost) = increment.isTooLarge ? (.look, 0) : (increment.window, increment.cost)
+            return gather(.increment(window, cost: cost), .increment, bytes)
         }
         withStoredKey(parser.argument(1, in: bytes)) { session, key in
             guard !increment.isTooLarge else {
@@ -30,8 +35,19 @@ extension Session {
         }
     }
 
-    /// `GET key`, `TTL key` and `PTTL key`
-    mutating func look(for form: AwaitedDecision.Form, _ bytes: UnsafeRawBufferPointer) {
+    /// Answers a plain command that earlier releases had, while some nodes run one of those. False for any other.
+    mutating func answerBeforeUpgrade(_ command: CommandName, _ bytes: UnsafeRawBufferPointer) -> Bool {
+        switch command {
+        case .get: look(for: .value, bytes)
+        case .ttl: look(for: .secondsLeft, bytes)
+        case .pttl: look(for: .millisecondsLeft, bytes)
+        case .del, .unlink: delete(bytes)
+        default: return false
+        }
+        return true
+    }
+
+    private mutating func look(for form: AwaitedDecision.Form, _ bytes: UnsafeRawBufferPointer) {
         track(parser.argument(1, in: bytes))
         withStoredKey(parser.argument(1, in: bytes)) { session, key in
             session.submit(
@@ -42,6 +58,9 @@ extension Session {
     /// The reply to a command about a window, from the runtime's decision.
     mutating func windowReply(to awaited: AwaitedDecision, _ decision: Decision) -> ReplyQueue.Reply {
         let form: AwaitedDecision.Form = awaited.form
+        guard decision.account?.limits.first?.previousUsed != PlainResult.wrongTypeMark else {
+            return encoded { $0.error(PlainFailure.wrongType.errorText) }
+        }
         let counter = WindowCounter(decision, cost: 0)
         if form == .increment { return .increment(value: counter.value, added: counter.added) }
         return encoded(in: awaited.version) { output in
@@ -54,7 +73,7 @@ extension Session {
     }
 
     /// `DEL key [key ...]` and `UNLINK`
-    mutating func delete(_ bytes: UnsafeRawBufferPointer) {
+    private mutating func delete(_ bytes: UnsafeRawBufferPointer) {
         var keys: [[UInt8]] = []
         var seen: Set<[UInt8]> = []
         for i in 1..<parser.argumentCount {
@@ -65,7 +84,8 @@ extension Session {
         }
         guard let directory else { return refuse(.starting, Decision.Cause.starting.errorText) }
         counts.add(.submitted)
-        deletion = Deletion(keys: keys, in: directory, connection: number, place: replies.append(.deleting))
+        deletion = Deletion(
+            keys: keys, withWindows: true, in: directory, connection: number, place: replies.append(.deleting))
         startDeletion()
     }
 
@@ -82,6 +102,11 @@ extension Session {
             return true
         }
         deletion = nil
+        guard complete.withWindows else {
+            sent.deletion = complete
+            completePlainList()
+            return true
+        }
         if let cause = complete.failure {
             counts.add(cause.counter)
             replies[complete.place] = encoded { $0.error(cause.errorText) }

@@ -14,7 +14,8 @@ struct WindowCounter {
     init(_ decision: borrowing Decision, cost: Int64) {
         let isOpen: Bool
         if let details = decision.account, let window = details.limits.first, !decision.hasNoRoom {
-            (value, added, isOpen) = (window.used, details.tokens, window.endsAt != nil)
+            // Only plain commands can take a counter below 0.
+            (value, added, isOpen) = (window.used &+ min(0, window.previousUsed), details.tokens, window.endsAt != nil)
         } else {
             (value, added, isOpen) = (decision.limit &- decision.remaining, decision.isAllowed ? cost : 0, true)
         }

@@ -1,7 +1,8 @@
 /// The commands that the server knows.
 public enum CommandName: UInt8, CaseIterable, Sendable {
     case throttle, increx, acquire, gcra, enter, renew, leave
-    case get, ttl, pttl, del, unlink
+    case get, incr, incrBy, decr, decrBy, set, setNX, setEx, psetEx, mget, exists, hgetAll
+    case expire, pexpire, expireAt, pexpireAt, persist, expireTime, pexpireTime, ttl, pttl, del, unlink
     case evalSHA, eval, multi, exec, discard, script
     case ping, echo, hello, auth, quit, reset, command, client, info, select, role, readOnly, readWrite
     case sentinel, subscribe, unsubscribe, patternSubscribe, patternUnsubscribe
@@ -19,6 +20,24 @@ public enum CommandName: UInt8, CaseIterable, Sendable {
         case .renew: "mr.renew"
         case .leave: "mr.leave"
         case .get: "get"
+        case .incr: "incr"
+        case .incrBy: "incrby"
+        case .decr: "decr"
+        case .decrBy: "decrby"
+        case .set: "set"
+        case .setNX: "setnx"
+        case .setEx: "setex"
+        case .psetEx: "psetex"
+        case .mget: "mget"
+        case .exists: "exists"
+        case .hgetAll: "hgetall"
+        case .expire: "expire"
+        case .pexpire: "pexpire"
+        case .expireAt: "expireat"
+        case .pexpireAt: "pexpireat"
+        case .persist: "persist"
+        case .expireTime: "expiretime"
+        case .pexpireTime: "pexpiretime"
         case .ttl: "ttl"
         case .pttl: "pttl"
         case .del: "del"
@@ -56,9 +75,11 @@ public enum CommandName: UInt8, CaseIterable, Sendable {
     public var arity: Int {
         switch self {
         case .throttle, .gcra: -5
-        case .acquire, .enter, .evalSHA, .eval: -3
-        case .increx, .del, .unlink: -2
-        case .renew, .leave, .get, .ttl, .pttl: 2
+        case .acquire, .enter, .evalSHA, .eval, .set, .expire, .pexpire, .expireAt, .pexpireAt: -3
+        case .increx, .del, .unlink, .mget, .exists: -2
+        case .renew, .leave, .get, .ttl, .pttl, .incr, .decr, .hgetAll, .persist, .expireTime, .pexpireTime: 2
+        case .incrBy, .decrBy, .setNX: 3
+        case .setEx, .psetEx: 4
         case .ping, .hello, .quit, .reset, .command, .info, .unsubscribe, .patternUnsubscribe, .post, .host: -1
         case .multi, .exec, .discard, .role, .readOnly, .readWrite: 1
         case .echo, .select: 2
@@ -66,21 +87,24 @@ public enum CommandName: UInt8, CaseIterable, Sendable {
         }
     }
 
+    /// Whether it is one of Redis's plain commands for keys, which the log executes.
+    var isPlain: Bool { (CommandName.get.rawValue...CommandName.unlink.rawValue).contains(rawValue) }
+
     /// Whether it is about tokens, slots or keys. Only these commands can be called by a script.
     var isRequest: Bool { keys != nil || self == .renew || self == .leave }
 
     /// The first and the last argument that is a key, where -1 is the last of all; nil if it names no key.
     var keys: (first: Int64, last: Int64)? {
         switch self {
-        case .throttle, .increx, .gcra, .get, .ttl, .pttl: (1, 1)
-        case .del, .unlink: (1, -1)
+        case .throttle, .increx, .gcra: (1, 1)
+        case .del, .unlink, .mget, .exists: (1, -1)
         case .acquire, .enter: (2, 2)
-        default: nil
+        default: isPlain ? (1, 1) : nil
         }
     }
 
     /// Whether it only looks at its key.
-    var isReadOnly: Bool { [.get, .ttl, .pttl].contains(self) }
+    var isReadOnly: Bool { [.get, .mget, .exists, .hgetAll, .ttl, .pttl, .expireTime, .pexpireTime].contains(self) }
 
     var changesSubscriptions: Bool {
         [.subscribe, .unsubscribe, .patternSubscribe, .patternUnsubscribe].contains(self)

@@ -1,4 +1,5 @@
 import AccessTokens
+import Accounts
 import Basics
 import ClusterState
 import Discovery
@@ -30,6 +31,7 @@ final class NodeDriver: @unchecked Sendable {
         var batches: [(requests: [PendingRequest], sink: any DecisionSink, since: ClockTime)] = []
         var durable: UInt64 = 0
         var slotRequests: [(request: SlotRequest, reply: @Sendable (SlotAnswer) -> Void)] = []
+        var plainLists: [(lists: [(number: UInt64, commands: [PlainCommand])], sink: any PlainAnswerSink)] = []
         var withdrawnSlots: [SlotID] = []
         var keyRequests: [(request: KeyRequest, origin: ChangeOrigin, reply: @Sendable (KeyAnswer) -> Void)] = []
     }
@@ -48,6 +50,9 @@ final class NodeDriver: @unchecked Sendable {
     /// Receives the demand of other nodes' data planes.
     let demandReceiver = Callback<(DemandNotice, NodeID)>()
     let quotaFigures = Mutex(QuotaFigures())
+    let unsupportedRequests = Mutex(UnsupportedRequests())
+    let plainCommandCount = Atomic(0)
+    private let logTakesPlainCommands = Atomic(true)
     let knownNodes: Mutex<KnownNodes>
     /// Receives the state of the cluster for Redis clients, many times a second.
     let topologyReceiver: Callback<Topology> = Callback()
@@ -75,6 +80,7 @@ final class NodeDriver: @unchecked Sendable {
     private var nextSink = 0
     private var changes: [UInt64: EventLoopPromise<Completion.Result>] = [:]
     private var slotCallers = SlotCallers()
+    private var plainCallers = PlainCallers()
     private var keyCallers: [UInt64: @Sendable (KeyAnswer) -> Void] = [:]
     private var nextKeyCaller: UInt64 = 0
     private var survey = ClusterSurvey()
@@ -304,7 +310,9 @@ final class NodeDriver: @unchecked Sendable {
             }
             return (inbox.batches, inbox.durable, inbox.slotRequests, inbox.withdrawnSlots, inbox.keyRequests.takeAll())
         }
+        let plainLists = inbox.withLock { $0.plainLists.takeAll() }
         guard !isStopped else {
+            for (lists, sink) in plainLists { sink.deliver(plain: lists.map { ($0.number, .unavailable(.isolated)) }) }
             for (_, reply) in slotRequests { reply(.unavailable(.timeout)) }
             for (_, _, reply) in keyRequests { reply(.unavailable("this node is stopping: ask another one")) }
             return
@@ -321,6 +329,10 @@ final class NodeDriver: @unchecked Sendable {
         for (request, reply) in slotRequests {
             var generator = SystemRandomNumberGenerator()
             runtime.submit(request, number: slotCallers.add(reply), spare: SlotID(from: &generator), now: now)
+        }
+        for (lists, sink) in plainLists {
+            let sink: Int = plainCallers.number(of: sink)
+            for (number, commands) in lists { runtime.submit(commands, sink: sink, number: number, now: now) }
         }
         for id in withdrawn { runtime.withdraw(id) }
         for (request, origin, reply) in keyRequests {
@@ -346,9 +358,11 @@ final class NodeDriver: @unchecked Sendable {
         // Write the decision log before answering. Then it has every answer, even if the process is killed in between.
         for admission in outputs.admissions { decisionLog?.note(admission) }
         for admission in outputs.clientAdmissions { decisionLog?.note(admission) }
+        logTakesPlainCommands.store(runtime.takesPlainCommands, ordering: .relaxed)
         if let directory = outputs.directory { path.setDirectory(directory) }
         // Callers come first, so that the front ends can answer while this thread writes to sockets.
         if !outputs.decided.isEmpty { deliver(outputs.decided) }
+        if !outputs.plainAnswers.isEmpty { plainCallers.deliver(outputs.plainAnswers) }
         for write in outputs.writes { submit(write) }
         if let image = outputs.image { encode(image) }
         if let snapshot = outputs.snapshot { wal.saveSnapshot(snapshot) }
@@ -602,6 +616,15 @@ extension NodeDriver: PendingRequestHandler {
     func submit(_ requests: [PendingRequest], to sink: any DecisionSink) {
         let since = SystemClock.now()
         schedule { $0.batches.append((requests, sink, since)) }
+    }
+}
+
+extension NodeDriver: PlainCommandHandler {
+    var takesPlainCommands: Bool { logTakesPlainCommands.load(ordering: .relaxed) }
+
+    func submit(_ lists: [(number: UInt64, commands: [PlainCommand])], to sink: any PlainAnswerSink) {
+        plainCommandCount.add(lists.reduce(0) { $0 + $1.commands.count }, ordering: .relaxed)
+        schedule { $0.plainLists.append((lists, sink)) }
     }
 }
 

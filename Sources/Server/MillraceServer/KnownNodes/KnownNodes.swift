@@ -26,6 +26,8 @@ struct KnownNodes: Equatable, Sendable {
 
     mutating func diskChanged(isNearlyFull: Bool) { own.isDiskNearlyFull = isNearlyFull }
 
+    mutating func refused(unsupported: [String]) { own.unsupported = unsupported }
+
     mutating func stopBegan() { own.phase = .stopping }
 
     /// A peer has a new connection, perhaps from a new process. It serves nobody until it says so.

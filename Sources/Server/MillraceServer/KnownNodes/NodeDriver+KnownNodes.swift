@@ -1,7 +1,10 @@
 import Basics
+import LimiterCore
 import NIOCore
 import PeerTransport
+import RESPFrontend
 import Synchronization
+import SystemTime
 
 /// What the nodes say about themselves. Any thread may call these.
 extension NodeDriver {
@@ -9,6 +12,27 @@ extension NodeDriver {
     func version(of node: NodeID) -> String? { knownNodes.withLock { $0[node]?.version } }
 
     func isDiskNearlyFull(at node: NodeID) -> Bool { knownNodes.withLock { $0[node]?.isDiskNearlyFull == true } }
+
+    /// What Redis clients have sent to these nodes in vain, in sentences for operators. Each request is named once.
+    func unsupportedNotices(at nodes: [NodeID]) -> [String] {
+        var seen: Set<Substring> = []
+        let all: [String] = nodes.flatMap { node in
+            knownNodes.withLock { $0[node]?.unsupported ?? [] }
+                .filter { seen.insert($0.split(separator: " from ").first ?? "").inserted }
+                .map { "Node \(node) has refused \($0)." }
+        }
+        let advice: String = "A Redis library that hides such errors may admit everybody: see docs/guides/libraries.md."
+        return all.isEmpty ? [] : all + [advice]
+    }
+
+    /// Passes on what this node's Redis clients have sent in vain: to the metrics, and to the other nodes.
+    func publishUnsupported(of server: RESPServer) {
+        let now: ClockTime = SystemClock.now()
+        let requests: UnsupportedRequests = server.reviewUnsupported(now: now)
+        unsupportedRequests.withLock { $0 = requests }
+        let texts: [String] = requests.shown(at: now).map(\.text)
+        if knownNodes.withLock({ $0.own.unsupported != texts }) { announce { $0.refused(unsupported: texts) } }
+    }
 
     /// Changes this node's own facts, and tells the other nodes.
     func announce(_ change: (inout KnownNodes) -> Void) {

@@ -1,4 +1,5 @@
 import Basics
+import RESPFrontend
 
 /// What a node tells the others about itself. It is not in the log, because it may change with each start.
 ///
@@ -6,6 +7,7 @@ import Basics
 ///     respAddress  counted UTF-8   `HOST:PORT`; empty without a Redis port
 ///     phase        UInt8           ``Phase``
 ///     disk         UInt8           1 if it is nearly full; 0.2.0 does not send it
+///     unsupported  counted texts   what Redis clients have sent in vain; only if there is any
 ///
 /// Later versions may add fields at the end.
 struct NodeFacts: Equatable, Sendable {
@@ -21,6 +23,7 @@ struct NodeFacts: Equatable, Sendable {
     var respAddress: Address?
     var phase: Phase = .starting
     var isDiskNearlyFull: Bool = false
+    var unsupported: [String] = []
 
     /// The facts of a node that tells none.
     static let ofFirstVersion = NodeFacts(version: "0.1.0", respAddress: nil)
@@ -35,6 +38,7 @@ struct NodeFacts: Equatable, Sendable {
         writer.write(respAddress?.description ?? "")
         writer.write(phase.rawValue)
         writer.write(isDiskNearlyFull)
+        if !unsupported.isEmpty { writer.write(each: unsupported) { $0.write($1) } }
         return writer.bytes
     }
 }
@@ -50,6 +54,10 @@ extension NodeFacts {
         self.init(
             version: version, respAddress: try? Address(parsing: address), phase: Phase(rawValue: phase) ?? .stopping,
             isDiskNearlyFull: (try? reader.readBool()) ?? false)
+        let texts: [String]? = try? reader.readEach(limit: UnsupportedRequests.maximumShown, bytesEach: 4) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> String in try reader.readString(limit: 256)
+        }
+        unsupported = (texts ?? []).filter { $0.utf8.allSatisfy { (0x20...0x7E).contains($0) } }
     }
 
     /// Whether a text has only the characters of versions and addresses.

@@ -8,6 +8,7 @@ import Owners
 import PeerSecurity
 import PeerTransport
 import DataPlaneShares
+import RESPFrontend
 import Raft
 import Synchronization
 import WriteAheadLog
@@ -31,6 +32,9 @@ extension Node {
         metrics.add(driver.logStatistics)
         metrics.add(transport, connected: connected)
         metrics.add(driver.quotaFigures.withLock { $0 })
+        metrics.add(
+            driver.unsupportedRequests.withLock { $0 }, plainCommands: driver.plainCommandCount.load(ordering: .relaxed)
+        )
         metrics.add(traffic, inPlace: path.decisionsByRule)
         metrics.add(takeoversOf: view.ownerCounters, syncsOf: driver.logStatistics)
         metrics.add(
@@ -162,6 +166,19 @@ extension MetricsText {
             counter(
                 "millrace_quota_requests_total", "Requests that data planes have reported.", count,
                 "outcome=\"\(outcome)\"")
+        }
+    }
+
+    fileprivate mutating func add(_ unsupported: UnsupportedRequests, plainCommands: Int) {
+        counter(
+            "millrace_redis_plain_commands_total", "Plain commands and libraries' scripts, one for each key.",
+            plainCommands)
+        let listed: [(labels: String, count: UInt64)] = unsupported.reported.map {
+            (#"kind="\#($0.kind)",name="\#($0.name)",client="\#($0.client)""#, $0.count)
+        }
+        for (labels, count) in listed + [(#"kind="unlisted""#, unsupported.unlisted)] {
+            counter(
+                "millrace_redis_unsupported_total", "Scripts, commands and values that Millrace lacks.", count, labels)
         }
     }
 

@@ -4,6 +4,7 @@ public import HTTPFrontend
 package import NodeRuntime
 import Owners
 public import PeerSecurity
+public import RESPFrontend
 
 /// The settings of one node.
 public struct NodeOptions: Sendable {
@@ -31,6 +32,8 @@ public struct NodeOptions: Sendable {
     public var respAnnounce: Address?
     /// A further name by which Sentinel clients may ask for the primary.
     public var sentinelName: String?
+    /// The libraries' scripts that the Redis port answers.
+    public var redisScripts: KnownScripts = .standard
     /// The address for Envoy's rate limit service.
     public var grpc: Address?
     /// The address for embedded clients.

@@ -4,6 +4,7 @@ import HTTPFrontend
 public import Logging
 import NodeRuntime
 import PeerSecurity
+import RESPFrontend
 
 /// Turns the settings into a node's options.
 extension Settings {
@@ -113,6 +114,7 @@ extension Settings {
         options.sentinelName = try value("sentinel-name", shape: "up to 128 letters, digits, '.', '_' and '-'") {
             (1...128).contains($0.utf8.count) && NodeFacts.isPlain($0) ? $0 : nil
         }
+        options.redisScripts = try value("redis-script") { try KnownScripts(adding: $0) } ?? .standard
         options.grpc = try address("grpc")
         options.clients = try address("clients")
     }

@@ -13,7 +13,7 @@ public struct Settings: Sendable {
     public static let names: [String] = [
         "node", "cluster", "size", "join", "address", "listen", "data", "http", "resp", "grpc", "clients", "rules",
         "watch-rules", "http-names", "trusted-proxies", "resp-announce", "sentinel-name", "resp-password", "token",
-        "tokens",
+        "tokens", "redis-script",
         "secret-file", "tls-cert", "tls-key", "tls-ca", "insecure", "key-memory", "outage-refill", "start-timeout",
         "stop-delay", "timescale", "udp", "log-level", "decision-log",
     ]

@@ -9,6 +9,7 @@ enum SettingsFile {
     /// The settings that may be written as a list, and what separates their items otherwise.
     private static let separators: [String: String] = [
         "cluster": ",", "join": ",", "http-names": ",", "trusted-proxies": ",", "rules": Settings.pathSeparator,
+        "redis-script": ",",
     ]
 
     static func entries(of file: TextFile) throws(StartFailure) -> [String: Settings.Entry] {

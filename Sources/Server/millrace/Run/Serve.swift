@@ -73,6 +73,11 @@ struct Serve: AsyncParsableCommand {
     @Option(help: ArgumentHelp("A name for Sentinel clients, besides 'millrace'.", valueName: "name"))
     var sentinelName: String?
 
+    @Option(
+        help: ArgumentHelp(
+            "Treat another script as the known one of this name; can be repeated.", valueName: "digest=name"))
+    var redisScript: [String] = []
+
     @Option(help: ArgumentHelp("Where to answer Envoy, as its rate limit service.", valueName: "host:port"))
     var grpc: String?
 
@@ -176,6 +181,7 @@ struct Serve: AsyncParsableCommand {
             "trusted-proxies": trustedProxies,
             "resp": resp,
             "resp-announce": respAnnounce, "sentinel-name": sentinelName,
+            "redis-script": redisScript.isEmpty ? nil : redisScript.joined(separator: ","),
             "grpc": grpc,
             "clients": clients,
             "rules": rules.isEmpty ? nil : rules.joined(separator: Settings.pathSeparator),

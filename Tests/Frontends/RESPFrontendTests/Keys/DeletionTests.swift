@@ -26,7 +26,8 @@ import Testing
         node.limiter.isHolding = true
         var conversation = Conversation(node)
         #expect(conversation.send("CL.THROTTLE k 0 1 60\nDEL k\nCL.THROTTLE k 0 1 60") == "")
-        for expected: [Purpose] in [[.take], [.reset, .reset], [.take]] {
+        for expected: [Purpose] in [[.take], [.reset], [.take]] {
+            #expect(conversation.executePlainCommands() == (expected == [.reset]))
             let requests: [PendingRequest] = conversation.takeRequests()
             #expect(requests.map(\.purpose) == expected)
             for request in requests.reversed() {
@@ -50,7 +51,8 @@ import Testing
         let node = try TestNode()
         node.limiter.isHolding = true
         var conversation = Conversation(node)
-        #expect(conversation.send("DEL k") == "")
+        #expect(conversation.send("DEL k j") == "")
+        _ = conversation.executePlainCommands()
         let places: [UInt32] = conversation.takeRequests().map { conversation.place($0) }
         for _ in 0..<2 { _ = conversation.session.decided(places[1], .unavailable(.timeout, limit: 1)) }
         #expect(conversation.take() == "", "a repeated decision does not stand for the other reset")

@@ -80,13 +80,14 @@ import Testing
         #expect(conversation.session.counts[.decidedHere] == 3)
     }
 
-    @Test func anAllowanceDoesNotOvertakeAnEarlierRequest() throws {
+    @Test(arguments: [false, true])
+    func anAllowanceDoesNotOvertakeAnEarlierRequest(isUpgraded: Bool) throws {
         let node = try TestNode()
-        var conversation = Conversation(node)
+        var conversation = Conversation(node, state: ServerState(.alone) { isUpgraded })
         try lend(2, to: &conversation, node: node)
         node.limiter.isHolding = true
         #expect(conversation.send("GET k\n\(Self.limiter)") == "")
-        #expect(conversation.session.requests.map(\.cost) == [0, 1])
+        #expect(conversation.session.requests.map(\.cost) == (isUpgraded ? [] : [0, 1]))
         node.limiter.isHolding = false
         #expect(conversation.send("") == "$1|3|*2|:4|:1")
         _ = conversation.send(Self.limiter)

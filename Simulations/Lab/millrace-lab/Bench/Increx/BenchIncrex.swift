@@ -16,7 +16,7 @@ extension Bench {
 
         /// The loads.
         enum Row: String, CaseIterable, ExpressibleByArgument {
-            case hot, quiet, small, slow
+            case hot, quiet, small, slow, counters
         }
 
         /// The nodes that get the load.
@@ -100,6 +100,13 @@ extension Bench.Increx {
         }
         let ours: Contender = try await cluster("CL.THROTTLE", of: millrace)
         if let baseline { return [try await cluster("baseline", of: URL(filePath: baseline)), ours] }
+        if row == .counters {
+            // The fixed window of the library `limits`.
+            let script: [String] = ["EVALSHA", "628bd136a573a06b346879695681af12ccef300f", "1", "60", "1"]
+            return [("INCREX", row.increx), ("INCR", ["INCR"]), ("a known script", script)].map {
+                Contender($0, servers: ours.servers, ports: ours.ports, command: $1)
+            }
+        }
         let durability: RedisPeer.Durability = lone ? .none : row == .slow ? .always : .everySecond
         let peer: RedisPeer = try await RedisPeer.start(from: redis, durability, in: owner)
         let contenders: [Contender] = [
@@ -117,7 +124,7 @@ extension Bench.Increx {
             Bench.tell(title, round: round, of: rounds)
             for i in contenders.indices {
                 // redis-benchmark takes a number of requests, and no duration. A short run finds that number.
-                let isRedis: Bool = i == 0 && baseline == nil
+                let isRedis: Bool = contenders[i].name.hasPrefix("Redis")
                 let leadIns: [Double] = round > 0 ? [] : isRedis ? [0.3] : [0.3, warmUp].filter { $0 > 0 }
                 for lead in leadIns {
                     contenders[i].run(benchmark, keys: keys, depth: depth, seconds: lead, counts: false)
@@ -149,7 +156,7 @@ extension Bench.Increx.Row {
     private var shape: (keys: Int, tokens: Int, seconds: Int) {
         switch self {
         case .hot: (1, 1_000_000, 1)
-        case .quiet: (100_000, 100, 60)
+        case .quiet, .counters: (100_000, 100, 60)
         case .small: (100_000, 16, 32)
         case .slow: (1_000_000, 5, 900)
         }
@@ -159,6 +166,7 @@ extension Bench.Increx.Row {
         switch self {
         case .hot: "one hot key"
         case .quiet: "100,000 keys, 100 a minute"
+        case .counters: "100,000 keys, libraries' counters beside our INCREX"
         case .small: "100,000 keys, 16 in 32 s"
         case .slow: "1,000,000 keys, 5 in 15 minutes"
         }

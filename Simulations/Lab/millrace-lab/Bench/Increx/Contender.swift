@@ -16,7 +16,7 @@ struct Contender {
     let servers: [Process]
     /// The port for each process of the load.
     let ports: [Int]
-    /// The command's name, and its arguments after the key.
+    /// The command without its key, which follows its name, or a script's number of keys.
     let command: [String]
     private(set) var samples: [Sample] = []
     /// Why a run has failed. Then it gets no further ones.
@@ -37,9 +37,12 @@ struct Contender {
         guard failure == nil else { return }
         runs += 1
         let requests: Int = max(Contender.connections * depth, Int(rate * seconds) / ports.count)
+        // Commands that share their servers must not share keys.
+        let key: String = "\(command[0].suffix(1))\(runs):__rand_int__"
+        let keyPlace: Int = command[0] == "EVALSHA" ? 3 : 1
         let arguments: [String] =
             ["--csv", "-c", "\(Contender.connections)", "-P", "\(depth)", "-r", "\(keys)", "-n", "\(requests)"]
-            + [command[0], "\(runs):__rand_int__"] + command.dropFirst()
+            + command.prefix(keyPlace) + [key] + command.dropFirst(keyPlace)
         do {
             let before: Double = try processorTime()
             let loads: [() throws -> String] = try ports.map {

@@ -1,0 +1,66 @@
+public import Basics
+import Crypto
+
+/// The libraries' scripts that a node answers, by their digests.
+public struct KnownScripts: Equatable, Sendable {
+    /// A SHA-1. Making one allocates nothing.
+    struct Digest: Hashable {
+        private var high: UInt32 = 0
+        private var low: UInt128 = 0
+
+        init(ofScript text: UnsafeRawBufferPointer) {
+            var hash = Insecure.SHA1()
+            hash.update(bufferPointer: text)
+            hash.finalize().withUnsafeBytes { for byte in $0 { append(byte, bits: 8) } }
+        }
+
+        /// Nil unless it has 40 hexadecimal digits.
+        init?(_ digits: some Collection<UInt8>) {
+            guard digits.count == 40 else { return nil }
+            for digit in digits {
+                let (number, letter) = (digit &- UInt8(ascii: "0"), (digit | 0x20) &- UInt8(ascii: "a"))
+                guard number < 10 || letter < 6 else { return nil }
+                append(number < 10 ? number : letter + 10, bits: 4)
+            }
+        }
+
+        @inline(__always)
+        private mutating func append(_ value: UInt8, bits: Int) {
+            (high, low) = (high << bits | UInt32(low >> (128 - bits)), low << bits | UInt128(value))
+        }
+    }
+
+    /// The places in ``KnownScript/all``.
+    private var places: [Digest: Int] = [:]
+
+    /// Those of this release.
+    public static let standard = KnownScripts()
+
+    private init() {
+        for (place, script) in KnownScript.all.enumerated() {
+            for digest in script.digests { places[Digest(digest.utf8)!] = place }
+        }
+    }
+
+    /// The standard ones, and those of a list of `DIGEST=NAME` with commas in between.
+    public init(adding list: String) throws(InvalidValue) {
+        self = .standard
+        for entry in list.split(whereSeparator: { $0 == "," || $0.isWhitespace }) {
+            let parts: [Substring] = entry.split(separator: "=")
+            guard parts.count == 2, let digest = Digest(parts[0].utf8) else {
+                throw InvalidValue(
+                    "'\(entry)' is not valid: write DIGEST=NAME, with the 40 digits of the script's SHA-1")
+            }
+            guard let place = KnownScript.all.firstIndex(where: { $0.name == parts[1] }) else {
+                let names: String = KnownScript.all.map(\.name).sorted().joined(separator: ", ")
+                throw InvalidValue("no known script is called '\(parts[1])': use one of \(names)")
+            }
+            places[digest] = place
+        }
+    }
+
+    /// The place of the script with this text, or else with this digest.
+    func place(of script: UnsafeRawBufferPointer, isText: Bool) -> Int? {
+        (isText ? Digest(ofScript: script) : Digest(script)).flatMap { places[$0] }
+    }
+}
