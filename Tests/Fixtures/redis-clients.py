@@ -39,9 +39,9 @@ def defaults(ports):
     client = redis.Redis(port=ports[0])
     show("asyncio", *asyncio.run(pipeline_with_asyncio(ports[0])))
     try:
-        throttle(client.pipeline(), "aborted").expire("aborted", 1).execute()
+        throttle(client.pipeline(), "aborted").lpush("aborted", 1).execute()
     except redis.ResponseError as error:
-        show("aborted" if "expire by themselves" in str(error) else error, throttle(client, "aborted"))
+        show("aborted" if "COMMAND LIST" in str(error) else error, throttle(client, "aborted"))
     show("refund", throttle(client, "login", 3), throttle(client, "login", -1))
     print("delete", client.delete("login", "none"), throttle(client, "login")[:3])
     counted = client.pipeline().increx("counter", byint=2, ubound=3, ex=86400, enx=True).get("counter").execute()
