@@ -33,10 +33,15 @@ package struct Judge {
     /// Whether a window, a block or a reservation ends too near to say what a call at this time must get.
     package func isNearAnEnd(_ time: Double) -> Bool {
         let margin: Double = 4 * precision
-        let ends: [Double] = model.keys.values.flatMap { $0.windows.values.map(\.end) + [$0.blockedUntil] }
-        // Reservations age by steady time, which stands still while no node leads.
+        let ends: [Double] = model.keys.values.flatMap { key in
+            key.windows.flatMap { period, window in window.taken?.keys.map { $0 + period.length } ?? [window.end] } + [
+                key.blockedUntil
+            ]
+        }
+        // Reservations and ids age by steady time, which stands still while no node leads.
         return (ends + [(time / 60).rounded() * 60]).contains { abs($0 - time) < margin }
             || model.reservations.values.contains { (-margin..<30).contains(time - $0.deadline) }
+            || model.keys.values.contains { $0.ids.values.contains { (-margin..<90).contains(time - $0.until) } }
     }
 
     /// Notes that nodes were stopped or killed, and serve again at `time`.
@@ -87,12 +92,12 @@ package struct Judge {
     /// Notes that a fault has met a call, whose tokens its rates may have lost.
     mutating func mayLoseTokens(of call: Model.Call) {
         let permits: [Model.Permit] =
-            switch call {
+            switch call.plain {
             case .acquire(let permits, _): permits
             case .reserve(_, let permit, _), .charge(let permit): [permit]
             case .commit(let id, _): model.reservations[id].map { [$0.permit] } ?? []
             case .throttle(let key, _, let cost): [Model.Permit("", key, cost: abs(cost))]
-            case .put, .delete, .key, .count: []
+            case .put, .delete, .key, .count, .usage, .once: []
             }
         for permit in permits { doubts[permit.name, default: Doubt()].more += Double(permit.cost) }
     }
@@ -109,10 +114,16 @@ package struct Judge {
                 (uncounted.model[name].windows, uncounted.model[name].blockedUntil) = (
                     model[name].windows, model[name].blockedUntil
                 )
+                (uncounted.model[name].credits, uncounted.model[name].ids) = (model[name].credits, model[name].ids)
+                // With an id they stay, for its repeat.
+                guard call == call.plain else { continue }
+                returned.model[name].credits = model[name].credits
                 // Tokens that were counted too late go back, and leave their window open.
                 for (counter, window) in key.windows {
                     let old: Model.Window? = model[name].windows[counter]
-                    returned.model[name].windows[counter]!.used = old?.opened == window.opened ? old!.used : 0
+                    var empty: Model.Window = window
+                    (empty.used, empty.fromCredits) = (0, 0)
+                    returned.model[name].windows[counter] = counter.slides || old?.opened == window.opened ? old : empty
                 }
             }
             return [self]
@@ -200,15 +211,7 @@ package struct Judge {
         return doubt
     }
 
-    private func names(of call: Model.Call) -> [Model.Name] {
-        switch call {
-        case .acquire(let permits, _): permits.map(\.name)
-        case .reserve(_, let permit, _), .charge(let permit): [permit.name]
-        case .key(let rule, let key, _, _): [Model.Name(rule: rule, key: key)]
-        case .throttle(let key, _, _): [Model.Name(rule: "", key: key)]
-        case .put, .delete, .commit, .count: []
-        }
-    }
+    private func names(of call: Model.Call) -> [Model.Name] { model.names(of: call) }
 
     mutating func advance(to time: Double) {
         guard time > model.now else { return }
@@ -240,7 +243,7 @@ package struct Judge {
         for (id, reservation) in model.reservations {
             fastest[id] = max(fastest[id] ?? 0, model[reservation.permit.name].bucket.perSecond)
         }
-        guard case .commit(let id, _) = call, let reservation = before.reservations[id] else { return }
+        guard case .commit(let id, _) = call.plain, let reservation = before.reservations[id] else { return }
         let name: Model.Name = reservation.permit.name
         guard var doubt = doubts[name] else { return }
         // What has drained of it depends on what was ahead of it.
@@ -256,15 +259,18 @@ package struct Judge {
 }
 
 extension Model.Answer {
-    fileprivate var rank: Int { status == .ok ? 0 : 1 }
+    fileprivate var rank: Int { status != .ok ? 2 : isReplayed ? 1 : 0 }
 
     /// Whether all is equal that does not depend on a rate's fractions.
     fileprivate func agrees(with expected: Model.Answer, within seconds: Double) -> Bool {
         func isNear(_ a: Double?, _ b: Double?) -> Bool { abs((a ?? 0) - (b ?? 0)) <= seconds }
         if self == .bareRefusal, expected.status == .neverPasses { return true }
-        guard status == expected.status, zip(blocked, expected.blocked).allSatisfy({ $0 == $1 }) else { return false }
+        guard status == expected.status, lines == expected.lines, isReplayed == expected.isReplayed || status != .ok,
+            zip(blocked, expected.blocked).allSatisfy({ $0 == $1 })
+        else { return false }
         guard let state, let other = expected.state else { return state == expected.state }
-        return state.plan == other.plan && isNear(state.blockedUntil, other.blockedUntil)
+        return state.plan == other.plan && state.credits == other.credits
+            && isNear(state.blockedUntil, other.blockedUntil)
             && (state.rateRemaining == nil) == (other.rateRemaining == nil)
             && state.quotas.elementsEqual(other.quotas) {
                 ($0.limit, $0.used, $0.previousUsed) == ($1.limit, $1.used, $1.previousUsed) && isNear($0.end, $1.end)

@@ -26,6 +26,7 @@ extension Model.Quota {
         switch period {
         case .duration(let seconds): fields += ["per: \(seconds.text)"]
         case .aligned(let seconds): fields += ["per: \(seconds.text)", "aligned: true"]
+        case .sliding(let seconds): fields += ["per: \(seconds.text)", "sliding: true"]
         case .calendar(let unit, let zone, let day):
             let days: [String] = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"]
             fields += ["per: \(unit)", zone == "UTC" ? nil : "timeZone: \(zone)"]
@@ -33,6 +34,11 @@ extension Model.Quota {
         }
         return mapping(fields + [countsRefused ? "countsRefused: true" : nil])
     }
+}
+
+extension Model.Period {
+    /// As in `100/month`.
+    package var text: String { if case .calendar(let unit, _, _) = self { unit.rawValue } else { length.text } }
 }
 
 extension Model.Plan {
@@ -58,6 +64,7 @@ extension Model.Rule {
         fields += [
             isShadow ? "shadow: true" : nil, criticalPercent > 0 ? "reserveForCritical: \(criticalPercent)%" : nil,
         ]
+        if rememberIdsFor != 3_600 { fields.append("rememberIdsFor: \(rememberIdsFor.text)") }
         return "rules: [" + mapping(fields + otherFields) + "]"
     }
 }
@@ -81,6 +88,8 @@ extension Model.Call: CustomStringConvertible {
         case .reserve(let id, let permit, let life):
             return #"ID\#(id) = POST /v1/reserve {\#(permit.fields),"ttlMs":\#(Int(life * 1_000))}"#
         case .commit(let id, let actual): return #"POST /v1/reserve/ID\#(id)/commit {"actual":\#(actual)}"#
+        case .once(let id, let call): return "\(call) with Idempotency-Key: \(id)"
+        case .usage(let rule, let key): return "millrace usage \(rule) | grep ^\(key),"
         case .charge(let permit): return "POST /v1/charge {\(permit.fields)}"
         case .throttle(let key, let rate, let cost):
             return "CL.THROTTLE \(key) \(rate.burst - 1) \(rate.tokens) \(rate.seconds) \(cost)"
@@ -95,6 +104,13 @@ extension Model.Call: CustomStringConvertible {
             case .plan(let name): #"PUT \#(path)\#(query) {"plan":\#(json(name))}"#
             case .block(let seconds): #"PUT \#(path)\#(query) {"blockFor":\#(json(seconds?.text))}"#
             case .grant(let tokens): #"POST \#(path)/grant\#(query) {"tokens":\#(tokens)}"#
+            case .credit(let tokens): #"POST \#(path)/grant\#(query) {"tokens":\#(tokens),"lasting":true}"#
+            case .startDay(let day): #"PUT \#(path)\#(query) {"startDay":\#(day?.description ?? "null")}"#
+            case .timeZone(let zone): #"PUT \#(path)\#(query) {"timeZone":\#(json(zone))}"#
+            case .quota(let own):
+                #"PUT \#(path)\#(query) {"quota":\#(json(own.map { "\($0.tokens)/\($0.period.text)" }))}"#
+            case .used(let tokens, nil): #"PUT \#(path)\#(query) {"used":\#(tokens)}"#
+            case .used(let tokens, let per?): #"PUT \#(path)\#(query) {"used":{"\#(per.text)":\#(tokens)}}"#
             }
         }
     }
@@ -105,6 +121,9 @@ extension Model.Answer: CustomStringConvertible {
         var parts: [String] = ["\(status)"]
         if status == .refused, self != .bareRefusal { parts.append("retry in \((retryAfter * 100).rounded() / 100) s") }
         parts += blocked.indices.filter { blocked[$0] }.map { "permit \($0 + 1) is blocked" }
+        if isReplayed { parts.append("replayed") }
+        parts += lines.map { "\($0[0]) used, \($0[1]) from credits" }.sorted()
+        if let credits = state?.credits, credits > 0 { parts.append("\(credits) credits") }
         if let plan = state?.plan { parts.append("plan \(plan)") }
         if let end = state?.blockedUntil { parts.append("blocked until @\(Int(end))") }
         if let tokens = state?.rateRemaining { parts.append("\(tokens) left of the rate") }

@@ -9,6 +9,8 @@ package struct ScriptGenerator {
     private var rules: [String: Model.Rule] = [:]
     private var reservations: [(id: Int, cost: Int)] = []
     private var lastReservation: Int = 0
+    /// The calls that had an idempotency key.
+    private var repeatable: [(id: String, call: Model.Call)] = []
     /// Most of a script's quotas have this unit, so that their calendars meet.
     private var unit: Model.Unit = .month
 
@@ -36,9 +38,10 @@ package struct ScriptGenerator {
         while calls.count < 3 {
             guard
                 case .call(let call, _, _) = step(
-                    pick([.acquire, .acquire, .permits, .reservation, .charge, .callersLimit]))
+                    pick([.acquire, .acquire, .permits, .reservation, .charge, .callersLimit, .once, .again]))
             else { continue }
-            if case .commit(let id, _) = call, id > confirmed { continue }
+            if case .key = call.plain { continue }
+            if case .commit(let id, _) = call.plain, id > confirmed { continue }
             calls.append(call)
         }
         let fault = ScriptStep.Fault(
@@ -49,13 +52,14 @@ package struct ScriptGenerator {
 
     private enum Kind: CaseIterable {
         case acquire, permits, burst, reservation, charge, look, plan, change, rule, callersLimit
+        case once, again, credits, terms, export
         case shortWait, longWait, restart, crash, clocks
 
         var weight: Int {
             switch self {
-            case .acquire, .reservation, .look: 10
-            case .permits, .plan, .change, .rule, .callersLimit, .shortWait, .longWait: 5
-            case .burst, .charge: 3
+            case .acquire, .reservation, .look, .once, .again: 10
+            case .permits, .plan, .change, .rule, .callersLimit, .shortWait, .longWait, .credits, .terms: 5
+            case .burst, .charge, .export: 3
             case .restart, .crash, .clocks: 1
             }
         }
@@ -81,6 +85,24 @@ package struct ScriptGenerator {
         case .plan: return make(.plan(pick(["a", "b", nil])))
         case .change:
             return make(pick([.reset, .grant(asked.cost), .grant(50), .block(seconds: 20), .block(seconds: nil)]))
+        case .credits: return make(.credit(pick([2, 7, 30])))
+        case .terms: return make(terms())
+        case .export: return call(.usage(rule: asked.rule, key: asked.key))
+        case .again where !repeatable.isEmpty:
+            let (id, first) = pick(repeatable.suffix(4))
+            guard case .reserve(_, let permit, let life) = first else { return call(.once(id: id, first)) }
+            lastReservation += 1
+            return call(.once(id: id, .reserve(id: lastReservation, permit, life: life)))
+        case .once, .again:
+            let calls: [Model.Call] = [
+                .acquire([asked]), .acquire([asked]), .acquire([permit("r"), permit("s")]), .charge(asked),
+            ]
+            let change = Model.Call.key(rule: asked.rule, key: asked.key, pick([.reset, .grant(5), .credit(5)]))
+            let first: Model.Call = chance(25) ? reservation(of: asked) : pick(calls + [change])
+            // Some use the id of another call.
+            let id: String = "id\(repeatable.count - (chance(15) ? 1 : 0))"
+            repeatable.append((id, first))
+            return .call(.once(id: id, first), node: node, times: calls.contains(first) && chance(25) ? 5 : 1)
         case .rule: return call(chance(7) ? .delete(rule: asked.rule) : .put(rule(asked.rule)))
         case .callersLimit where chance(60):
             return call(.throttle(key: "bucket", rate(), cost: chance(20) ? -asked.cost : asked.cost))
@@ -91,9 +113,18 @@ package struct ScriptGenerator {
         case _ where isInRealTime: return make(.look)
         case .shortWait: return .wait(seconds: pick([2, 6, 40, 400]))
         case .longWait:
-            return .wait(seconds: Model.Period.calendar(unit).window(at: 0).length * pick([1, 3, 6, 11]) / 10)
+            return .wait(seconds: Model.Period.calendar(unit).length * pick([1, 3, 6, 11]) / 10)
         case .clocks: return .wrongClocks(days: pick([365, 3, -1]))
         }
+    }
+
+    private mutating func terms() -> Model.Change {
+        let period: Model.Period = chance(80) ? .calendar(unit) : .duration(30)
+        return pick([
+            .startDay(pick([2, 17, 31, nil])), .timeZone(pick(["Asia/Tokyo", "America/Los_Angeles", nil])),
+            .quota(chance(80) ? Model.Quota(pick([0, 5, 60]), per: period) : nil),
+            .used(pick([0, 4, 200]), per: pick([period, nil])),
+        ])
     }
 
     private mutating func reservation(of permit: Model.Permit) -> Model.Call {
@@ -130,6 +161,7 @@ package struct ScriptGenerator {
             if chance(anew) { rule.delay = chance(10) ? 2 : nil }
             if chance(anew) { rule.isShadow = chance(7) }
             if chance(anew) { rule.criticalPercent = chance(15) ? 20 : 0 }
+            if chance(anew) { rule.rememberIdsFor = pick([300, 3_600, 3_600, 30 * 86_400]) }
             if chance(anew) { rule.otherFields = ScriptGenerator.otherFields.filter { _ in chance(15) } }
         } while !rule.isValid
         rules[name] = rule
@@ -155,7 +187,12 @@ package struct ScriptGenerator {
     }
 
     private mutating func quotas() -> [Model.Quota] {
-        (0..<pick([0, 0, 1, 1, 1, 2])).map { _ in Model.Quota(tokens(), per: period(), countsRefused: chance(8)) }
+        (0..<pick([0, 0, 1, 1, 1, 2])).map { _ in
+            let tokens: Int = chance(5) ? 0 : tokens()
+            // Up to 64 tokens, a sliding quota is exact.
+            guard chance(85) else { return Model.Quota(min(64, tokens), per: .sliding(pick([20, 7_200]))) }
+            return Model.Quota(tokens, per: period(), countsRefused: chance(8))
+        }
     }
 
     private mutating func period() -> Model.Period {
@@ -171,10 +208,6 @@ package struct ScriptGenerator {
     private mutating func pick<Value>(_ values: [Value]) -> Value {
         values[Int(random.next(below: UInt64(values.count)))]
     }
-}
-
-extension Range<Double> {
-    fileprivate var length: Double { upperBound - lowerBound }
 }
 
 extension Model.Rule {

@@ -31,6 +31,7 @@ extension ScriptStep {
                 .call(.acquire([$0], isCritical: isCritical), node: node, times: times)
             }
                 + (times > 1 ? [.call(.acquire(permits, isCritical: isCritical), node: node)] : [])
+        case .call(.once(_, let call), let node, 1): [.call(call, node: node)]
         case .race(let calls, let fault):
             (fault == nil ? [] : [.race(calls, nil)])
                 + calls.indices.filter { _ in calls.count > 1 }.map {
@@ -46,7 +47,7 @@ extension Model.Rule {
     fileprivate var plainer: [Model.Rule] {
         var edits: [(inout Model.Rule) -> Void] = [
             { $0.otherFields = [] }, { $0.overrides = [:] }, { $0.delay = nil }, { $0.isShadow = false },
-            { $0.criticalPercent = 0 }, { $0.blockFor = nil }, { $0.rate = nil },
+            { $0.criticalPercent = 0 }, { $0.blockFor = nil }, { $0.rate = nil }, { $0.rememberIdsFor = 3_600 },
         ]
         edits += quotas.indices.map { i in { $0.quotas.remove(at: i) } }
         for plan in plans.keys.sorted() {

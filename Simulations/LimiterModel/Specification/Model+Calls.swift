@@ -18,6 +18,11 @@ extension Model {
         case plan(String?)
         case block(seconds: Double?)
         case grant(Int)
+        case credit(Int)
+        case startDay(Int?)
+        case timeZone(String?)
+        case quota(Quota?)
+        case used(Int, per: Period?)
     }
 
     package enum Call: Hashable, Sendable {
@@ -32,6 +37,13 @@ extension Model {
         /// A rate and a counter that the caller brings.
         case throttle(key: String, Rate, cost: Int)
         case count(key: String, tokens: Int, seconds: Double, cost: Int)
+        /// The lines of a key in the export of the current windows.
+        case usage(rule: String, key: String)
+        /// A call with an idempotency key.
+        indirect case once(id: String, Call)
+
+        /// The same without its idempotency key.
+        package var plain: Call { if case .once(_, let call) = self { call } else { self } }
     }
 
     package struct Answer: Equatable, Sendable {
@@ -44,6 +56,9 @@ extension Model {
         /// For a refusal, whether the key of each permit is blocked; empty if the protocol does not say.
         package var blocked: [Bool] = []
         package var state: State?
+        package var isReplayed: Bool = false
+        /// For an export, `used` and `fromCredits` of each line that has any usage.
+        package var lines: Set<[Int]> = []
 
         /// A refusal by a protocol that says neither when the call could pass, nor whether it ever could.
         package static let bareRefusal = Answer(.refused, retryAfter: -.infinity)
@@ -71,6 +86,7 @@ extension Model {
         package var blockedUntil: Double?
         package var rateRemaining: Int?
         package var quotas: [Quota]
+        package var credits: Int = 0
 
         package init(plan: String?, blockedUntil: Double?, rateRemaining: Int?, quotas: [Quota]) {
             (self.plan, self.blockedUntil, self.rateRemaining, self.quotas) = (

@@ -21,17 +21,25 @@ extension Model {
         case calendar(Unit, zone: String = "UTC", startDay: Int = 1)
         case duration(Double)
         case aligned(Double)
+        case sliding(Double)
 
         /// Periods that differ only in their zone or start day share their usage.
         typealias Counter = Period
         var counter: Counter { if case .calendar(let unit, _, _) = self { .calendar(unit) } else { self } }
 
         /// Whether its windows are there without a request.
-        var isFixed: Bool { if case .duration = self { false } else { true } }
+        var isFixed: Bool { if case .duration = self { false } else { !slides } }
+        var slides: Bool { if case .sliding = self { true } else { false } }
+
+        /// Its usual length. That of a month is April's.
+        var length: Double {
+            let usual: Range<Double> = counter.window(at: 100 * 86_400)
+            return usual.upperBound - usual.lowerBound
+        }
 
         func window(at time: Double) -> Range<Double> {
             switch self {
-            case .duration(let length): return time..<time + length
+            case .duration(let length), .sliding(let length): return time..<time + length
             case .aligned(let length): return floor(time / length) * length..<floor(time / length + 1) * length
             case .calendar(let unit, let zone, let startDay):
                 var calendar = Calendar(identifier: .gregorian)
@@ -78,6 +86,22 @@ extension Model {
         var quotas: [Quota] = []
         /// The periods of all plans, with the tokens of those that this one has.
         var periods: [(period: Period, tokens: Int?)] = []
+
+        /// The quotas that have windows, and the one after which credits are spent.
+        var fixedQuotas: [Quota] { quotas.filter { !$0.period.slides } }
+        var longest: Period? { fixedQuotas.map(\.period).max { $0.length < $1.length } }
+    }
+
+    /// What a key has of its own, under any plan.
+    struct Terms: Equatable {
+        var startDay: Int?
+        var zone: String?
+        var quota: Quota?
+
+        func adjusted(_ period: Period) -> Period {
+            guard case .calendar(let unit, let usual, let day) = period else { return period }
+            return .calendar(unit, zone: zone ?? usual, startDay: unit == .month ? startDay ?? day : day)
+        }
     }
 
     package struct Rule: Hashable, Sendable {
@@ -90,6 +114,7 @@ extension Model {
         package var delay: Double?
         package var isShadow: Bool = false
         package var criticalPercent: Int = 0
+        package var rememberIdsFor: Double = 3_600
         /// Fields that must change no answer on a healthy cluster, as a file has them.
         package var otherFields: [String] = []
 
@@ -111,16 +136,25 @@ extension Model {
             plans.first { $0.value.network.map { key.hasPrefix("\($0).") } == true }?.key
         }
 
-        func limits(of key: String, plan name: String?) -> Limits {
+        func limits(of key: String, plan name: String?, terms: Terms = Terms()) -> Limits {
             let plan: Plan? = name.flatMap { plans[$0] }
             var limits = Limits(plan: name)
             if plan?.isUnlimited != true {
                 (limits.rate, limits.quotas) = (overrides[key] ?? plan?.rate ?? rate, plan?.quotas ?? quotas)
             }
+            if let own = terms.quota,
+                let like = (limits.quotas + allQuotas).first(where: { $0.period.counter == own.period.counter })
+            {
+                limits.quotas = [
+                    Quota(
+                        own.tokens, per: like.period, countsRefused: limits.quotas.contains(like) && like.countsRefused)
+                ]
+            }
+            for i in limits.quotas.indices { limits.quotas[i].period = terms.adjusted(limits.quotas[i].period) }
             limits.periods = limits.quotas.map { ($0.period, $0.tokens) }
             for quota in allQuotas where !limits.periods.contains(where: { $0.period.counter == quota.period.counter })
             {
-                limits.periods.append((quota.period, nil))
+                limits.periods.append((terms.adjusted(quota.period), nil))
             }
             return limits
         }
@@ -130,14 +164,12 @@ extension Model {
             isCritical ? rate.burst : max(1, rate.burst - (rate.burst * criticalPercent + 99) / 100)
         }
 
-        /// A higher cost is an error even for a shadow rule, and whatever was granted to the key.
+        /// A higher cost is an error even for a shadow rule, and whatever the key's plan is.
         func largestCost(of key: String, isCritical: Bool) -> Int {
             guard hasAccounts else { return burst(of: overrides[key] ?? rate!, isCritical: isCritical) }
             guard !quotas.contains(where: \.countsRefused) else { return .max }
             return ([nil] + plans.keys.map(Optional.some)).map { plan in
-                let limits: Limits = limits(of: "", plan: plan)
-                let burst: Int = limits.rate.map { ([$0] + overrides.values).map(\.burst).max()! } ?? .max
-                return limits.quotas.reduce(burst) { min($0, $1.tokens) }
+                limits(of: "", plan: plan).rate.map { ([$0] + overrides.values).map(\.burst).max()! } ?? .max
             }.max()!
         }
     }

@@ -36,6 +36,7 @@ extension Model {
             let (name, cost) = (waits.permit.name, waits.permit.cost)
             if waits.reachesRate, enforced.allSatisfy(\.reachesRate) { self[name].bucket.follow(waits.limits) }
             var windows: [Period.Counter: Double] = [:]
+            let credits: Int = self[name].credits
             if answer.status == .ok, waits.longest == 0 {
                 if waits.limits.rate != nil { self[name].bucket.take(cost, reserving: reserving?.id) }
                 windows = count(cost, for: name, waits.limits)
@@ -46,7 +47,8 @@ extension Model {
             }
             if answer.status == .ok, let (id, life) = reserving {
                 reservations[id] = Reservation(
-                    permit: waits.permit, takenAt: now, deadline: now + life, windows: windows)
+                    permit: waits.permit, takenAt: now, deadline: now + life, windows: windows,
+                    credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter)
             }
             // Only a caller that is over its own limit is blocked, and further requests do not extend the block.
             let isOver: Bool = waits.quota > 0 || waits.rate > 0 && !sparedKeys.contains(name)
@@ -64,9 +66,11 @@ extension Model {
             permit: permit, rule: rule, limits: limits, block: max(0, self[permit.name].blockedUntil - now))
         for quota in limits.quotas {
             let window: Window = window(of: permit.name, quota.period, tokens: quota.tokens)
-            guard window.used + permit.cost > window.limit(quota.tokens) else { continue }
-            let mayPass: Bool = permit.cost <= max(quota.tokens, window.limit(quota.tokens))
-            waits.quota = max(waits.quota, mayPass ? window.end - now : .infinity)
+            let credits: Int = quota.period == limits.longest ? self[permit.name].credits : 0
+            guard permit.cost > window.room(quota.tokens) + credits else { continue }
+            let mayPass: Bool =
+                quota.tokens == 0 || permit.cost <= max(quota.tokens, window.limit(quota.tokens)) + credits
+            waits.quota = max(waits.quota, mayPass ? window.end(for: permit.cost, quota) - now : .infinity)
         }
         if let rate = limits.rate {
             let burst: Int = rule.burst(of: rate, isCritical: isCritical)
@@ -80,12 +84,12 @@ extension Model {
         max(0, (usage(of: name, rate) + Double(cost - burst)) / rate.perSecond)
     }
 
-    /// With `countsRefused`, refused tokens count until a window is used up.
+    /// With `countsRefused`, refused tokens count until a window is used up. They cost no credits.
     private func countsRefusal(of name: Name, _ limits: Limits) -> Bool {
-        limits.quotas.contains(where: \.countsRefused)
+        limits.quotas.contains(where: \.countsRefused) && self[name].credits == 0
             && limits.quotas.allSatisfy { quota in
                 let window: Window = window(of: name, quota.period, tokens: quota.tokens)
-                return window.used < window.limit(quota.tokens)
+                return window.room(quota.tokens) > 0
             }
     }
 
@@ -95,19 +99,25 @@ extension Model {
         var opened: [Period.Counter: Double] = [:]
         for (period, tokens) in limits.periods where !limits.quotas.isEmpty {
             var window: Window = window(of: name, period, tokens: tokens)
-            window.used += cost
+            let credits: Int =
+                period == limits.longest ? min(self[name].credits, max(0, cost - window.room(tokens!))) : 0
+            window.take(cost, paying: credits)
+            self[name].credits -= credits
             (self[name].windows[period.counter], opened[period.counter]) = (window, window.opened)
         }
         return opened
     }
 
-    /// Ends a reservation. Its rest goes back to the windows that it was taken from, and to the rate.
+    /// Ends a reservation. Its rest goes back to its credits first, to the windows that it was taken from, and to the rate.
     mutating func commit(_ id: Int, actual: Int) -> Answer {
         guard let reservation = reservations.removeValue(forKey: id) else { return Answer(.invalid) }
         let (name, rest) = (reservation.permit.name, max(0, reservation.permit.cost - actual))
         self[name].bucket.giveBack(rest, ofReservation: id)
+        let credits: Int = min(rest, reservation.credits)
+        self[name].credits += credits
         for (counter, opened) in reservation.windows {
-            self[name].windows[counter]?.giveBack(rest, toWindowOpened: opened)
+            self[name].windows[counter]?.giveBack(
+                rest, credits: counter == reservation.paidIn ? credits : 0, toWindowOpened: opened)
         }
         return Answer(actual > reservation.permit.cost ? .neverPasses : .ok)
     }

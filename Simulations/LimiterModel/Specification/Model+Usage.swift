@@ -35,6 +35,9 @@ extension Model {
     /// What a key has used of a quota.
     struct Window: Equatable {
         var used: Int = 0
+        var fromCredits: Int = 0
+        /// For a sliding quota, the tokens by the time at which they were taken.
+        private(set) var taken: [Double: Int]?
         var granted: Int = 0
         private(set) var previousUsed: Int = 0
         /// When it and the one before it were opened, which names them.
@@ -49,34 +52,68 @@ extension Model {
 
         /// The window at `now`: the last one if that is still open, or else the next one by `period`.
         init(after last: Window?, _ period: Period, tokens: Int?, at now: Double) {
+            if case .sliding(let length) = period {
+                let kept: [Double: Int] = (last?.taken ?? [:]).filter { $0.key + length > now && $0.value > 0 }
+                (opened, end) = (now, (kept.keys.max() ?? now) + length)
+                (taken, used) = (kept, kept.values.reduce(0, +))
+                return
+            }
             if let last, now < last.end, !last.isReset {
                 self = last
                 return
             }
             let whole: Range<Double> = period.window(at: now)
             (opened, end) = (now, whole.upperBound)
-            guard let last, now < period.window(at: last.end).upperBound else { return }
+            guard let last else { return }
+            // The last one can be billed until the next one ends, which a sliver has joined.
+            let next: Double = period.window(at: last.end).upperBound
+            guard now < (10 * (next - last.end) < period.length ? period.window(at: next).upperBound : next) else {
+                return
+            }
             (previousUsed, previousOpened) =
                 now < last.end ? (last.previousUsed, last.previousOpened) : (last.used, last.opened)
             // It does not begin before the last one has ended, and has tokens in proportion to its length.
             guard !last.isReset, whole.lowerBound < last.end else { return }
             (length, wholeLength) = (Int(end - last.end), Int(end - whole.lowerBound))
-            if tokens.map(limit) == 0 || 10 * length < wholeLength {
+            if tokens != 0 && tokens.map(limit) == 0 || 10 * length < wholeLength {
                 (end, length) = (period.window(at: end).upperBound, wholeLength)
             }
         }
 
         func limit(_ tokens: Int) -> Int { tokens * length / wholeLength + granted }
 
-        mutating func giveBack(_ tokens: Int, toWindowOpened time: Double) {
-            if time == opened { used -= tokens } else if time == previousOpened { previousUsed -= tokens }
+        func room(_ tokens: Int) -> Int { max(0, limit(tokens) - used + fromCredits) }
+
+        mutating func take(_ tokens: Int, paying credits: Int) {
+            (used, fromCredits) = (used + tokens, fromCredits + credits)
+            taken?[opened, default: 0] += tokens
+        }
+
+        mutating func giveBack(_ tokens: Int, credits: Int, toWindowOpened time: Double) {
+            taken?[time]? -= tokens
+            if time == opened { (used, fromCredits) = (used - tokens, fromCredits - credits) }
+            if time == previousOpened { previousUsed -= tokens }
+        }
+
+        /// What was reserved before does not come back to it.
+        mutating func set(used tokens: Int, at now: Double) {
+            (used, fromCredits, opened) = (tokens, min(fromCredits, tokens), now)
+        }
+
+        /// When it has room for `cost` more tokens.
+        func end(for cost: Int, _ quota: Quota) -> Double {
+            guard let taken else { return end }
+            let time: Double? = taken.keys.sorted().first { time in
+                taken.filter { $0.key > time }.values.reduce(cost, +) <= quota.tokens
+            }
+            return (time ?? opened) + quota.period.length
         }
 
         /// A reset leaves no window open. What the one before has used stays, for its bill.
-        func afterReset(_ period: Period) -> Window? {
+        func afterReset() -> Window? {
             var window: Window = self
-            (window.used, window.granted, window.isReset) = (0, 0, true)
-            return period.isFixed && previousUsed > 0 ? window : nil
+            (window.used, window.fromCredits, window.granted, window.isReset) = (0, 0, 0, true)
+            return previousUsed > 0 ? window : nil
         }
     }
 }

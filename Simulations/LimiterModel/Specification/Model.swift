@@ -13,6 +13,10 @@ package struct Model {
     /// All that is known of a key. It outlasts its rule, so deleting a rule and adding it again refills nothing.
     struct Key: Equatable {
         var storedPlan: String?
+        var terms = Terms()
+        var credits: Int = 0
+        /// The calls that have succeeded, by their idempotency keys.
+        var ids: [String: Remembered] = [:]
         var blockedUntil: Double = 0
         var bucket = Bucket()
         /// The latest window of each period.
@@ -25,6 +29,9 @@ package struct Model {
         var deadline: Double
         /// When each window that has counted it was opened.
         var windows: [Period.Counter: Double]
+        /// The credits that it has taken, and the period whose quota was used up.
+        var credits: Int
+        var paidIn: Period.Counter?
     }
 
     private(set) var rules: [String: Rule] = [:]
@@ -51,6 +58,8 @@ package struct Model {
         case .acquire(let permits, let isCritical): return take(permits, isCritical: isCritical, reserving: nil)
         case .reserve(let id, let permit, let life): return take([permit], isCritical: false, reserving: (id, life))
         case .commit(let id, let actual): return commit(id, actual: actual)
+        case .once(let id, let call): return apply(call, once: id)
+        case .usage(let rule, let key): return export(Name(rule: rule, key: key))
         case .charge(let permit): return charge(permit)
         case .key(let rule, let key, let plan, let change):
             return make(change, to: Name(rule: rule, key: key), plan: plan)
@@ -61,7 +70,10 @@ package struct Model {
     }
 
     mutating func advance(to time: Double) {
-        for name in keys.keys { keys[name]!.bucket.drain(for: time - now) }
+        for name in keys.keys {
+            keys[name]!.bucket.drain(for: time - now)
+            keys[name]!.ids = keys[name]!.ids.filter { $0.value.until > time }
+        }
         reservations = reservations.filter { $0.value.deadline > time }
         now = time
     }
@@ -76,7 +88,8 @@ package struct Model {
     func limits(of name: Name, plan: String?) -> Limits? {
         guard let rule = rules[name.rule], plan == nil || rule.plans[plan!] != nil else { return nil }
         return rule.limits(
-            of: name.key, plan: rule.known(self[name].storedPlan) ?? plan ?? rule.plan(ofAddress: name.key))
+            of: name.key, plan: rule.known(self[name].storedPlan) ?? plan ?? rule.plan(ofAddress: name.key),
+            terms: self[name].terms)
     }
 
     /// Usage drains at the rate in force. While a key has none, it drains as before.
@@ -100,16 +113,18 @@ package struct Model {
             self[name].storedPlan = new
             putRateInForce(of: name, plan: rule.plan(ofAddress: name.key))
         case .grant(let tokens):
-            guard !limits.quotas.isEmpty else { return Answer(.invalid) }
-            for quota in limits.quotas {
+            guard !limits.fixedQuotas.isEmpty else { return Answer(.invalid) }
+            for quota in limits.fixedQuotas {
                 self[name].windows[quota.period.counter] = window(of: name, quota.period, tokens: quota.tokens)
                 self[name].windows[quota.period.counter]!.granted += tokens
             }
+        case .credit, .startDay, .timeZone, .quota, .used:
+            guard setTerms(change, of: name, limits) else { return Answer(.invalid) }
         case .reset:
             self[name].blockedUntil = 0
             if rule.hasRates { self[name].bucket.reset() }
             for (period, tokens) in limits.periods {
-                self[name].windows[period.counter] = window(of: name, period, tokens: tokens).afterReset(period)
+                self[name].windows[period.counter] = window(of: name, period, tokens: tokens).afterReset()
             }
             for id in reservations.keys where reservations[id]!.permit.name == name { reservations[id]!.windows = [:] }
         }
@@ -119,15 +134,20 @@ package struct Model {
     private func state(of name: Name, _ limits: Limits) -> State {
         let quotas: [State.Quota] = limits.quotas.map { quota in
             let window: Window = window(of: name, quota.period, tokens: quota.tokens)
-            let isOpen: Bool = quota.period.isFixed || self[name].windows[quota.period.counter]?.opened == window.opened
+            let isOpen: Bool =
+                quota.period.slides
+                ? window.used > 0
+                : quota.period.isFixed || self[name].windows[quota.period.counter]?.opened == window.opened
             return State.Quota(
                 limit: window.limit(quota.tokens), used: window.used, previousUsed: window.previousUsed,
                 end: isOpen ? window.end : nil)
         }
-        return State(
+        var state = State(
             plan: limits.plan, blockedUntil: self[name].blockedUntil > now ? self[name].blockedUntil : nil,
             rateRemaining: limits.rate.map { max(0, Int((Double($0.burst) - usage(of: name, $0)).rounded(.down))) },
             quotas: quotas)
+        state.credits = self[name].credits
+        return state
     }
 
     func usage(of name: Name, _ rate: Rate) -> Double { max(0, self[name].bucket.used + extraUsage(name, rate)) }

@@ -51,8 +51,8 @@ final class KeyChanges: Invariant {
                 let extra = ledger.tariff.isBucket ? reserved + ledger.busiest(Tariff.second / 2) : 0
                 judge(window.filter { follows($0.request) }, "after its reset", ledger, extra: extra)
             }
-        // ``QuotaCounts`` judges what a grant adds.
-        case .grant, .show: break
+        // ``QuotaCounts`` judges what a grant adds, and the model the terms of keys.
+        case .grant, .show, .credit, .startDay, .timeZone, .quotas, .used: break
         }
     }
 

@@ -12,7 +12,7 @@ extension ModelRun {
     /// The cluster's answers, without a judge.
     package func answers(to call: Model.Call, at node: Int, times: Int = 1) -> [Model.Answer] {
         let directory: RuleDirectory = cluster.nodes[node].process!.directory!
-        switch call {
+        switch call.plain {
         case .put(let rule):
             do { return [change(try RuleFile.parse(rule.file, file: "script.yaml").map { .put($0) }, at: node)] } catch
             {
@@ -20,8 +20,13 @@ extension ModelRun {
             }
         case .delete(let rule): return [change([.delete(rule)], at: node)]
         case .key(let rule, let key, let plan, let change):
-            let request = KeyRequest(rule: rule, key: Array(key.utf8), action: KeyRequest.Action(change), plan: plan)
+            var request = KeyRequest(rule: rule, key: Array(key.utf8), action: KeyRequest.Action(change), plan: plan)
+            if case .once(let id, _) = call { request.idempotencyKey = IdempotencyKey(id) }
             return [Model.Answer(cluster.answer(to: request, at: node))]
+        case .usage(let rule, let key):
+            var query = KeyQuery()
+            (query.prefix, query.usage) = (Array(key.utf8), .current)
+            return [Model.Answer(cluster.answer(to: KeyRequest(rule: rule, listing: query), at: node))]
         default:
             do throws(Rejection) {
                 let request: Call = try request(for: call, in: directory)
@@ -75,7 +80,8 @@ extension ModelRun {
             let window = try! CallerWindow(
                 tokens: Int64(tokens), end: .after(Int64(seconds * 1e9)), options: .isBounded)
             return Call(taking: Int64(cost), from: directory.bucket(window: window, key: key.span.bytes), key: key)
-        case .put, .delete, .key: preconditionFailure("\(call) asks for no tokens")
+        case .once(let id, let call): return try request(for: call, in: directory).idempotent(by: IdempotencyKey(id))
+        case .put, .delete, .key, .usage: preconditionFailure("\(call) asks for no tokens")
         }
     }
 
@@ -99,8 +105,18 @@ extension KeyRequest.Action {
         case .plan(let name): self = .plan(name)
         case .block(let seconds): self = .block(seconds.map { Int64($0 * 1e9) })
         case .grant(let tokens): self = .grant(Int64(tokens))
+        case .credit(let tokens): self = .credit(Int64(tokens))
+        case .startDay(let day): self = .startDay(day)
+        case .timeZone(let name): self = .timeZone(name.flatMap(TimeZoneRules.named))
+        case .quota(let own):
+            self = .quotas(own.map { [try! Quota(tokens: Int64($0.tokens), per: Period($0.period))] } ?? [])
+        case .used(let tokens, let period): self = .used(Int64(tokens), per: period.map(Period.init))
         }
     }
+}
+
+extension Period {
+    fileprivate init(_ period: Model.Period) { self = QuotaText.parse(period: period.text[...])! }
 }
 
 extension Model.Answer {
@@ -108,6 +124,7 @@ extension Model.Answer {
         switch (decision.outcome, joint?.end) {
         case _ where decision.isIsolated || joint?.decisions.contains(where: \.isIsolated) == true, (.unavailable, _):
             self.init(.unavailable)
+        case _ where decision.isConflict: self.init(.neverPasses)
         case (_, .notOpen?): self.init(.invalid)
         case (_, .exceeded?): self.init(.neverPasses)
         case (.allowed, _): self.init(.ok)
@@ -117,21 +134,30 @@ extension Model.Answer {
             self.init(.refused, retryAfter: Double(decision.retryAfter) / 1e9)
             blocked = (joint?.decisions ?? [decision]).map { $0.account?.blockedUntil != nil }
         }
+        isReplayed = decision.isReplayed
     }
 
     fileprivate init(_ answer: KeyAnswer) {
         switch answer {
         case .noSuchRule, .refused: self.init(.invalid)
         case .unavailable, .unknown, .done(nil): self.init(.unavailable)
+        case .conflict: self.init(.neverPasses)
+        case .replayed(let state):
+            self.init(KeyAnswer.done(state))
+            isReplayed = true
+        case .listed(let page):
+            self.init(.ok)
+            lines = Set(page.keys.flatMap(\.usage).filter { $0.used > 0 }.map { [Int($0.used), Int($0.fromCredits)] })
         case .done(let state?):
             let quotas: [Model.State.Quota] = state.limits.filter { $0.kind == .quota }.map {
                 Model.State.Quota(
                     limit: Int($0.limit), used: Int($0.used), previousUsed: Int($0.previousUsed),
                     end: $0.endsAt.map { Double($0) / 1e9 })
             }
-            let shown = Model.State(
+            var shown = Model.State(
                 plan: state.plan, blockedUntil: state.blockedUntil.map { Double($0) / 1e9 },
                 rateRemaining: state.limits.first { $0.kind == .rate }.map { Int($0.remaining) }, quotas: quotas)
+            shown.credits = Int(state.terms.credits)
             self.init(.ok, state: shown)
         }
     }

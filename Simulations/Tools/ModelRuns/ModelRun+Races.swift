@@ -9,7 +9,7 @@ extension ModelRun {
         let time: Double = now
         var requests: [(node: Int, isCharge: Bool)] = []
         for (node, call) in calls.enumerated() {
-            if case .commit(let id, _) = call, unconfirmed.contains(id) { continue }
+            if case .commit(let id, _) = call.plain, unconfirmed.contains(id) { continue }
             guard let request = try? request(for: call, in: cluster.nodes[node].process!.directory!) else { continue }
             cluster.begin([request], from: node, at: node)
             requests.append((node, request.request.purpose == .charge))
@@ -28,7 +28,7 @@ extension ModelRun {
             } else if answer?.status == .unavailable {
                 answer = nil
             }
-            if answer == nil, case .reserve(let id, _, _) = calls[node] { unconfirmed.insert(id) }
+            if answer == nil, case .reserve(let id, _, _) = calls[node].plain { unconfirmed.insert(id) }
             return Histories.Concurrent(calls[node], answer: answer, metFault: fault != nil)
         }
         disagreement = disagreement ?? judge.check(raced, at: time)

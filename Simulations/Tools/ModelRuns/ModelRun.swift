@@ -62,7 +62,9 @@ package final class ModelRun {
     @discardableResult
     package func perform(_ step: ScriptStep) -> [Model.Answer] {
         switch step {
-        case .call(.commit(let id, _), _, _) where unconfirmed.contains(id): break
+        case .call(.commit(let id, _), _, _) where unconfirmed.contains(id),
+            .call(.once(_, .commit(let id, _)), _, _) where unconfirmed.contains(id):
+            break
         case .race(let calls, let fault): race(calls, fault)
         case .call(let call, let node, let times):
             while judge.isNearAnEnd(now) { wait(1) }

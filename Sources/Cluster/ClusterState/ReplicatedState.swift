@@ -211,7 +211,7 @@ public struct ReplicatedState: ~Copyable {
 
     /// The rules that are in force, or that a rollback can bring back. Only stored plans need to know.
     private var restorableRules: Set<String> {
-        accounts.counts.plans == 0 ? [] : Set(rules.map(\.rule.name) + history.entries.map(\.name))
+        !accounts.hasPlansOrTerms ? [] : Set(rules.map(\.rule.name) + history.entries.map(\.name))
     }
 
     mutating func followRules() {

@@ -108,7 +108,10 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             for numbered in answers { holder.receive(numbered.answer, to: numbered.number, store: store, now: now) }
         case .keyAnswer(let number, let answer):
             guard let request = keyRequests.answered(number) else { return }
-            if case .done = answer { holder.forget(after: request, store: store, now: now) }
+            switch answer {
+            case .done, .replayed: holder.forget(after: request, store: store, now: now)
+            default: break
+            }
             outputs.keyAnswers.append((number, answer))
         case .keyBlocked(let request): holder.forget(after: request, store: store, now: now)
         case .callReply(let number, let reply):
@@ -178,10 +181,13 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     }
 
     private mutating func route(_ request: PendingRequest, sink: Int, now: ClockTime) {
-        // The end of a reservation waits for a node that takes it.
-        guard let joint = request.joint, passesCalls || joint.permits.isEmpty && passed.isInUse,
-            let call = holder.named(joint, store: store, now: now)
-        else { return holder.submit(request, sink: sink, now: now) }
+        // These wait for a node that takes them.
+        let waits: Bool =
+            request.joint?.permits.isEmpty == true && passed.isInUse || request.idempotencyKey != nil && !isConnected
+        guard passesCalls || waits, var call = holder.named(request, store: store, now: now) else {
+            return holder.submit(request, sink: sink, now: now)
+        }
+        call.idempotencyKey = request.idempotencyKey
         holder.makeWay(for: request, store: store, now: now)
         passed.add(call, for: (request, sink), now: now)
         lastPassedAt = now
@@ -241,10 +247,8 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             reports += holder.reportsDue(store: store, now: now)
         } while holder.hasAccountWork
         if node != nil, let (first, operations) = holder.takeAccountOperations() {
-            for start in stride(from: 0, to: operations.count, by: AccountOperation.maximumPerBatch) {
-                let part = operations[start...].prefix(AccountOperation.maximumPerBatch)
-                outputs.messages.append(.accountOperations(first: first + UInt64(start), Array(part)))
-            }
+            outputs.messages += ClientMessage.split(
+                passesCalls ? operations : operations.map(\.inFormat11), first: first)
         }
         for (_, report) in reports where node != nil {
             outputs.messages.append(.report(report))
@@ -255,6 +259,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         holder.tellWatchers(on: store)
         if node != nil {
             outputs.messages += slots.takeUnsent(now: now).map { .slotRequest(number: $0.number, $0.request) }
+            if !passesCalls { outputs.keyAnswers += keyRequests.giveUpBeyondFormat11() }
             outputs.messages += keyRequests.takeUnsent()
             if passesCalls { outputs.messages += passed.takeUnsent() }
         }

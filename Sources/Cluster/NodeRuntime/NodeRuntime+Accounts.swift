@@ -24,8 +24,15 @@ public struct AccountFigures: Equatable, Sendable {
     public var counters: Int
     public var blocks: Int
     public var plans: Int
-    /// How many of the three there may be together.
+    public var names: Int
+    public var ids: Int
+    /// The places in the memory for accounts, and how many of them are taken.
     public var budget: Int
+    public var places: Int
+    /// While ids go early because memory is short, the age of the oldest ones, in nanoseconds.
+    public var idsKeptFor: Int64?
+    /// Calls that this node has refused for lack of memory for their ids.
+    public var refusedIds: UInt64
     /// Requests for new keys that this node has refused for lack of memory.
     public var refusedKeys: UInt64
     /// How far the cluster's clock is ahead of this node's wall clock at least, in nanoseconds.
@@ -34,7 +41,7 @@ public struct AccountFigures: Equatable, Sendable {
     public var clockOffset: Int64
 
     /// The used part of the budget; 1 is all of it.
-    public var budgetUsed: Double { Double(counters + blocks + plans) / Double(max(1, budget)) }
+    public var budgetUsed: Double { Double(places) / Double(max(1, budget)) }
 }
 
 extension NodeRuntime {
@@ -45,14 +52,21 @@ extension NodeRuntime {
         let (counters, blocks, plans) = state.accounts.counts
         let clock: ClusterClock? = ownWallClock.flatMap { accountBatcher.clock(of: state.accounts, now: $0.readAt) }
         return AccountFigures(
-            counters: counters, blocks: blocks, plans: plans, budget: accountBudget,
+            counters: counters, blocks: blocks, plans: plans, names: state.accounts.nameCount,
+            ids: state.accounts.idCount, budget: accountBudget, places: -state.accounts.free(of: 0),
+            idsKeptFor: state.accounts.shortenedLifeOfIDs, refusedIds: accountBatcher.refusedIDs,
             refusedKeys: accountBatcher.refusedKeys,
             clockAhead: ownWallClock.map { max(0, (clock ?? state.accounts.clock).time - $0.wall) } ?? 0,
             clockOffset: clockOffset)
     }
 
-    /// A counter takes less than half of the memory that is set aside for a bucket.
-    var accountBudget: Int { state.maximumKeys / 2 }
+    /// The number of keys for which this plan is stored.
+    public func keyCount(onPlan plan: String, ofRule rule: String) -> Int {
+        state.accounts.keyCount(onPlan: plan, ofRule: rule)
+    }
+
+    /// Accounts may take half as much memory as is set aside for buckets.
+    var accountBudget: Int { state.maximumKeys * NodeConfiguration.bytesPerKey / 2 / AccountTable.bytesPerPlace }
 
     /// Whether a key of a rule without accounts must ask its account all the same.
     func mayBeBlocked(_ bucket: RequestedBucket, key: KeyBytes) -> Bool {
@@ -122,6 +136,11 @@ extension NodeRuntime {
         if isTick || accountBatcher.hasRequeued {
             for (caller, outcome) in accountBatcher.expire(now: now) { deliver(outcome, to: caller, now: now) }
         }
+        if isTick, ticks % 100 == 0, raft.role == .leader,
+            let operation = state.accounts.makingRoomForIDs(budget: accountBudget)
+        {
+            submit(operation, for: .nobody, now: now)
+        }
         for (id, rate) in owner.conversions.takeAll() where state.accounts.reservations.hasAny(of: id) {
             submit(.drains(id, interval: rate.emissionInterval, unit: rate.unit), for: .nobody, now: now)
         }
@@ -188,6 +207,7 @@ extension NodeRuntime {
             if accountClients.values[at].answers.isEmpty { answeredClients.append(client) }
             accountClients.values[at].answers.append(NumberedAnswer(number: number, answer: answer))
         case (.keyRequest(let number), .changed(let answer)): continueKeyRequest(number, after: answer, now: now)
+        case (.keyRequest(let number), .answer(let answer)): continueKeyRequest(number, afterReading: answer, now: now)
         case (.holder(let number), .ended(let ended)): holder.receive(ended, to: number, store: store, now: now)
         case (.change(let number), .answer(let answer)):
             guard let at = changes.firstIndex(where: { $0.number == number }) else { return }
@@ -204,8 +224,10 @@ extension NodeRuntime {
     mutating func answerAccountClients() {
         for client in answeredClients.takeAll() {
             let answers: [NumberedAnswer] = accountClients[client]?.answers.takeAll() ?? []
-            for start in stride(from: 0, to: answers.count, by: AccountOperation.maximumPerBatch) {
-                let part: [NumberedAnswer] = Array(answers[start...].prefix(AccountOperation.maximumPerBatch))
+            // The answer about a sliding quota can have kilobytes.
+            let size: Int = answers.contains { $0.answer.particulars != nil } ? 16 : AccountOperation.maximumPerBatch
+            for start in stride(from: 0, to: answers.count, by: size) {
+                let part: [NumberedAnswer] = Array(answers[start...].prefix(size))
                 outputs.clientMessages.append((client, .accountAnswers(part)))
             }
         }

@@ -3,7 +3,7 @@ import LimiterCore
 
 /// The calls that embedded clients have passed to this node, while its holder decides them.
 struct ClientCalls {
-    fileprivate var open: [UInt64: (client: ClientID, number: UInt64, kind: JointCall.Kind)] = [:]
+    fileprivate var open: [UInt64: (client: ClientID, number: UInt64, call: NamedCall)] = [:]
     /// The number of open calls of each client that is still connected.
     fileprivate var counts: [ClientID: Int] = [:]
     fileprivate var lastNumber: UInt64 = 0
@@ -20,25 +20,26 @@ extension NodeRuntime {
     mutating func receive(_ call: NamedCall, number: UInt64, from client: ClientID, now: ClockTime) {
         // Without the log, a reservation would be lost when its client moves.
         guard holder.knowsCalls, let directory,
-            let joint = call.resolved(in: directory, caller: configuration.incarnation ^ client.rawValue)
+            var request = call.request(in: directory, caller: configuration.incarnation ^ client.rawValue)
         else { return outputs.clientMessages.append((client, .callReply(number: number, .declined))) }
-        var request = PendingRequest(joint, number: 0)
         guard clientCalls.counts[client, default: 0] < ClientCalls.maximumPerClient else {
             let reply: CallReply = .answered(.unavailable(.overloaded, limit: request.bucket.burst), JointAnswer())
             return outputs.clientMessages.append((client, .callReply(number: number, reply)))
         }
         clientCalls.lastNumber += 1
         request.number = clientCalls.lastNumber
-        clientCalls.open[request.number] = (client, number, call.kind)
+        clientCalls.open[request.number] = (client, number, call)
         clientCalls.counts.add(1, to: client)
         submit(request, key: nil, sink: ClientCalls.sink, now: now)
     }
 
     mutating func answerClientCall(_ decided: Holder.Decided, now: ClockTime) {
         // Expected: nobody waits for the cancellation below.
-        guard let (client, number, kind) = clientCalls.open.removeValue(forKey: decided.number) else { return }
+        guard let (client, number, call) = clientCalls.open.removeValue(forKey: decided.number) else { return }
         guard clientCalls.counts[client] != nil else {
-            guard case .reserve(let id, _, _) = kind, decided.decision.isAllowed else { return }
+            guard case .reserve(let id, _, _) = call.kind, call.idempotencyKey == nil, decided.decision.isAllowed else {
+                return
+            }
             return submit(Call(ending: id, actual: 0).request, key: nil, sink: ClientCalls.sink, now: now)
         }
         clientCalls.counts.add(-1, to: client)

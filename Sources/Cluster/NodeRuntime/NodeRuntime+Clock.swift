@@ -74,14 +74,16 @@ extension NodeRuntime {
     }
 
     /// Lets a leader move the clock each second while reservations age by it, or while the wall clocks cannot tell the
-    /// next leader how much time has passed.
+    /// next leader how much time has passed. For ids, every ten seconds will do.
     mutating func keepClockRunning(now: ClockTime) {
         var clock: ClusterClock = state.accounts.clock
         guard state.format >= .calls, now - lastBatch.at >= 1_000_000_000, ticks % 8 == 0,
             let reading = wallClocks.reading(voters: raft.voters, drift: state.parameters.drift, now: now)
         else { return }
         clock.advance(by: reading)
-        if clock.isOff || state.accounts.clock.isOff || state.accounts.reservations.count > 0 {
+        if clock.isOff || state.accounts.clock.isOff || state.accounts.reservations.count > 0
+            || state.accounts.idCount > 0 && now - lastBatch.at >= 10_000_000_000
+        {
             accountBatcher.needsBatch = true
         }
     }

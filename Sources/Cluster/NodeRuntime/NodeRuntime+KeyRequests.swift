@@ -6,7 +6,7 @@ public import LimiterCore
 import Owners
 
 // Operators' requests about keys. A request has up to three steps: the key's owner resets its rate, the log changes
-// its account, and a look finds its state for the answer.
+// its account, and a look finds its state for the answer. A list only waits for the log.
 
 /// The requests about keys that have no answer yet.
 struct KeyRequests {
@@ -19,6 +19,7 @@ struct KeyRequests {
         var deadline: ClockTime
         /// Whether the log has its changes.
         var isCommitted: Bool = false
+        var isReplayed: Bool = false
     }
 
     var open: [UInt64: Open] = [:]
@@ -55,6 +56,21 @@ extension NodeRuntime {
         keyRequests.open[own] = open
         keyRequests.bytes += request.textBytes
         guard state.format >= .keys else { return continueKeyRequest(own, after: .done(nil), now: now) }
+        if request.query != nil { return submit(.readClock, for: .keyRequest(own), now: now) }
+        // A repeat must not reset the rate again.
+        if request.items[0].action == .reset, var id = CallID(of: request), let rate = anyRate(for: request),
+            let account = directory?.account(of: rate, key: request.items[0].key)
+        {
+            var recall = AccountRequest(account: account.id, limits: account.accountLimits, cost: 0, count: 1)
+            id.use = .check
+            (recall.id, recall.needsLog) = (id, true)
+            return submit(.request(recall), for: .keyRequest(own), now: now)
+        }
+        change(own, now: now)
+    }
+
+    private mutating func change(_ own: UInt64, now: ClockTime) {
+        let (request, origin) = (keyRequests.open[own]!.request, keyRequests.open[own]!.origin)
         guard request.items[0].action == .reset, let rate = anyRate(for: request) else {
             // A request that only shows a key goes through the log too, so that it sees all earlier changes.
             return submit(.change(request, by: origin), for: .keyRequest(own), now: now)
@@ -71,18 +87,19 @@ extension NodeRuntime {
             return .unavailable(
                 "not all nodes run this version yet, and the older ones cannot change keys: upgrade them")
         }
+        guard state.format >= .calls || request.isOfFormat11 else { return .notUpgraded }
         guard keyRequests.open.count < KeyRequests.maximumCount, keyRequests.bytes < KeyRequests.maximumBytes else {
             return .unavailable("too many requests about keys are waiting: try again")
         }
-        let added: Int = request.items.count { item in
-            switch item.action {
-            case .plan(.some), .block(.some), .grant: true
-            case .plan(nil), .block(nil), .show, .reset: false
-            }
-        }
-        // A flood of keys must not keep an operator from blocking one, so single changes may go beyond the budget.
-        guard added > 0, added > state.accounts.free(of: accountBudget) + (added == 1 ? accountBudget / 8 : 0) else {
+        let added: Int = state.accounts.places(for: request)
+        // A flood of keys must not keep an operator from blocking one, so single keys may go beyond the budget.
+        guard added > 0,
+            added > state.accounts.free(of: accountBudget) + (request.onlyKey != nil ? accountBudget / 8 : 0)
+        else {
             return nil
+        }
+        if request.idempotencyKey != nil {
+            return .unavailable("the memory for keys and ids is used up: try again, or raise --key-memory")
         }
         return .refused(
             "the memory for keys is used up, with \(state.accounts.counts.plans) stored plans: raise --key-memory")
@@ -105,7 +122,8 @@ extension NodeRuntime {
         guard let open = keyRequests.open[decided.number] else { return }
         let isKnown: Bool = decided.decision.outcome != .unavailable && !decided.decision.isIsolated
         if open.isCommitted {
-            let state: KeyState? = isKnown ? keyState(by: decided.decision, for: open.request) : nil
+            var state: KeyState? = isKnown ? keyState(by: decided.decision, for: open.request) : nil
+            state?.terms = self.state.accounts.terms(of: open.request.items[0].key, rule: open.request.rule)
             let isLost: Bool = state == nil && open.request.isReadOnly
             answer(decided.number, isLost ? .unavailable("the key's owner cannot be reached: try again") : .done(state))
         } else if isKnown {
@@ -115,10 +133,26 @@ extension NodeRuntime {
         }
     }
 
+    /// Takes the log's answer to what comes before a list or a reset.
+    mutating func continueKeyRequest(_ number: UInt64, afterReading found: AccountAnswer, now: ClockTime) {
+        guard let request = keyRequests.open[number]?.request else { return }
+        switch (found.refusal, request.query) {
+        case (.quota, let query?): answer(number, state.accounts.page(query, ofRule: request.rule))
+        case (.quota, nil): change(number, now: now)
+        case (.replayed, _): continueKeyRequest(number, after: .replayed(nil), now: now)
+        case (.conflict, _): answer(number, .conflict)
+        case (.noRule, _): answer(number, .noSuchRule)
+        default: answer(number, .unknown)
+        }
+    }
+
     /// Takes the log's word about a request's changes.
     mutating func continueKeyRequest(_ number: UInt64, after result: KeyAnswer, now: ClockTime) {
         guard let request = keyRequests.open[number]?.request else { return }
-        guard case .done = result, let key = request.onlyKey else { return answer(number, result) }
+        keyRequests.open[number]!.isReplayed = result == .replayed(nil)
+        guard result == .done(nil) || result == .replayed(nil), let key = request.onlyKey else {
+            return answer(number, result)
+        }
         // Clients change keys after each login, and do not read the state afterwards.
         guard request.isReadOnly || keyRequests.open[number]!.client == nil else { return answer(number, result) }
         guard var bucket = bucket(of: request) else { return answer(number, request.isReadOnly ? .noSuchRule : result) }
@@ -184,6 +218,7 @@ extension NodeRuntime {
     private mutating func answer(_ number: UInt64, _ answer: KeyAnswer) {
         let open: KeyRequests.Open = keyRequests.open.removeValue(forKey: number)!
         keyRequests.bytes -= open.request.textBytes
+        if open.isReplayed, case .done(let state) = answer { return tell(.replayed(state), about: open) }
         let isLost: Bool = answer == .unknown && open.request.isReadOnly
         tell(isLost ? .unavailable("no leader has answered in time: try again") : answer, about: open)
     }

@@ -42,7 +42,7 @@ package struct AccountBatcher: Sendable {
         func isLate(at now: ClockTime) -> Bool {
             guard now - since > AccountBatcher.requestTimeout else { return false }
             return switch operation {
-            case .request, .lockOut, .reserve, .end, .plain: true
+            case .request, .lockOut, .reserve, .end, .plain, .forgetIDs: true
             case .change, .setClock, .readClock: now - since > AccountBatcher.changeTimeout
             case .putBack, .drains: false
             }
@@ -76,6 +76,8 @@ package struct AccountBatcher: Sendable {
     package private(set) var refusedKeys: UInt64 = 0
     /// The limit of the last of them.
     package var limitWithoutRoom: BudgetedLimit?
+    /// Calls that were refused for lack of memory for their ids.
+    package private(set) var refusedIDs: UInt64 = 0
 
     /// The maximum number of operations that wait for a batch. Beyond that, requests are answered `overloaded`.
     package static var maximumQueued: Int { 65_536 }
@@ -102,6 +104,7 @@ package struct AccountBatcher: Sendable {
         _ operation: AccountOperation, for caller: Caller, table: borrowing AccountTable, context: Context,
         now: ClockTime
     ) -> AccountOutcome? {
+        let operation: AccountOperation = table.knowsCalls ? operation : operation.inFormat11
         var pending = Pending(operation: operation, caller: caller, since: now)
         if case .plain(let commands) = operation {
             let room = table.room(for: commands.all, pending: pendingNewKeys, budget: context.budget)
@@ -109,17 +112,25 @@ package struct AccountBatcher: Sendable {
             pending.places = room.expected
         }
         if case .request(var request) = operation {
+            if request.id?.use == .record, !table.hasRoomForID(budget: context.budget) { request.id!.use = .refuse }
             request.mayOpen = table.hasRoom(for: request.limits, pending: pendingNewKeys, budget: context.budget)
             let estimate: ClusterClock? = clock(of: table, now: now)
             let ruling = table.ruling(on: request, at: estimate ?? table.clock, drift: context.drift)
-            if context.isCurrent, request.call == 0, pendingByAccount[request.account] == nil, !table.isPlain(request),
+            if context.isCurrent, request.call == 0, !request.needsLog, pendingByAccount[request.account] == nil,
+                !table.isPlain(request),
                 let answer = answer(by: ruling, knowsTime: estimate != nil)
             {
                 return counted(.answer(answer), of: operation)
             }
-            (pending.operation, pending.places) = (.request(request), ruling.isNew && request.mayOpen ? 1 : 0)
+            (pending.operation, pending.places) = (
+                .request(request), ruling.isNew && request.mayOpen ? request.places : 0
+            )
         }
-        if case .lockOut(_, let rule) = operation {
+        if case .end(let id, let actual, var call?) = operation, !table.hasRoomForID(budget: context.budget) {
+            call.use = .refuse
+            pending.operation = .end(reservation: id, actual: actual, id: call)
+        }
+        if case .lockOut(_, let rule, _) = operation {
             guard table.hasRoom(for: .rule(rule, plan: .none), pending: pendingNewKeys, budget: context.budget) else {
                 return .answer(AccountAnswer(.noRoom))
             }
@@ -269,6 +280,11 @@ package struct AccountBatcher: Sendable {
             refusedKeys += UInt64(request.count)
             limitWithoutRoom = BudgetedLimit(request.limits)
         }
+        if case .request(let request) = operation, request.id?.use == .refuse, case .answer(let answer) = outcome,
+            answer.refusal == .overloaded
+        {
+            refusedIDs += 1
+        }
         if case .plain(let results) = outcome, results.contains(where: { $0.failure == .noRoom }) {
             refusedKeys += UInt64(results.count { $0.failure == .noRoom })
             limitWithoutRoom = .plainKeys
@@ -277,14 +293,19 @@ package struct AccountBatcher: Sendable {
     }
 }
 
+extension AccountRequest {
+    /// What a new key takes of the budget: its counter, and under a rule its bill and its name.
+    fileprivate var places: Int { key.map { 3 + 2 * $0.count / AccountTable.bytesPerPlace } ?? 1 }
+}
+
 extension AccountOperation {
     /// Its size in a log entry at most.
     fileprivate var maximumBytes: Int {
         switch self {
         case .change(let request, _): 256 + 12 * request.items.count + request.textBytes
-        case .reserve(let reserved, _): reserved.parts.reduce(64) { $0 + 128 + $1.watchedKey.count }
+        case .reserve(let reserved, _): reserved.parts.reduce(64) { $0 + 144 + $1.watchedKey.count }
         case .plain(let commands): commands.maximumBytes
-        default: 80
+        default: 128 + keyBytes
         }
     }
 }

@@ -14,9 +14,14 @@ package struct AccountImage: Sendable {
     fileprivate var era: UInt8
     fileprivate var knowsCalls: Bool
     fileprivate var plain: PlainTable
+    fileprivate var books: KeyBooks
+    fileprivate var ids: RememberedCalls
 
     /// About the size of its encoding, and rather more.
-    package var expectedBytes: Int { 60 * counters.count + 28 * blocks.count + 32 * plans.count + 48 * plain.count }
+    package var expectedBytes: Int {
+        68 * counters.count + 28 * blocks.count + 32 * plans.count + 48 * plain.count + books.expectedBytes + 40
+            * ids.count
+    }
 
     package func encode(into writer: inout ByteWriter) {
         writer.write(clock.time)
@@ -33,6 +38,7 @@ package struct AccountImage: Sendable {
             writer.write(varying: counter.lentUntil)
             guard knowsCalls else { return }
             writer.write(counter.era)
+            if !counter.limit.isOfCaller { writer.write(counter.stamp) }
             writer.write(varying: Int64(counter.minutes) << 1 | (counter.isReset ? 1 : 0))
             if counter.minutes > 0 { writer.write(UInt16(bitPattern: counter.extraMinutes)) }
         }
@@ -50,6 +56,7 @@ package struct AccountImage: Sendable {
             writer.write(KeyRequest.Item(key: change.key, action: change.action))
             writer.write(UInt32(change.others))
             writer.write(change.origin)
+            if knowsCalls { writer.write(plain: change.forgotten) }
         }
         writer.write(each: proposers) { writer, proposer in
             writer.write(proposer.process)
@@ -69,12 +76,14 @@ package struct AccountImage: Sendable {
             writer.write(entry.isKept)
         }
         plain.encode(into: &writer, at: clock)
+        books.encode(into: &writer, at: clock)
+        ids.encode(into: &writer, at: clock)
     }
 }
 
 extension ByteWriter {
     /// Writes the number of the values that match, and then each one after its identity.
-    fileprivate mutating func write<Value>(
+    mutating func write<Value>(
         _ table: ShardedTable<Value>, where isKept: (Value) -> Bool, _ body: (inout ByteWriter, Value) -> Void
     ) {
         let start: Int = count
@@ -94,15 +103,14 @@ extension AccountTable {
     package func image() -> AccountImage {
         AccountImage(
             clock: clock, counters: counters, blocks: blocks, plans: plans, changes: history.all, proposers: proposers,
-            reservations: reservations, clockSteps: clockSteps, era: era, knowsCalls: knowsCalls, plain: plain)
+            reservations: reservations, clockSteps: clockSteps, era: era, knowsCalls: knowsCalls, plain: plain,
+            books: books, ids: ids)
     }
 
     /// Reads what ``AccountImage/encode(into:)`` has written into an empty table.
     package mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
         clock = ClusterClock(time: try reader.readTime(), steady: try reader.readTime())
-        var count: Int = try reader.readCount(bytesEach: 44)
-        counters.reserve(count)
-        for _ in 0..<count {
+        for _ in 0..<(try reader.readCount(bytesEach: 44, for: &counters)) {
             let (id, start, end) = (try reader.readBucketID(), try reader.readTime(), try reader.readTime())
             var counter = Counter(
                 start: start, end: end, keptUntil: try reader.read(), limit: LimitNumber(rawValue: try reader.read()))
@@ -113,30 +121,29 @@ extension AccountTable {
             counter.lentUntil = try reader.readVarying(upTo: ByteReader.latestEnd)
             if knowsCalls {
                 counter.era = try reader.read()
+                if !counter.limit.isOfCaller { counter.stamp = try reader.read() }
                 let bits: Int64 = try reader.readVarying(upTo: Int64(UInt32.max))
                 (counter.minutes, counter.isReset) = (UInt32(bits >> 1), bits & 1 == 1)
                 if counter.minutes > 0 { counter.extraMinutes = Int16(bitPattern: try reader.read()) }
             }
             store(counter, as: id)
         }
-        count = try reader.readCount(bytesEach: 28)
-        blocks.reserve(count)
-        for _ in 0..<count {
+        for _ in 0..<(try reader.readCount(bytesEach: 28, for: &blocks)) {
             let id: BucketID = try reader.readBucketID()
             store(Block(until: try reader.readTime(), limit: LimitNumber(rawValue: try reader.read())), as: id)
         }
-        count = try reader.readCount(bytesEach: 24)
-        plans.reserve(count)
-        for _ in 0..<count {
+        for _ in 0..<(try reader.readCount(bytesEach: 24, for: &plans)) {
             let (id, plan) = (try reader.readBucketID(), PlanID(rawValue: try reader.read()))
-            plans.set(id, to: StoredPlan(plan: plan, rule: knowsCalls ? try reader.read() : 0))
+            store(StoredPlan(plan: plan, rule: knowsCalls ? try reader.read() : 0), as: id)
         }
         let changes: [PastKeyChange] = try reader.readEach(limit: 2 * PastKeyChange.maximumCount, bytesEach: 30) {
             (reader: inout ByteReader) throws(DecodingFailure) -> PastKeyChange in
-            PastKeyChange(
+            var change = PastKeyChange(
                 version: try reader.read(), rule: try reader.readString(limit: Rule.maximumNameLength),
                 item: try reader.readKeyItem(), others: Int(try reader.read(UInt32.self)),
                 origin: try reader.readOrigin())
+            if knowsCalls { change.forgotten = try reader.readPlainQuotas() }
+            return change
         }
         for change in changes { history.add(change) }
         proposers = try reader.readEach(limit: AccountTable.maximumProposers, bytesEach: 28) {
@@ -146,6 +153,8 @@ extension AccountTable {
         guard knowsCalls else { return }
         try readClockAndReservations(from: &reader)
         try plain.read(from: &reader)
+        try books.read(from: &reader)
+        try ids.read(from: &reader)
     }
 
     private mutating func readClockAndReservations(from reader: inout ByteReader) throws(DecodingFailure) {
@@ -163,6 +172,14 @@ extension AccountTable {
 }
 
 extension ByteReader {
+    /// Reads the number of a table's values, and makes room for them.
+    mutating func readCount<Value>(bytesEach: Int, for table: inout ShardedTable<Value>) throws(DecodingFailure) -> Int
+    {
+        let count: Int = try readCount(bytesEach: bytesEach)
+        table.reserve(count)
+        return count
+    }
+
     fileprivate mutating func readOffset() throws(DecodingFailure) -> Int64 {
         let offset: Int64 = try read()
         guard offset.magnitude <= ByteReader.latestEnd else { throw DecodingFailure("no clock is off by \(offset)") }

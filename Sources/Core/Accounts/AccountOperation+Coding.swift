@@ -3,6 +3,19 @@ package import LimiterCore
 
 // The encoding of operations and answers, for log entries and for the messages of embedded clients.
 
+/// The first byte of a request. In log format 11, it is 0 or 1.
+private struct RequestParts: OptionSet {
+    let rawValue: UInt8
+
+    static let noRoom = RequestParts(rawValue: 1)
+    static let call = RequestParts(rawValue: 2)
+    static let needsLog = RequestParts(rawValue: 4)
+    static let key = RequestParts(rawValue: 8)
+    static let id = RequestParts(rawValue: 16)
+    /// It comes with any of the last four.
+    static let isNew = RequestParts(rawValue: 32)
+}
+
 extension ByteWriter {
     package mutating func write(_ batch: AccountBatch) {
         write(batch.proposer)
@@ -24,8 +37,12 @@ extension ByteWriter {
     package mutating func write(_ operation: AccountOperation) {
         switch operation {
         case .request(let request):
-            write(UInt8(request.mayOpen ? 0 : 1) + (request.call == 0 ? 0 : 10))
-            if request.call != 0 { write(request.call) }
+            var parts: RequestParts = request.mayOpen ? [] : .noRoom
+            if request.call != 0 { parts.insert([.isNew, .call]) }
+            if request.needsLog { parts.insert([.isNew, .needsLog]) }
+            if request.key != nil { parts.insert([.isNew, .key]) }
+            if request.id != nil { parts.insert([.isNew, .id]) }
+            write(parts.rawValue)
             write(request.account)
             write(request.limits)
             write(request.purpose.rawValue)
@@ -33,16 +50,23 @@ extension ByteWriter {
             write(varying: request.cost)
             write(varying: Int64(request.count))
             write(varying: request.want)
+            if request.call != 0 { write(request.call) }
+            if let key = request.key { write(key) }
+            request.id?.encode(into: &self)
         case .putBack(let returned):
             write(UInt8(2))
             write(returned.account)
             write(returned.limits)
             write(varying: returned.tokens)
             write(returned.time)
-        case .lockOut(let account, let rule):
-            write(UInt8(3))
+        case .lockOut(let account, let rule, let key):
+            write(UInt8(key == nil ? 3 : 10))
             write(account)
             write(rule)
+            if let key { write(counted: key) }
+        case .forgetIDs(let second):
+            write(UInt8(11))
+            write(second)
         case .change(let request, let origin):
             write(UInt8(4))
             write(request)
@@ -51,10 +75,12 @@ extension ByteWriter {
             write(UInt8(5))
             write(reserved)
             write(call)
-        case .end(let id, let actual):
+        case .end(let id, let actual, let call):
             write(UInt8(6))
             write(id)
             write(varying: actual)
+            write(call != nil)
+            call?.encode(into: &self)
         case .drains(let account, let interval, let unit):
             write(UInt8(7))
             write(account)
@@ -97,7 +123,7 @@ extension ByteWriter {
     }
 
     package mutating func write(_ answer: AccountAnswer) {
-        write(answer.refusal.rawValue)
+        write(answer.refusal.rawValue | (answer.particulars == nil ? 0 : 0x80))
         write(answer.plan.rawValue)
         for flag in [answer.isPlanStored, answer.mayFall, answer.allowsRefusals] { write(flag) }
         write(answer.time)
@@ -109,6 +135,11 @@ extension ByteWriter {
                 writer.write(varying: number)
             }
             writer.write(window.unit?.rawValue ?? 0)
+        }
+        for known in answer.particulars ?? [] {
+            for number in [known.tokens, known.fromCredits, known.credits] { write(varying: number) }
+            for flag in [known.countsRefused, known.slide != nil] { write(flag) }
+            known.slide?.encode(into: &self)
         }
     }
 }
@@ -148,8 +179,7 @@ extension ByteReader {
 
     private mutating func readAccountOperation() throws(DecodingFailure) -> AccountOperation {
         switch try read(UInt8.self) {
-        case let kind where kind <= 1 || kind == 10 || kind == 11:
-            let call: UInt32 = kind <= 1 ? 0 : try read(UInt32.self, otherThan: 0)
+        case let kind where kind <= 1 || (34..<64).contains(kind):
             let (account, limits) = (try readBucketID(), try readAccountLimits())
             guard let purpose = Purpose(rawValue: try read()) else { throw DecodingFailure("an unknown purpose") }
             let mayDrain: Bool = try readBool()
@@ -157,7 +187,11 @@ extension ByteReader {
                 account: account, limits: limits, purpose: purpose, cost: try readVarying(upTo: Quota.maximumTokens),
                 count: UInt32(try readVarying(upTo: Int64(AccountRequest.maximumCount))))
             (request.want, request.mayDrain, request.mayOpen) = (try readVarying(), mayDrain, kind % 2 == 0)
-            request.call = call
+            let parts = RequestParts(rawValue: kind)
+            request.needsLog = parts.contains(.needsLog)
+            if parts.contains(.call) { request.call = try read(UInt32.self, otherThan: 0) }
+            if parts.contains(.key) { request.key = try readKey() }
+            if parts.contains(.id) { request.id = try CallID(from: &self) }
             return .request(request)
         case 2:
             return .putBack(
@@ -167,11 +201,15 @@ extension ByteReader {
         case 3: return .lockOut(try readBucketID(), rule: try read())
         case 4: return .change(try readKeyRequest(), by: try readOrigin())
         case 5: return .reserve(try readReserved(), call: try read())
-        case 6: return .end(reservation: try read(), actual: try readVarying())
+        case 6:
+            return .end(
+                reservation: try read(), actual: try readVarying(), id: try readBool() ? CallID(from: &self) : nil)
         case 7:
             return .drains(try readBucketID(), interval: try readVarying(), unit: try readVarying(upTo: .max - 1) + 1)
         case 8: return .setClock
         case 9: return .readClock
+        case 10: return .lockOut(try readBucketID(), rule: try read(), key: Array(try readCounted()))
+        case 11: return .forgetIDs(before: try read())
         case 12: return .plain(try readPlainCommands())
         case let kind: throw DecodingFailure("an unknown operation \(kind) on accounts")
         }
@@ -215,7 +253,8 @@ extension ByteReader {
     }
 
     package mutating func readAccountAnswer() throws(DecodingFailure) -> AccountAnswer {
-        guard let refusal = AccountAnswer.Refusal(rawValue: try read()) else {
+        let first: UInt8 = try read()
+        guard let refusal = AccountAnswer.Refusal(rawValue: first & 0x7F) else {
             throw DecodingFailure("an unknown refusal")
         }
         var answer = AccountAnswer(refusal)
@@ -228,12 +267,19 @@ extension ByteReader {
         answer.lent = try readVarying(upTo: Quota.maximumTokens)
         answer.life = try readVarying(upTo: AccountAnswer.maximumLife)
         answer.blockedUntil = try readVarying(upTo: ByteReader.latestEnd)
-        answer.windows = try readEach(limit: Quota.maximumPeriods, bytesEach: 6) {
-            (reader: inout ByteReader) throws(DecodingFailure) -> AccountAnswer.Window in
-            AccountAnswer.Window(
-                limit: try reader.readVarying(), used: try reader.readVarying(), previousUsed: try reader.readVarying(),
-                end: try reader.readVarying(upTo: ByteReader.latestEnd), length: try reader.readVarying(),
-                unit: try reader.readUnit())
+        for _ in 0..<(try readCount(limit: Quota.maximumPeriods, bytesEach: 6)) {
+            answer.windows.append(
+                try AccountAnswer.Window(
+                    limit: readVarying(), used: readVarying(), previousUsed: readVarying(),
+                    end: readVarying(upTo: ByteReader.latestEnd), length: readVarying(), unit: readUnit()))
+        }
+        guard first & 0x80 != 0 else { return answer }
+        answer.particulars = try answer.windows.map { _ throws(DecodingFailure) in
+            let (tokens, fromCredits, credits) = try (readVarying(), readVarying(), readVarying())
+            var known = AccountAnswer.Particulars(tokens: tokens, countsRefused: try readBool())
+            (known.fromCredits, known.credits) = (fromCredits, credits)
+            if try readBool() { known.slide = try SlidingUsage(from: &self) }
+            return known
         }
         return answer
     }

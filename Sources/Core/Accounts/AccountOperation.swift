@@ -18,6 +18,11 @@ public struct AccountRequest: Hashable, Sendable {
     package var mayOpen: Bool = true
     /// See ``AccountOperation/call``.
     package var call: UInt32 = 0
+    /// Whether only the log may answer it, so that it comes after all that was committed before.
+    package var needsLog: Bool = false
+    /// The name of a rule's account.
+    package var key: KeyBytes?
+    package var id: CallID?
 
     /// The maximum number of requests in a group.
     package static let maximumCount: UInt32 = 65_536
@@ -52,11 +57,13 @@ public enum AccountOperation: Hashable, Sendable {
     case request(AccountRequest)
     case putBack(AccountReturn)
     /// The key was over its limit, and its rule says `blockFor`. The rule is named by its hash.
-    case lockOut(BucketID, rule: UInt64)
-    case change(KeyRequest, by: ChangeOrigin)
+    case lockOut(BucketID, rule: UInt64, key: [UInt8]? = nil)
+    indirect case change(KeyRequest, by: ChangeOrigin)
     /// Keeps a reservation. It comes last in its call.
     indirect case reserve(Reserved, call: UInt32)
-    case end(reservation: UInt64, actual: Int64)
+    case end(reservation: UInt64, actual: Int64, id: CallID? = nil)
+    /// Lets the ids of requests before this second of steady time go, because memory is short.
+    case forgetIDs(before: UInt32)
     /// A key with open reservations has got another rate.
     case drains(BucketID, interval: Int64, unit: Int64)
     /// Sets the cluster's clock to the wall clocks.
@@ -71,15 +78,38 @@ public enum AccountOperation: Hashable, Sendable {
         switch self {
         case .request(let request): request.call
         case .reserve(_, let call): call
-        case .putBack, .lockOut, .change, .end, .drains, .setClock, .readClock, .plain: 0
+        case .putBack, .lockOut, .change, .end, .drains, .setClock, .readClock, .plain, .forgetIDs: 0
         }
     }
 
     /// Whether log format 11 has it.
     var isOfFormat11: Bool {
         switch self {
-        case .request, .putBack, .lockOut, .change: call == 0
-        case .reserve, .end, .drains, .setClock, .readClock, .plain: false
+        case .request(let request): call == 0 && !request.needsLog && request.key == nil && request.id == nil
+        case .putBack: true
+        case .lockOut(_, _, let key): key == nil
+        case .change(let request, _): request.isOfFormat11
+        case .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs: false
+        }
+    }
+
+    /// The same without what log format 11 and client protocol 3 can do without.
+    package var inFormat11: AccountOperation {
+        switch self {
+        case .request(var request):
+            (request.key, request.needsLog) = (nil, false)
+            return .request(request)
+        case .lockOut(let account, let rule, _): return .lockOut(account, rule: rule)
+        default: return self
+        }
+    }
+
+    /// The size of the key that it names.
+    package var keyBytes: Int {
+        switch self {
+        case .request(let request): request.key?.count ?? 0
+        case .lockOut(_, _, let key): key?.count ?? 0
+        default: 0
         }
     }
 
@@ -91,8 +121,8 @@ public enum AccountOperation: Hashable, Sendable {
         switch self {
         case .request(let request): request.account
         case .putBack(let returned): returned.account
-        case .lockOut(let account, _): account
-        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain: nil
+        case .lockOut(let account, _, _): account
+        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs: nil
         }
     }
 
@@ -102,8 +132,8 @@ public enum AccountOperation: Hashable, Sendable {
         switch self {
         case .request(let request): limits = request.limits
         case .putBack(let returned): limits = returned.limits
-        case .lockOut(_, let rule): return rule
-        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain: return nil
+        case .lockOut(_, let rule, _): return rule
+        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs: return nil
         }
         return if case .rule(let rule, _) = limits { rule } else { nil }
     }
@@ -111,7 +141,7 @@ public enum AccountOperation: Hashable, Sendable {
     /// Whether an embedded client may send it.
     package var isOfClient: Bool {
         if case .request(let request) = self, request.purpose != .take, request.purpose != .charge { return false }
-        return rule != nil && isOfFormat11
+        return rule != nil && inFormat11.isOfFormat11 && keyBytes <= Rule.maximumKeyBytes
     }
 }
 

@@ -5,24 +5,39 @@ import LimiterCore
 extension AccountTable {
     mutating func apply(together operations: ArraySlice<AccountOperation>, drift: DriftBound) -> [AccountOutcome] {
         var answers: [AccountAnswer] = []
-        var replaced: [(id: BucketID, counter: Counter?)] = []
+        var replaced: [(id: BucketID, counter: Counter?, bill: Bill?, slide: Slide?)] = []
+        var paid: [(account: BucketID, credits: Int64)] = []
         for operation in operations {
             var answer = AccountAnswer(.withheld)
             if case .request(let request) = operation {
                 let ruling: Ruling = ruling(on: request, at: clock, drift: drift)
                 answer = ruling.answer
                 // A call may name a key twice.
-                for (id, counter) in ruling.counters where answer.admitted > 0 {
-                    replaced.append((id, counters[id]))
-                    store(counter, as: id)
+                if answer.admitted > 0 {
+                    for id in ruling.windows.map(\.terms.id) {
+                        replaced.append((id, counters[id], books.bills[id], books.slides[id]))
+                    }
+                    if request.cost > 0 { paid.append((request.account, ruling.paid)) }
+                    store(ruling, about: request)
                 }
             } else if case .reserve(let reserved, _) = operation, answers.allSatisfy({ $0.admitted > 0 }) {
-                (answer.refusal, answer.admitted) = keep(reserved) ? (.quota, 1) : (.overloaded, 0)
+                (answer.refusal, answer.admitted) = keep(reserved, paid: paid) ? (.quota, 1) : (.overloaded, 0)
             }
             answers.append(answer)
         }
-        guard answers.contains(where: { $0.admitted == 0 }) else { return answers.map { .answer($0) } }
-        for (id, counter) in replaced.reversed() { store(counter, as: id) }
+        guard answers.contains(where: { $0.admitted == 0 }) else {
+            for case .request(let request) in operations { remember(request) }
+            return answers.map { .answer($0) }
+        }
+        for (id, counter, bill, slide) in replaced.reversed() {
+            store(counter, as: id)
+            books.bills.set(id, to: bill)
+            books.store(slide, as: id)
+        }
+        for (account, credits) in paid { books.addCredits(credits, to: account) }
+        if answers.contains(where: \.isRepeat) {
+            return answers.map { .answer($0.isRepeat ? $0 : AccountAnswer(.withheld)) }
+        }
         return zip(operations, answers).map { operation, tried in
             guard tried.admitted == 0, tried.refusal != .notYet else { return .answer(AccountAnswer(.withheld)) }
             guard case .request(let request) = operation else { return .answer(tried) }
@@ -30,7 +45,7 @@ extension AccountTable {
             let alone: Ruling = ruling(on: request, at: clock, drift: drift)
             var answer: AccountAnswer = alone.answer.admitted == 0 ? alone.answer : tried
             if alone.answer.admitted == 0 {
-                store(alone, about: request.account)
+                store(alone, about: request)
             } else {
                 (answer.blockedUntil, answer.counted, answer.life) = (0, 0, 0)
             }
@@ -39,18 +54,21 @@ extension AccountTable {
     }
 
     /// Stores a reservation whose tokens were counted. Returns false if too many are open.
-    private mutating func keep(_ new: Reserved) -> Bool {
-        var reserved: Reserved = new
+    private mutating func keep(_ new: Reserved, paid: [(account: BucketID, credits: Int64)]) -> Bool {
+        var (reserved, paid) = (new, paid)
         for (i, part) in new.parts.enumerated() {
+            if part.time == 0, let at = paid.firstIndex(where: { $0.account == part.account }) {
+                reserved.parts[i].credits = paid.remove(at: at).credits
+            }
             if part.time == 0 { reserved.parts[i].time = clock.time }
             guard var limits = part.limits else { continue }
             if case .rule(let rule, let plan) = limits, let policy = policies[rule] {
-                let tier: AccountPolicy.Tier = tier(of: part.account, in: policy, requested: plan).tier
-                if tier.quotas.isEmpty { continue }
-                limits = .rule(rule, plan: tier.id)
+                limits = .rule(rule, plan: tier(of: part.account, in: policy, requested: plan).tier.id)
             }
-            reserved.parts[i].limits = limits
-            reserved.parts[i].counters = allCounters(of: part.account, by: limits).map(\.id)
+            var all: ShortList<CounterTerms> = allCounters(of: part.account, by: limits)
+            guard all.first?.tokens != nil else { continue }
+            all.swapAt(0, all.longest ?? 0)
+            (reserved.parts[i].limits, reserved.parts[i].counters) = (limits, all.map(\.id))
         }
         return reservations.add(reserved.entry(until: clock.steady + reserved.life), as: reserved.id)
     }
@@ -59,11 +77,18 @@ extension AccountTable {
     mutating func end(reservation id: UInt64, actual: Int64) -> EndedReservation? {
         guard let entry = reservations.take(id) else { return nil }
         for part in entry.value.parts {
-            guard actual < part.cost, let limits = part.limits else { continue }
-            let terms: [CounterTerms] = allCounters(of: part.account, by: limits)
-            for id in part.counters {
-                putBack(part.cost - actual, countedAt: part.time, to: id, terms.first { $0.id == id })
+            guard actual < part.cost else { continue }
+            var credits: Int64 = min(part.cost - actual, part.credits)
+            let terms: ShortList<CounterTerms> = part.limits.map { allCounters(of: part.account, by: $0) } ?? []
+            for (i, id) in part.counters.enumerated() {
+                guard let id else { continue }
+                let had: Int64? = putBack(
+                    part.cost - actual, credits: i == 0 ? credits : 0, countedAt: part.time, to: id,
+                    terms.first { $0.id == id }, isReserved: true)
+                // Other tokens that came back to the window may have freed these credits already.
+                if i == 0, let had { credits = had }
             }
+            books.addCredits(credits, to: part.account)
         }
         return EndedReservation(reserved: entry.value, actual: actual)
     }

@@ -7,50 +7,85 @@ extension AccountTable {
     /// The last changes of keys, newest first.
     package var pastChanges: [PastKeyChange] { history.all.reversed() }
 
-    /// The account of a key of the rule with this hash.
-    private func account(of key: [UInt8], rule: UInt64) -> BucketID {
-        hash.bucket(rule: rule, key: key.span.bytes, identity: (0, 0), tau: 0).1
+    /// About how many new places of the budget a request takes. Loading a file again takes none.
+    package func places(for request: KeyRequest) -> Int {
+        let rule: UInt64 = hash(ofRule: request.rule)
+        var (places, named): (Int, Set<BucketID>) = (request.idempotencyKey == nil ? 0 : 1, [])
+        for item in request.items {
+            let id: BucketID = account(of: item.key.span.bytes, rule: rule)
+            let name: AccountName? = books.name(of: id, at: clock)
+            switch item.action {
+            case .plan(nil), .block(nil), .startDay(nil), .timeZone(nil), .quotas([]), .show, .reset: continue
+            case .plan: places += plans[id] == nil ? 1 : 0
+            case .block: places += blocks[id] == nil ? 1 : 0
+            case .grant, .used: places += clock.isPast(name?.usedUntil ?? 0) ? 2 : 0
+            case .credit, .startDay, .timeZone, .quotas: places += books.terms[id] == nil ? 1 : 0
+            }
+            if name == nil, named.insert(id).inserted { places += 1 + 2 * item.key.count / AccountTable.bytesPerPlace }
+        }
+        return places
     }
 
     /// Makes all changes of a request, or none.
     mutating func change(_ request: KeyRequest, by origin: ChangeOrigin, at index: LogIndex) -> KeyAnswer {
         let rule: UInt64 = hash(ofRule: request.rule)
         guard let policy = policies[rule] else { return .noSuchRule }
+        if let reason = policy.refusal(ofPlan: request.plan, rule: request.rule) { return .refused(reason) }
+        let (call, first) = (CallID(of: request), account(of: request.items[0].key.span.bytes, rule: rule))
+        if let call, let known = recall(call, in: first, at: clock) {
+            return known.refusal == .replayed ? .replayed(nil) : .conflict
+        }
         if let refusal = refusal(of: request, rule: rule, policy) { return .refused(refusal) }
-        let limits: AccountLimits = .rule(rule, plan: .none)
+        var (forgotten, isGrant): ([Quota], Bool) = ([], false)
         for item in request.items {
-            let account: BucketID = account(of: item.key, rule: rule)
+            let account: BucketID = account(of: item.key.span.bytes, rule: rule)
+            let customer = Customer(account: account, rule: rule, key: KeyBytes(item.key))
+            var limits: AccountLimits { self.limits(of: account, item, in: request, rule: rule, policy) }
             switch item.action {
             case .show: continue
-            case .reset:
-                let plan: PlanID = tier(of: account, for: request, policy).id
-                reset(account, by: knowsCalls ? .rule(rule, plan: plan) : limits)
+            case .reset: forgotten = reset(customer, by: knowsCalls ? limits : .rule(rule, plan: .none))
             case .plan(let name):
-                plans.set(account, to: name.map { StoredPlan(plan: PlanID(name: $0), rule: knowsCalls ? rule : 0) })
+                store(name.map { StoredPlan(plan: PlanID(name: $0), rule: knowsCalls ? rule : 0) }, as: account)
             case .block(let time):
-                store(time.map { Block(until: clock.time + $0, limit: LimitNumber(limits)) }, as: account)
+                store(
+                    time.map { Block(until: clock.time + $0, limit: LimitNumber(.rule(rule, plan: .none))) },
+                    as: account)
             case .grant(let tokens):
-                for terms in quotas(of: account, for: request, rule: rule, policy) { grant(tokens, to: terms) }
+                isGrant = true
+                for terms in allCounters(of: account, by: limits) where terms.hasWindows {
+                    grant(tokens, to: customer, in: terms)
+                }
+            case .credit, .startDay, .timeZone, .quotas:
+                if case .credit = item.action { isGrant = true }
+                changeTerms(of: customer, by: item.action, policy)
+            case .used(let tokens, let period):
+                let named: UInt64? = period.flatMap(policy.period)?.counter
+                for terms in allCounters(of: account, by: limits)
+                where named == nil ? terms.hasWindows : terms.period?.counter == named {
+                    setUsage(of: customer, in: terms, to: tokens)
+                }
             }
+            updateBooks(of: customer)
         }
-        history.add(request, by: origin, version: index)
+        if let call { remember(call, in: first, rule: rule, result: 0, isGrant: isGrant) }
+        history.add(request, by: origin, version: index, forgotten: knowsCalls ? forgotten : [])
         return .done(nil)
     }
 
     private func refusal(of request: KeyRequest, rule: UInt64, _ policy: AccountPolicy) -> String? {
-        func refusal(ofPlan name: String?) -> String? {
-            guard let name, policy.index(of: PlanID(name: name)) == nil else { return nil }
-            let known: [String] = policy.tiers.compactMap(\.name)
-            return "rule '\(request.rule)' has no plan '\(name)': "
-                + (known.isEmpty ? "add it to the rule first" : "its plans are \(known.joined(separator: ", "))")
-        }
-        if let reason = refusal(ofPlan: request.plan) { return reason }
         var granted: Amount = .zero
         for item in request.items {
-            if case .plan(let name) = item.action, let reason = refusal(ofPlan: name) { return reason }
+            if case .plan(let name) = item.action, let reason = policy.refusal(ofPlan: name, rule: request.rule) {
+                return reason
+            }
             guard case .grant(let tokens) = item.action else { continue }
             granted += tokens
-            let quotas: [CounterTerms] = quotas(of: account(of: item.key, rule: rule), for: request, rule: rule, policy)
+            let id: BucketID = account(of: item.key.span.bytes, rule: rule)
+            let all = allCounters(of: id, by: limits(of: id, item, in: request, rule: rule, policy))
+            let quotas: [CounterTerms] = all.filter(\.hasWindows)
+            if quotas.isEmpty, all.first?.tokens != nil {
+                return "a sliding quota has no window to add tokens to: reset the key, or give it a quota of its own"
+            }
             if quotas.isEmpty { return "the key has no quota to add tokens to: reset it, or give it another plan" }
             for terms in quotas {
                 let known: Int64 = window(terms, at: clock).counter.granted
@@ -58,47 +93,54 @@ extension AccountTable {
                 return "a window can be granted \(Quota.maximumTokens) tokens in all: grant fewer"
             }
         }
-        return nil
+        return request.isOfFormat11 ? nil : refusal(ofTermsIn: request, rule: rule, policy)
     }
 
-    private func tier(of account: BucketID, for request: KeyRequest, _ policy: AccountPolicy) -> AccountPolicy.Tier {
-        let byAddress: PlanID =
-            request.onlyKey.map { knowsCalls ? policy.plan(ofAddress: $0) : policy.formerPlan(ofAddress: $0) } ?? .none
-        return tier(of: account, in: policy, requested: request.plan.map(PlanID.init(name:)) ?? byAddress).tier
+    /// The plan that a request names for a key, or that of its address.
+    func plan(of item: KeyRequest.Item, in request: KeyRequest, _ policy: AccountPolicy) -> PlanID {
+        if let name = request.plan { return PlanID(name: name) }
+        return knowsCalls ? policy.plan(ofAddress: item.key) : request.onlyKey.map(policy.formerPlan) ?? .none
     }
 
-    /// The counters that limit a key under its plan.
-    private func quotas(
-        of account: BucketID, for request: KeyRequest, rule: UInt64, _ policy: AccountPolicy
-    ) -> [CounterTerms] {
-        let tier: AccountPolicy.Tier = tier(of: account, for: request, policy)
-        return policy.counters(of: account, in: tier, limit: LimitNumber(.rule(rule, plan: .none)))
-            .filter { $0.tokens != nil }
+    private func limits(
+        of account: BucketID, _ item: KeyRequest.Item, in request: KeyRequest, rule: UInt64, _ policy: AccountPolicy
+    ) -> AccountLimits {
+        .rule(rule, plan: tier(of: account, in: policy, requested: plan(of: item, in: request, policy)).tier.id)
     }
 
-    private mutating func grant(_ tokens: Int64, to terms: CounterTerms) {
-        var counter: Counter = window(terms, at: clock).counter
-        counter.granted = min(Quota.maximumTokens, counter.granted + tokens)
-        store(terms.stored(counter, keepsEnds: knowsCalls), as: terms.id)
+    private mutating func grant(_ tokens: Int64, to customer: Customer, in terms: CounterTerms) {
+        var window: Window = window(terms, at: clock)
+        window.counter.granted = min(Quota.maximumTokens, window.counter.granted + tokens)
+        store(window, of: customer)
     }
 
-    private mutating func reset(_ account: BucketID, by limits: AccountLimits) {
+    /// Returns the usage that it forgets.
+    private mutating func reset(_ customer: Customer, by limits: AccountLimits) -> [Quota] {
+        let account: BucketID = customer.account
         store(nil as Block?, as: account)
         reservations.update(of: account) { $0.forget(account) }
-        let own: [CounterTerms] = allCounters(of: account, by: limits)
+        let own: ShortList<CounterTerms> = allCounters(of: account, by: limits)
         for end in CallerWindow.endsInRules {
             let id: BucketID = CounterTerms(end.period!, quota: nil, of: account, limit: LimitNumber(limits)).id
             if counters[id] != nil, !own.contains(where: { $0.id == id }) { store(nil as Counter?, as: id) }
         }
-        for terms in own {
-            guard counter(terms.id, at: clock) != nil else { continue }
-            var counter: Counter = window(terms, at: clock).counter
+        var forgotten: [Quota] = []
+        for terms in own where counter(terms.id, at: clock) != nil {
+            var window: Window = window(terms, at: clock)
+            var counter: Counter = window.counter
+            if counter.used > 0 {
+                forgotten.append(try! Quota(tokens: min(counter.used, Quota.maximumTokens), per: terms.period!.plain))
+            }
             (counter.used, counter.granted, counter.start, counter.isReset) = (0, 0, clock.time, knowsCalls)
             if knowsCalls { counter.lentUntil = 0 }
-            // Any other window begins anew with the next request.
-            store(
-                terms.isFixed && counter.previousUsed > 0 ? terms.stored(counter, keepsEnds: knowsCalls) : nil,
-                as: terms.id)
+            (window.counter, window.fromCredits) = (counter, 0)
+            // The window before stays, for its bill.
+            if counter.previousUsed > 0, terms.isFixed || knowsCalls {
+                store(window, of: customer)
+            } else {
+                store(nil as Counter?, as: terms.id)
+            }
         }
+        return forgotten
     }
 }

@@ -32,6 +32,7 @@ extension AccountTable {
             store(block.until > old.time ? Block(until: block.until.moved(by: step), limit: block.limit) : nil, as: id)
         }
         plain.move(by: step, from: old)
+        books.move(by: step, from: old)
         reservations.updateAll { reserved in
             for i in reserved.parts.indices { reserved.parts[i].time = reserved.parts[i].time.moved(by: step) }
         }
@@ -43,7 +44,7 @@ extension AccountTable {
     /// A counter after the steps that it has not seen. A window that opened too early joins the right one.
     func datedAgain(_ known: Counter, by terms: CounterTerms) -> Counter {
         var counter: Counter = known
-        counter.era = era
+        (counter.era, counter.stamp) = (era, min(1, known.stamp))
         guard terms.isFixed else { return counter }
         let steps: ArraySlice<ClockStep> = clockSteps.suffix(Int(era &- known.era))
         var opened: Int64 = known.start

@@ -7,33 +7,20 @@ extension AccountTable {
     /// A decision, and what it would store.
     package struct Ruling {
         package var answer: AccountAnswer
-        /// Nil removes a counter.
-        var counters: [(id: BucketID, counter: Counter?)] = []
+        /// The windows that have changed.
+        var windows = ShortList<Window>()
+        /// The credits that are spent.
+        var paid: Int64 = 0
+        /// Whether the account is from before log format 12, and the request has its name.
+        var bringsName: Bool = false
         var block: Block?
         /// Whether the key needs a place that it does not have yet.
         package var isNew: Bool = false
 
         /// Whether nothing is stored.
-        package var isReadOnly: Bool { counters.isEmpty && block == nil }
+        package var isReadOnly: Bool { windows.isEmpty && block == nil && !bringsName }
         /// Whether it could be another one a moment later.
-        package var dependsOnTime: Bool { !answer.windows.isEmpty || answer.blockedUntil > 0 }
-    }
-
-    /// One counter while a request is decided.
-    struct Window {
-        let terms: CounterTerms
-        let stored: Counter?
-        var counter: Counter
-        var isOpen: Bool
-
-        var limit: Int64? { terms.limit(of: counter) }
-    }
-
-    func window(_ terms: CounterTerms, at clock: ClusterClock) -> Window {
-        let stored: Counter? = counter(terms.id, at: clock).map { $0.era == era ? $0 : datedAgain($0, by: terms) }
-        var (counter, isOpen) = terms.current(stored, at: clock.time, keepsEnds: knowsCalls)
-        counter.era = era
-        return Window(terms: terms, stored: stored, counter: counter, isOpen: isOpen)
+        package var dependsOnTime: Bool { !answer.windows.isEmpty || answer.blockedUntil > 0 || answer.isRepeat }
     }
 
     /// An allowance ends this long before its window. The wall clocks that two leaders have heard may differ by that
@@ -47,46 +34,71 @@ extension AccountTable {
     package func ruling(on request: AccountRequest, at clock: ClusterClock, drift: DriftBound) -> Ruling {
         var answer = AccountAnswer()
         answer.time = clock.time
-        var (terms, blockFor): ([CounterTerms], Int64?) = ([], nil)
+        var windows = ShortList<Window>()
+        var (blockFor, mayLend): (Int64?, Bool) = (nil, request.want > 0)
         switch request.limits {
-        case .window(let window): terms = [CounterTerms(window, of: request.account, clock: clock)]
-        case .windowInRule:
-            terms = allCounters(of: request.account, by: request.limits)
+        case .window(let asked):
+            windows.append(window(CounterTerms(asked, of: request.account, clock: clock), at: clock))
+        case .windowInRule(let rule, _):
+            windows.append(window(allCounters(of: request.account, by: request.limits)[0], at: clock))
             answer.blockedUntil = blockedUntil(request.account, at: clock) ?? 0
+            mayLend = mayLend && (policies[rule]?.lendsQuotas != false || !knowsCalls)
         case .rule(let rule, let plan):
             guard let policy = policies[rule] else { return Ruling(answer: AccountAnswer(.noRule)) }
             let (tier, isStored) = tier(of: request.account, in: policy, requested: plan)
             (answer.plan, answer.isPlanStored) = (tier.id, isStored)
             answer.blockedUntil = blockedUntil(request.account, at: clock) ?? 0
-            terms = policy.counters(of: request.account, in: tier, limit: LimitNumber(request.limits))
-            blockFor = policy.blockFor
+            let all = policy.counters(
+                of: request.account, in: tier, limit: LimitNumber(request.limits), own: books.terms(of: request.account)
+            )
+            if all.first?.tokens != nil { for terms in all { windows.append(window(terms, at: clock)) } }
+            (blockFor, mayLend) = (policy.blockFor, mayLend && (policy.lendsQuotas || !knowsCalls))
         }
-        var windows: [Window] = terms.map { window($0, at: clock) }
-        let options: CallerWindow.Options = terms.reduce([]) { $0.union($1.options) }
-        let room: Int64 = windows.reduce(.max) { room, window in
-            window.limit.map { min(room, max(0, $0 - window.counter.used)) } ?? room
+        var (options, room, isOrdinary): (CallerWindow.Options, Int64, Bool) = ([], .max, true)
+        // An answer does not hold beyond any window or block.
+        var end: Int64 = answer.blockedUntil > 0 ? answer.blockedUntil : .max
+        var (lacksCounter, waitsForLoans, isUnnamed): (Bool, Bool, Bool) = (false, false, false)
+        for window in windows {
+            let (credits, lentUntil): (Int64, Int64) = (window.terms.credits ?? 0, window.stored?.lentUntil ?? 0)
+            options.formUnion(window.terms.options)
+            room = min(room, window.room.map { $0 + credits } ?? .max)
+            end = min(end, window.slide?.firstEnd ?? window.counter.end)
+            if window.isOpen, lentUntil > 0, clock.steady < lentUntil + AccountAnswer.returningTime {
+                answer.mayFall = true
+            }
+            if !window.isOpen, clock.steady < lentUntil { waitsForLoans = true }
+            // Borrowed tokens would make others spend credits too early, and have no time to slide by.
+            if credits > 0 || window.slide != nil { mayLend = false }
+            if window.terms.credits != nil || window.slide != nil { isOrdinary = false }
+            if window.stored == nil { lacksCounter = true } else if window.stored?.stamp == 0 { isUnnamed = true }
         }
-        answer.mayFall = windows.contains {
-            $0.isOpen && $0.counter.lentUntil > 0 && clock.steady < $0.counter.lentUntil + AccountAnswer.returningTime
+        if !isOrdinary { answer.particulars = windows.compactMap(\.particulars) }
+        answer.life = max(0, min(AccountAnswer.maximumLife, end - clock.time - AccountTable.endingMargin))
+        if let call = request.id, let known = recall(call, in: request.account, at: clock) {
+            (answer.refusal, answer.firstResult) = (known.refusal, known.firstResult)
+            answer.windows = ShortList(windows.lazy.compactMap(\.figures))
+            return Ruling(answer: answer)
         }
-        answer.life = AccountTable.life(of: windows, blockedUntil: answer.blockedUntil, at: clock.time)
         count(request, room: room, first: windows.first, options: options, in: &answer)
         let isRefused: Bool = answer.admitted < request.count
-        // Borrowed tokens would leave it open whether a refusal must block the key.
-        let mayLend: Bool = blockFor == nil || !knowsCalls
         if mayLend, !isRefused, answer.blockedUntil == 0, !windows.isEmpty, !options.contains(.extends),
             answer.life >= AccountTable.minimumLife
         {
             answer.lent = min(request.want, max(0, room - max(0, answer.counted)) / AccountTable.lendingDivisor)
         }
         let opens: Bool = AccountTable.opens(request, with: answer, options: options)
-        let isNew: Bool = opens && windows.contains { $0.stored == nil }
+        let isNew: Bool = opens && lacksCounter
         // In a pipeline of INCREX, a look or a refusal must not overtake a request that waits for the next window.
         let keepsOrder: Bool = options.contains(.isBounded) && request.purpose != .reset
-        if opens || keepsOrder, windows.contains(where: { !$0.isOpen && clock.steady < $0.stored?.lentUntil ?? 0 }) {
+        if opens || keepsOrder, waitsForLoans {
             return Ruling(answer: AccountAnswer(.notYet))
         }
         var ruling = Ruling(answer: answer, isNew: isNew)
+        if request.key != nil {
+            ruling.bringsName =
+                isUnnamed || answer.isPlanStored && plans[request.account]?.rule == 0
+                || answer.blockedUntil > 0 && books.name(of: request.account, at: clock) == nil
+        }
         if isNew, !request.mayOpen {
             (ruling.answer.refusal, ruling.answer.admitted, ruling.answer.counted) = (.noRoom, 0, 0)
             (ruling.answer.lent, ruling.answer.life) = (0, 0)
@@ -94,14 +106,15 @@ extension AccountTable {
             let extends: Bool = options.contains(.extends) && answer.admitted > 0 && request.purpose != .reset
             for i in windows.indices where opens || windows[i].isOpen {
                 windows[i].isOpen = true
-                if extends { windows[i].counter.end = windows[i].terms.end(ofWindowAt: clock.time) }
+                if extends || opens && windows[i].slide != nil {
+                    windows[i].counter.end = windows[i].terms.end(ofWindowAt: clock.time)
+                }
             }
         }
-        ruling.answer.windows = windows.compactMap(AccountTable.figures)
         record(request, in: windows, at: clock, drift: drift, ruling: &ruling)
         // While allowances are out, a refusal may be wrong. It blocks nobody, nor does a cost that can never pass.
         if let blockFor, isRefused, ruling.answer.refusal == .quota, !answer.mayFall,
-            !knowsCalls || windows.allSatisfy({ request.cost <= max($0.terms.tokens ?? .max, $0.limit ?? 0) }),
+            !knowsCalls || windows.allSatisfy({ $0.mayEverHave(request.cost) }),
             request.mayOpen || windows.contains(where: { $0.stored != nil })
         {
             ruling.block = Block(until: clock.time + blockFor, limit: LimitNumber(request.limits))
@@ -167,38 +180,19 @@ extension AccountTable {
         return answer.admitted > 0 && (takes && request.cost > 0 || opensAnyway)
     }
 
-    /// How long an answer holds: not beyond any window or block.
-    private static func life(of windows: [Window], blockedUntil: Int64, at time: Int64) -> Int64 {
-        let end: Int64 = windows.reduce(blockedUntil > 0 ? blockedUntil : .max) { min($0, $1.counter.end) }
-        return max(0, min(AccountAnswer.maximumLife, end - time - endingMargin))
-    }
-
-    private static func figures(of window: Window) -> AccountAnswer.Window? {
-        guard let limit = window.limit else { return nil }
-        let counter: Counter = window.counter
-        return AccountAnswer.Window(
-            limit: limit, used: counter.used, previousUsed: counter.previousUsed,
-            end: window.isOpen || window.terms.isFixed ? counter.end : 0,
-            length: window.terms.period?.length ?? max(0, counter.end - counter.start), unit: window.terms.period?.unit)
-    }
-
-    /// Notes the counters that the answer changes.
+    /// Notes the figures for the answer, and the windows that it changes.
     private func record(
-        _ request: AccountRequest, in windows: [Window], at clock: ClusterClock, drift: DriftBound, ruling: inout Ruling
+        _ request: AccountRequest, in windows: ShortList<Window>, at clock: ClusterClock, drift: DriftBound,
+        ruling: inout Ruling
     ) {
-        let answer: AccountAnswer = ruling.answer
-        for window in windows where window.isOpen {
-            guard request.purpose != .reset else {
-                ruling.counters.append((window.terms.id, nil))
-                continue
-            }
-            var counter: Counter = window.counter
-            counter.used = max(0, (Amount(counter.used) + answer.counted + answer.lent).value)
-            if answer.lent > 0 { counter.lentUntil = max(counter.lentUntil, clock.steady + drift.longest(answer.life)) }
-            guard counter != window.stored else { continue }
-            let isKept: Bool = counter.end == window.stored?.end && window.stored?.isReset == false
-            ruling.counters.append(
-                (window.terms.id, isKept ? counter : window.terms.stored(counter, keepsEnds: knowsCalls)))
+        let (counted, lent, life) = (ruling.answer.counted, ruling.answer.lent, ruling.answer.life)
+        for var window in windows {
+            if let figures = window.figures { ruling.answer.windows.append(figures) }
+            guard window.isOpen else { continue }
+            ruling.paid += window.count(counted + lent, at: clock.time)
+            if lent > 0 { window.counter.lentUntil = max(window.counter.lentUntil, clock.steady + drift.longest(life)) }
+            let isChanged: Bool = window.slide == nil ? window.counter != window.stored : counted > 0
+            if isChanged || request.purpose == .reset { ruling.windows.append(window) }
         }
     }
 }

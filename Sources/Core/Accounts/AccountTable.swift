@@ -17,6 +17,8 @@ package struct AccountTable: ~Copyable {
     var blocks: ShardedTable<Block> = ShardedTable()
     var plans: ShardedTable<StoredPlan> = ShardedTable()
     var plain = PlainTable()
+    var books = KeyBooks()
+    var ids = RememberedCalls()
     package internal(set) var reservations = ReservationTable<Reserved>()
     /// The last times that an operator has set the clock, and the number of all, modulo 256.
     var clockSteps: [ClockStep] = []
@@ -31,6 +33,9 @@ package struct AccountTable: ~Copyable {
     private(set) var hash = KeyedHash(secret: (0, 0))
     /// The number of counters and blocks of each limit.
     private var keysByLimit: [LimitNumber: Int] = [:]
+    /// The number of each rule's counters whose keys have no name.
+    private(set) var unnamedByLimit: [LimitNumber: Int] = [:]
+    private(set) var keysByPlan: [StoredPlan: Int] = [:]
 
     /// The maximum number of nodes whose last batch is remembered.
     static let maximumProposers: Int = 256
@@ -45,12 +50,16 @@ package struct AccountTable: ~Copyable {
         }
     }
 
-    /// Frees the stored plans of rules that no rollback can bring back.
+    /// Frees the stored plans and terms of rules that no rollback can bring back.
     package mutating func forgetPlans(ofRules names: Set<String>) {
         guard knowsCalls, !names.isEmpty else { return }
         let (rules, known) = (Set(names.map { hash(ofRule: $0) }), plans)
-        known.forEach { id, stored in if rules.contains(stored.rule) { plans.set(id, to: nil) } }
+        known.forEach { id, stored in if rules.contains(stored.rule) { store(nil as StoredPlan?, as: id) } }
+        books.forget(rules: rules)
     }
+
+    /// Whether ``forgetPlans(ofRules:)`` could free anything.
+    package var hasPlansOrTerms: Bool { plans.count + books.terms.count > 0 }
 
     /// The plan that is stored for a key. Its rule may no longer have it.
     package func storedPlan(of account: BucketID) -> PlanID? { plans[account]?.plan }
@@ -58,6 +67,11 @@ package struct AccountTable: ~Copyable {
     func hash(ofRule name: String) -> UInt64 {
         let bytes: [UInt8] = Array(name.utf8)
         return hash.seed(ofRule: bytes.span.bytes)
+    }
+
+    /// The account of a key of the rule with this hash.
+    func account(of key: RawSpan, rule: UInt64) -> BucketID {
+        hash.bucket(rule: rule, key: key, identity: (0, 0), tau: 0).1
     }
 
     // MARK: Applying
@@ -89,9 +103,23 @@ package struct AccountTable: ~Copyable {
         return outcomes
     }
 
-    mutating func store(_ ruling: Ruling, about account: BucketID) {
-        for (id, counter) in ruling.counters { store(counter, as: id) }
-        if let block = ruling.block { store(block, as: account) }
+    mutating func store(_ ruling: Ruling, about request: AccountRequest) {
+        var customer: Customer? = request.limits.rule.map {
+            Customer(account: request.account, rule: $0, key: request.key)
+        }
+        if case .rule(_, let plan) = request.limits { customer?.plan = plan }
+        if ruling.bringsName, let customer { updateBooks(of: customer) }
+        for window in ruling.windows {
+            if request.purpose == .reset {
+                store(nil as Counter?, as: window.terms.id)
+            } else {
+                store(window, of: customer)
+            }
+        }
+        books.addCredits(-ruling.paid, to: request.account)
+        guard let block = ruling.block, let customer else { return }
+        store(block, as: request.account)
+        name(customer)
     }
 
     /// Whether a batch is newer than all of its node that have counted. Tokens would come back twice otherwise.
@@ -118,54 +146,36 @@ package struct AccountTable: ~Copyable {
         case .request(let request) where isPlain(request): return .answer(decide(withoutLending: request, drift: drift))
         case .request(let request):
             let ruling: Ruling = ruling(on: request, at: clock, drift: drift)
-            store(ruling, about: request.account)
+            store(ruling, about: request)
+            if ruling.answer.admitted > 0 { remember(request) }
             return .answer(ruling.answer)
-        case .putBack(let returned):
-            // The clock was set back since, so nobody knows their window.
-            if knowsCalls, returned.time > clock.time { break }
-            for terms in allCounters(of: returned.account, by: returned.limits) {
-                putBack(returned.tokens, countedAt: returned.time, to: terms.id, terms)
-            }
+        case .putBack(let returned): putBack(returned)
+        case .forgetIDs(let second): ids.forget(before: second, at: clock)
         case .reserve: return apply(together: [operation], drift: drift)[0]
-        case .end(let id, let actual): return .ended(end(reservation: id, actual: actual))
+        case .end(let id, let actual, let call?): return end(reservation: id, actual: actual, as: call)
+        case .end(let id, let actual, nil): return .ended(end(reservation: id, actual: actual))
         case .drains(let account, let interval, let unit):
             reservations.update(of: account) { $0.drain(account, interval: interval, unit: unit) }
         case .setClock: setClockToWall()
         case .readClock: break
-        case .lockOut(let account, let rule):
+        case .lockOut(let account, let rule, let key):
             guard let time = policies[rule]?.blockFor, blockedUntil(account, at: clock) == nil else { break }
             store(Block(until: clock.time + time, limit: LimitNumber(.rule(rule, plan: .none))), as: account)
+            name(Customer(account: account, rule: rule, key: key.map { KeyBytes($0) }))
         case .change(let request, let origin): return .changed(change(request, by: origin, at: index))
         }
         return .answer(AccountAnswer())
     }
 
-    /// Takes tokens off the window in which they were counted, if that is the latest one or the one before.
-    mutating func putBack(_ tokens: Int64, countedAt time: Int64, to id: BucketID, _ terms: CounterTerms?) {
-        guard var counter = counter(id, at: clock) else { return }
-        if let terms, counter.era != era { counter = datedAgain(counter, by: terms) }
-        if time >= counter.start {
-            counter.used = max(0, counter.used - tokens)
-        } else if let terms {
-            let end: Int64 = terms.end(ofWindowAt: time)
-            let isPrevious: Bool =
-                terms.isFixed ? terms.end(ofWindowAt: end) == counter.end : terms.end(ofWindowAt: end) > counter.start
-            if isPrevious { counter.previousUsed = max(0, counter.previousUsed - tokens) }
-        }
-        store(counter, as: id)
-    }
-
     /// The counters of a key under any plan.
-    func allCounters(of account: BucketID, by limits: AccountLimits) -> [CounterTerms] {
+    func allCounters(of account: BucketID, by limits: AccountLimits) -> ShortList<CounterTerms> {
         switch limits {
         case .window(let window): [CounterTerms(window, of: account, clock: clock)]
         case .windowInRule(let rule, let window): [CounterTerms(window, of: account, rule: rule, policies[rule])]
         case .rule(let rule, let plan):
             policies[rule].map { policy in
                 let tier: AccountPolicy.Tier = policy.tiers[policy.index(of: plan) ?? 0]
-                let limit = LimitNumber(limits)
-                guard tier.quotas.isEmpty else { return policy.counters(of: account, in: tier, limit: limit) }
-                return policy.periods.map { CounterTerms($0, quota: nil, of: account, limit: limit) }
+                return policy.counters(of: account, in: tier, limit: LimitNumber(limits), own: books.terms(of: account))
             } ?? []
         }
     }
@@ -195,29 +205,39 @@ package struct AccountTable: ~Copyable {
     package mutating func forgetProposers() { proposers = [] }
 
     mutating func store(_ counter: Counter?, as id: BucketID) {
-        recount(from: counters.set(id, to: counter)?.limit, to: counter?.limit)
+        let old: Counter? = counters.set(id, to: counter)
+        keysByLimit.move(from: old?.limit, to: counter?.limit)
+        unnamedByLimit.move(from: old?.unnamed, to: counter?.unnamed)
+    }
+
+    mutating func store(_ plan: StoredPlan?, as account: BucketID) {
+        keysByPlan.move(from: plans.set(account, to: plan), to: plan)
     }
 
     mutating func store(_ block: Block?, as account: BucketID) {
-        recount(from: blocks.set(account, to: block)?.limit, to: block?.limit)
-    }
-
-    private mutating func recount(from old: LimitNumber?, to new: LimitNumber?) {
-        guard old != new else { return }
-        if let new { keysByLimit[new, default: 0] += 1 }
-        if let old, let keys = keysByLimit[old] { keysByLimit[old] = keys > 1 ? keys - 1 : nil }
+        keysByLimit.move(from: blocks.set(account, to: block)?.limit, to: block?.limit)
     }
 
     private mutating func sweep(_ steps: Int) {
         let clock: ClusterClock = clock
-        var freed: [LimitNumber] = []
-        counters.sweep(steps, where: { $0.isOver(at: clock) }, removed: { freed.append($0.limit) })
-        blocks.sweep(steps, where: { $0.until <= clock.time }, removed: { freed.append($0.limit) })
+        var freed: [(limit: LimitNumber, unnamed: LimitNumber?)] = []
+        counters.sweep(steps, where: { $0.isOver(at: clock) }, removed: { freed.append(($0.limit, $0.unnamed)) })
+        blocks.sweep(steps, where: { $0.until <= clock.time }, removed: { freed.append(($0.limit, nil)) })
         plain.sweep(steps, at: clock)
-        for limit in freed { recount(from: limit, to: nil) }
+        books.sweep(steps, at: clock)
+        ids.sweep(steps, at: clock)
+        for (limit, unnamed) in freed {
+            keysByLimit.move(from: limit, to: nil)
+            unnamedByLimit.move(from: unnamed, to: nil)
+        }
     }
 
     // MARK: The budget
+
+    /// What a counter, a name or the like takes at its peak: its cell, and that cell's copy and bytes in a snapshot.
+    package static let bytesPerPlace: Int = 256
+
+    package var nameCount: Int { books.names.count }
 
     /// The number of counters, blocks and stored plans that this replica has.
     package var counts: (counters: Int, blocks: Int, plans: Int) {
@@ -225,7 +245,10 @@ package struct AccountTable: ~Copyable {
     }
 
     /// The places that are left of `budget`.
-    package func free(of budget: Int) -> Int { budget - counters.count - plain.count - blocks.count - plans.count }
+    package func free(of budget: Int) -> Int {
+        budget - counters.count - plain.count - blocks.count - plans.count - books.places - ids.count
+            / AccountTable.idsPerPlace
+    }
 
     /// Whether a limit may have a new key, beside `pending` ones that are on their way to the log. As at the owners, a
     /// limit may have eight keys for each free place, and the last 64th is only for rules (design, section 3).
@@ -233,5 +256,14 @@ package struct AccountTable: ~Copyable {
         let (limit, free) = (LimitNumber(limits), free(of: budget) - pending)
         guard free < budget / 2 else { return free > 0 }
         return keysByLimit[limit, default: 0] < 8 * free && (!limit.isOfCaller || free > budget / 64)
+    }
+}
+
+extension Dictionary where Value == Int {
+    /// Counts one thing under another key.
+    fileprivate mutating func move(from old: Key?, to new: Key?) {
+        guard old != new else { return }
+        if let new { self[new, default: 0] += 1 }
+        if let old { add(-1, to: old) }
     }
 }

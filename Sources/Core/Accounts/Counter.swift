@@ -11,6 +11,8 @@ struct Counter: Hashable, Sendable, BitwiseCopyable {
     var end: Int64
     /// The steady time at which its last allowance has certainly ended. The next window does not open before.
     var lentUntil: Int64 = 0
+    /// Tells whether its ``Bill`` is up to date without reading that; 0 while its key has no name.
+    var stamp: UInt64 = 0
     /// When its usage is of no more interest, in units of 2^31 ns.
     var keptUntil: UInt32 = 0
     var limit: LimitNumber
@@ -24,7 +26,10 @@ struct Counter: Hashable, Sendable, BitwiseCopyable {
     var isReset: Bool = false
 
     /// Whether it can no longer change any decision. Then it does not matter whether a replica still has it.
-    func isOver(at clock: ClusterClock) -> Bool { clock.time >> 31 > Int64(keptUntil) && clock.steady >= lentUntil }
+    func isOver(at clock: ClusterClock) -> Bool { clock.isPast(keptUntil) && clock.steady >= lentUntil }
+
+    /// Its limit, if an export would miss it.
+    var unnamed: LimitNumber? { stamp == 0 && !limit.isOfCaller ? limit : nil }
 }
 
 /// The time until which a key is blocked.

@@ -10,6 +10,9 @@ struct CounterTerms {
     private(set) var tokens: Int64?
     var options: CallerWindow.Options = []
     let limit: LimitNumber
+    var plan: PlanID = .none
+    /// Nil if the key has no terms of its own; 0 unless its credits are spent once this quota is used up.
+    var credits: Int64?
 
     /// The counter of a rule's period.
     init(_ period: Period, quota: Quota?, of account: BucketID, limit: LimitNumber) {
@@ -39,15 +42,35 @@ struct CounterTerms {
         (tokens, options) = (window.tokens, window.options)
     }
 
+    /// Whether it is a quota that can take a grant.
+    var hasWindows: Bool { tokens != nil && period?.isSliding == false }
+
     /// Whether its windows are there without a request.
     var isFixed: Bool {
         switch period {
         case .calendar?, .aligned?: true
-        case .duration?, nil: false
+        case .duration?, .sliding?, nil: false
         }
     }
 
     func end(ofWindowAt time: Int64) -> Int64 { period?.end(ofWindowAt: time) ?? fixedEnd }
+
+    /// The end of the window that follows one with this end. A sliver between two calendars joins the next window.
+    func end(ofWindowAfter last: Int64) -> Int64 {
+        let next: Int64 = end(ofWindowAt: last)
+        return next - last < (period?.length ?? 0) / 10 ? end(ofWindowAt: next) : next
+    }
+
+    /// The beginning of a whole window of a rule's period.
+    func start(ofWindowEnding last: Int64) -> Int64 {
+        guard period!.unit != nil else { return max(0, last - period!.length) }
+        var begin: Int64 = max(0, last - period!.length / 2 * 3)
+        while case let next = end(ofWindowAt: begin), next < last { begin = next }
+        return begin
+    }
+
+    /// Whether a window with this end takes back only the rest of reservations. Otherwise no bill would ever be final.
+    func isClosed(_ end: Int64, at time: Int64) -> Bool { time - end >= min(10_000_000_000, (period?.length ?? 0) / 2) }
 
     /// The tokens of a counter's window, with what was granted to it; nil if its usage is only counted.
     func limit(of counter: Counter) -> Int64? {
@@ -64,8 +87,8 @@ struct CounterTerms {
     func stored(_ counter: Counter, keepsEnds: Bool) -> Counter {
         var counter: Counter = counter
         var last: Int64 = counter.end
-        if !limit.isOfCaller {
-            last = keepsEnds && period?.unit != nil ? last + period!.length / 8 * 9 : end(ofWindowAt: last)
+        if !limit.isOfCaller, !period!.isSliding {
+            last = keepsEnds && period?.unit != nil ? last + period!.length / 4 * 5 : end(ofWindowAt: last)
         }
         counter.keptUntil = UInt32(max(0, last) >> 31)
         return counter
@@ -85,7 +108,9 @@ struct CounterTerms {
         }
         if let known, time < known.end, !known.isReset { return (known, true) }
         var new = Counter(start: time, end: end(ofWindowAt: time), limit: limit)
-        guard let known, !limit.isOfCaller, time < end(ofWindowAt: known.end) else { return (new, false) }
+        guard let known, !limit.isOfCaller,
+            time < (keepsEnds ? end(ofWindowAfter: known.end) : end(ofWindowAt: known.end))
+        else { return (new, false) }
         new.previousUsed = time < known.end ? known.previousUsed : known.used
         if keepsEnds, !known.isReset { shorten(&new, toBeginAt: known.end) }
         return (new, false)
@@ -95,12 +120,11 @@ struct CounterTerms {
     /// small joins the next window, and adds nothing.
     private func shorten(_ counter: inout Counter, toBeginAt last: Int64) {
         guard let period, period.unit != nil else { return }
-        var begin: Int64 = max(0, counter.end - period.length / 2 * 3)
-        while end(ofWindowAt: begin) < counter.end { begin = end(ofWindowAt: begin) }
+        let begin: Int64 = start(ofWindowEnding: counter.end)
         guard begin < last else { return }
         counter.minutes = UInt32(max(1, (counter.end - last) / CounterTerms.minute))
         counter.extraMinutes = Int16(clamping: (counter.end - begin - period.length) / CounterTerms.minute)
-        guard limit(of: counter) == 0 || 10 * (counter.end - last) < counter.end - begin else { return }
+        guard tokens != 0 && limit(of: counter) == 0 || 10 * (counter.end - last) < counter.end - begin else { return }
         (counter.end, counter.minutes, counter.extraMinutes) = (end(ofWindowAt: counter.end), 0, 0)
     }
 }
@@ -118,14 +142,29 @@ extension CallerWindow.End {
 }
 
 extension AccountPolicy {
-    /// The counters of a key with this plan: those of its quotas, then those that only other plans have.
-    func counters(of account: BucketID, in tier: Tier, limit: LimitNumber) -> [CounterTerms] {
-        guard !tier.quotas.isEmpty else { return [] }
-        var terms: [CounterTerms] = tier.quotas.map { CounterTerms($0.period, quota: $0, of: account, limit: limit) }
-        for period in periods where terms.count < periods.count {
-            guard !tier.quotas.contains(where: { $0.period.counter == period.counter }) else { continue }
-            terms.append(CounterTerms(period, quota: nil, of: account, limit: limit))
+    /// The counters of a key with this plan: those of its quotas, then those that only other plans have. If it has no
+    /// quota, its requests count in none of them.
+    func counters(of account: BucketID, in tier: Tier, limit: LimitNumber, own: KeyTerms?) -> ShortList<CounterTerms> {
+        let quotas: [Quota] = own.map { self.quotas(of: tier, $0) } ?? tier.quotas
+        var all = ShortList<CounterTerms>()
+        func add(_ period: Period, _ quota: Quota?) {
+            var terms = CounterTerms(own?.adjusted(period) ?? period, quota: quota, of: account, limit: limit)
+            (terms.plan, terms.credits) = (tier.id, own == nil ? nil : 0)
+            if own?.credits ?? 0 > 0 { terms.options = [] }
+            all.append(terms)
         }
-        return terms
+        for quota in quotas { add(quota.period, quota) }
+        for period in periods where all.count < periods.count {
+            if !quotas.contains(where: { $0.period.counter == period.counter }) { add(period, nil) }
+        }
+        if let own, let longest = all.longest { all[longest].credits = own.credits }
+        return all
+    }
+}
+
+extension ShortList<CounterTerms> {
+    /// The quota after which credits are spent: the longest one that has windows.
+    var longest: Int? {
+        indices.lazy.filter { self[$0].hasWindows }.max { self[$0].period!.length < self[$1].period!.length }
     }
 }

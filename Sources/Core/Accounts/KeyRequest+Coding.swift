@@ -7,10 +7,22 @@ extension ByteWriter {
     package mutating func write(_ request: KeyRequest) {
         write(request.rule)
         write(request.plan ?? "")
-        write(each: request.items) { $0.write($1) }
+        if let key = request.idempotencyKey {
+            // No request has no items.
+            write(UInt32(0))
+            key.encode(into: &self)
+        }
+        var zones: [String: Int64] = [:]
+        write(each: request.items) { $0.write($1, zones: &zones) }
     }
 
     mutating func write(_ item: KeyRequest.Item) {
+        var zones: [String: Int64] = [:]
+        write(item, zones: &zones)
+    }
+
+    /// A time zone is long, so later items only have its number.
+    private mutating func write(_ item: KeyRequest.Item, zones: inout [String: Int64]) {
         write(UInt16(item.key.count))
         write(raw: item.key)
         switch item.action {
@@ -25,6 +37,26 @@ extension ByteWriter {
         case .grant(let tokens):
             write(UInt8(4))
             write(varying: tokens)
+        case .credit(let tokens):
+            write(UInt8(5))
+            write(varying: tokens)
+        case .startDay(let day):
+            write(UInt8(6))
+            write(varying: Int64(day ?? 0))
+        case .timeZone(let zone?) where zones[zone.name] == nil:
+            zones[zone.name] = Int64(zones.count + 1)
+            write(UInt8(7))
+            write(zone)
+        case .timeZone(let zone):
+            write(UInt8(8))
+            write(varying: zone.flatMap { zones[$0.name] } ?? 0)
+        case .quotas(let quotas):
+            write(UInt8(9))
+            write(plain: quotas)
+        case .used(let tokens, let period):
+            write(UInt8(period == nil ? 10 : 11))
+            write(varying: tokens)
+            if let period { write(plain: period) }
         }
     }
 
@@ -32,11 +64,18 @@ extension ByteWriter {
         switch answer {
         case .done(nil): write(UInt8(0))
         case .done(let state?):
-            write(UInt8(1))
+            write(UInt8(state == state.inFormat11 ? 1 : 6))
             write(state.plan ?? "")
             write(state.isPlanStored)
             write(varying: state.blockedUntil ?? 0)
             write(each: state.limits) { $0.write($1) }
+            guard state != state.inFormat11 else { return }
+            write(state.terms)
+            for limit in state.limits { for number in [limit.fromCredits, limit.credits] { write(varying: number) } }
+        // A client gets no state after a change.
+        case .replayed: write(UInt8(7))
+        case .conflict: write(UInt8(8))
+        case .listed: preconditionFailure("no message can ask for a list")
         case .noSuchRule: write(UInt8(2))
         case .refused(let reason):
             write(UInt8(3))
@@ -60,15 +99,23 @@ extension ByteWriter {
 extension ByteReader {
     package mutating func readKeyRequest() throws(DecodingFailure) -> KeyRequest {
         let (rule, plan) = (try readString(limit: Rule.maximumNameLength), try readName())
-        let items: [KeyRequest.Item] = try readEach(limit: KeyRequest.maximumItems, bytesEach: 4) {
-            (reader: inout ByteReader) throws(DecodingFailure) -> KeyRequest.Item in try reader.readKeyItem()
+        var (request, zones): (KeyRequest, [TimeZoneRules]) = (KeyRequest(rule: rule, items: [], plan: plan), [])
+        var count: Int = try readCount(limit: KeyRequest.maximumItems, bytesEach: 4)
+        if count == 0 {
+            request.idempotencyKey = try IdempotencyKey(from: &self)
+            count = try readCount(limit: KeyRequest.maximumItems, bytesEach: 4)
         }
-        let request = KeyRequest(rule: rule, items: items, plan: plan)
+        for _ in 0..<count { request.items.append(try readKeyItem(zones: &zones)) }
         if let fault = request.fault { throw DecodingFailure(fault) }
         return request
     }
 
     mutating func readKeyItem() throws(DecodingFailure) -> KeyRequest.Item {
+        var zones: [TimeZoneRules] = []
+        return try readKeyItem(zones: &zones)
+    }
+
+    private mutating func readKeyItem(zones: inout [TimeZoneRules]) throws(DecodingFailure) -> KeyRequest.Item {
         let key: [UInt8] = Array(try read(rawCount: Int(try read(UInt16.self))))
         switch try read(UInt8.self) {
         case 0: return KeyRequest.Item(key: key, action: .show)
@@ -76,6 +123,17 @@ extension ByteReader {
         case 2: return KeyRequest.Item(key: key, action: .block(try readNumberOrNil()))
         case 3: return KeyRequest.Item(key: key, action: .plan(try readName()))
         case 4: return KeyRequest.Item(key: key, action: .grant(try readVarying()))
+        case 5: return KeyRequest.Item(key: key, action: .credit(try readVarying()))
+        case 6: return KeyRequest.Item(key: key, action: .startDay(try readNumberOrNil().map { Int($0) }))
+        case 7:
+            zones.append(try readZone())
+            return KeyRequest.Item(key: key, action: .timeZone(zones.last))
+        case 8:
+            let number = Int(try readVarying(upTo: Int64(zones.count)))
+            return KeyRequest.Item(key: key, action: .timeZone(number == 0 ? nil : zones[number - 1]))
+        case 9: return KeyRequest.Item(key: key, action: .quotas(try readPlainQuotas()))
+        case 10: return KeyRequest.Item(key: key, action: .used(try readVarying(), per: nil))
+        case 11: return KeyRequest.Item(key: key, action: .used(try readVarying(), per: try readPlainPeriod()))
         case let kind: throw DecodingFailure("an unknown change \(kind) of a key")
         }
     }
@@ -83,16 +141,24 @@ extension ByteReader {
     package mutating func readKeyAnswer() throws(DecodingFailure) -> KeyAnswer {
         switch try read(UInt8.self) {
         case 0: return .done(nil)
-        case 1:
+        case let kind where kind == 1 || kind == 6:
             let (plan, isStored, blockedUntil) = (try readName(), try readBool(), try readNumberOrNil())
             let limits: [LimitStanding] = try readEach(limit: 1 + Quota.maximumPeriods, bytesEach: 8) {
                 (reader: inout ByteReader) throws(DecodingFailure) -> LimitStanding in try reader.readStanding()
             }
-            return .done(KeyState(plan: plan, isPlanStored: isStored, blockedUntil: blockedUntil, limits: limits))
+            var state = KeyState(plan: plan, isPlanStored: isStored, blockedUntil: blockedUntil, limits: limits)
+            guard kind == 6 else { return .done(state) }
+            state.terms = try readKeyTerms()
+            for i in limits.indices {
+                (state.limits[i].fromCredits, state.limits[i].credits) = try (readVarying(), readVarying())
+            }
+            return .done(state)
         case 2: return .noSuchRule
         case 3: return .refused(try readString())
         case 4: return .unavailable(try readString())
         case 5: return .unknown
+        case 7: return .replayed(nil)
+        case 8: return .conflict
         case let kind: throw DecodingFailure("an unknown answer \(kind) about a key")
         }
     }

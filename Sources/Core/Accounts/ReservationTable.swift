@@ -91,6 +91,12 @@ package struct ReservationTable<Value: Sendable>: Sendable {
 
     package func hasAny(of key: BucketID) -> Bool { count > 0 && byKey[key] != nil }
 
+    func hasAny(of key: BucketID, where matches: (Value) -> Bool) -> Bool {
+        byKey[key]?.contains { matches(open[$0]!.value) } ?? false
+    }
+
+    subscript(id: UInt64) -> Value? { open[id]?.value }
+
     mutating func update(of key: BucketID, _ body: (inout Value) -> Void) {
         for id in byKey[key] ?? [] { body(&open[id]!.value) }
     }

@@ -14,7 +14,11 @@ extension ByteWriter {
             writer.write(part.limits != nil)
             if let limits = part.limits { writer.write(limits) }
             writer.write(part.time)
-            writer.write(each: part.counters) { $0.write($1) }
+            writer.write(each: part.counters) { writer, id in
+                writer.write(id != nil)
+                if let id { writer.write(id) }
+            }
+            writer.write(varying: part.credits)
             writer.write(UInt16(part.watchedKey.count))
             writer.write(raw: part.watchedKey)
             writer.write(part.rate != nil)
@@ -41,9 +45,11 @@ extension ByteReader {
         var part = Reserved.Part(account: try readBucketID(), rule: try read(), cost: try readVarying())
         if try readBool() { part.limits = try readAccountLimits() }
         part.time = try readTime()
-        part.counters = try readEach(limit: Quota.maximumPeriods, bytesEach: 16) {
-            (reader: inout ByteReader) throws(DecodingFailure) -> BucketID in try reader.readBucketID()
+        part.counters = try readEach(limit: Quota.maximumPeriods, bytesEach: 1) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> BucketID? in
+            try reader.readBool() ? reader.readBucketID() : nil
         }
+        part.credits = try readVarying(upTo: Quota.maximumTokens)
         part.watchedKey = Array(try read(rawCount: Int(try read(UInt16.self))))
         if try readBool() {
             part.rate = Reserved.Rate(

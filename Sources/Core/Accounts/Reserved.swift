@@ -13,8 +13,10 @@ public struct Reserved: Hashable, Sendable {
         package var limits: AccountLimits?
         /// When they were counted. The log fills it in if it is 0.
         package var time: Int64 = 0
-        /// Where they were counted. The log fills it in.
-        var counters: [BucketID] = []
+        /// Where they were counted. The log fills it in. The first one has the credits, and nil takes nothing back.
+        var counters: [BucketID?] = []
+        /// The part of its cost that credits have paid for. The log fills it in with the time.
+        package var credits: Int64 = 0
         package var rate: Rate?
         /// The key's bytes, if a trial or a recording must hear what was used.
         package var watchedKey: [UInt8] = []
@@ -68,7 +70,9 @@ public struct Reserved: Hashable, Sendable {
 
     /// Notes that a key was reset, which has returned its tokens already.
     mutating func forget(_ account: BucketID) {
-        for i in parts.indices where parts[i].account == account { (parts[i].rate, parts[i].limits) = (nil, nil) }
+        for i in parts.indices where parts[i].account == account {
+            (parts[i].rate, parts[i].limits, parts[i].counters) = (nil, nil, [])
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 import LimiterCore
 
 /// A ``PagedTable`` in 64 parts, so that no list of pages gets long. A copy shares its memory.
-struct ShardedTable<Value: BitwiseCopyable & Sendable>: Sendable {
+struct ShardedTable<Value: Sendable>: Sendable {
     private var shards: [PagedTable<Value>] = Array(repeating: PagedTable(commonBits: 6), count: 64)
     private(set) var count: Int = 0
     /// The shard that is swept next.
@@ -40,4 +40,10 @@ struct ShardedTable<Value: BitwiseCopyable & Sendable>: Sendable {
 
     /// Calls `body` with each identity and value, in ascending order.
     func forEach(_ body: (BucketID, Value) -> Void) { for shard in shards { shard.forEach(body) } }
+
+    /// See ``PagedTable/scan(after:_:)``.
+    func scan(after last: BucketID?, _ body: (BucketID, Value) -> Bool) -> Bool {
+        let first: Int = last.map(Self.shard) ?? 0
+        return (first..<shards.count).allSatisfy { shards[$0].scan(after: $0 == first ? last : nil, body) }
+    }
 }

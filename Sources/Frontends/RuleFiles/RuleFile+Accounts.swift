@@ -10,6 +10,7 @@ extension RuleFile {
         }
         if let header = rule.planHeader { fields.append(("planFrom", "{\"header\":\(quoted(header))}")) }
         if let time = rule.blockFor { fields.append(("blockFor", quoted(DurationText.render(time)))) }
+        if let life = rule.unusualLifeOfIds { fields.append(("rememberIdsFor", quoted(life))) }
         return fields
     }
 
@@ -32,6 +33,7 @@ extension RuleFile {
                 if unit == .month { fields.append("\"startDay\":\(day)") }
             }
             if case .aligned = quota.period { fields.append("\"aligned\":true") }
+            if quota.period.isSliding { fields.append("\"sliding\":true") }
             if quota.countsRefused { fields.append("\"countsRefused\":true") }
             return "{\(fields.joined(separator: ","))}"
         }
@@ -46,6 +48,7 @@ extension RuleFile {
         }
         if let header = rule.planHeader { text += "    planFrom: {header: \(quoted(header))}\n" }
         if let time = rule.blockFor { text += "    blockFor: \(DurationText.render(time))\n" }
+        if let life = rule.unusualLifeOfIds { text += "    rememberIdsFor: \(life)\n" }
     }
 
     private static func yaml(_ plan: Plan) -> String {
@@ -72,6 +75,7 @@ extension RuleFile {
             if day != 1 { fields.append("startDay: \(unit == .week ? QuotaText.weekdays[day - 1] : String(day))") }
         }
         if case .aligned = quota.period { fields.append("aligned: true") }
+        if quota.period.isSliding { fields.append("sliding: true") }
         if quota.countsRefused { fields.append("countsRefused: true") }
         let per: String = QuotaText.render(quota.period)
         guard !fields.isEmpty else { return "\(quota.tokens)/\(per)" }
@@ -80,6 +84,10 @@ extension RuleFile {
 }
 
 extension Rule {
+    fileprivate var unusualLifeOfIds: String? {
+        rememberIdsFor == IdempotencyKey.defaultLife ? nil : DurationText.render(rememberIdsFor)
+    }
+
     /// Whether its text needs the field `quota`. An empty list says that only the plans have limits.
     var showsQuotas: Bool { !quotas.isEmpty || !limitsRate && concurrency == nil }
 }

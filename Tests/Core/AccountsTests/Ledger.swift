@@ -50,6 +50,7 @@ struct Ledger: ~Copyable {
     mutating func apply(_ batch: AccountBatch) -> [AccountOutcome]? {
         var (batch, writer) = (batch, ByteWriter())
         (batch.clock, passed) = (ClockReading(wall: wall, passed: passed), 0)
+        if !batch.operations.allSatisfy(\.isOfFormat11) { batch.deadline = Period.latestTime }
         writer.write(batch)
         var reader = ByteReader(writer.bytes)
         let decoded = try? reader.readAccountBatch()
@@ -84,7 +85,7 @@ struct Ledger: ~Copyable {
         return answer
     }
 
-    mutating func look(plan: String? = nil) -> [AccountAnswer.Window] { ask(cost: 0, plan: plan).windows }
+    mutating func look(plan: String? = nil) -> [AccountAnswer.Window] { Array(ask(cost: 0, plan: plan).windows) }
 
     mutating func putBack(_ tokens: Int64, of answer: AccountAnswer) {
         _ = apply(.putBack(AccountReturn(account: account("k"), limits: limits(), tokens: tokens, time: answer.time)))

@@ -17,7 +17,9 @@ extension Holder {
         let request: PendingRequest = waiting.request
         if let id = directory?.account(of: request.bucket, key: request.key).id, reachesLog(now: now) {
             accounts.begin(id, key: request.key, now: now)
-            if waiting.step?.kind != .count { accounts.open[id]!.demand.add(requests: 1, tokens: 0, now: now) }
+            if waiting.step?.kind ?? .read == .read, !waiting.hasID {
+                accounts.open[id]!.demand.add(requests: 1, tokens: 0, now: now)
+            }
             accounts.waitingCount += 1
             return id
         }
@@ -66,8 +68,13 @@ extension Holder {
         while let first = queue.first {
             let isGrouped: Bool =
                 first.request.purpose == .take && first.request.cost > 0 && !first.request.bucket.saturates
+                && !first.hasID
             let count: Int =
-                isGrouped ? queue.prefix { $0.isRead == first.isRead && $0.request.isLike(first.request) }.count : 1
+                isGrouped
+                ? queue.prefix {
+                    $0.isRead == first.isRead && $0.needsLog == first.needsLog && !$0.hasID
+                        && $0.request.isLike(first.request)
+                }.count : 1
             ask(id, about: first.request.bucket, Array(queue.prefix(count)), borrows: count == queue.count, now: now)
             queue.removeFirst(count)
         }
@@ -82,7 +89,8 @@ extension Holder {
     /// Decides a request from its account's allowance. Returns false if that cannot.
     private mutating func serve(_ waiting: Waiting, from store: some AllowanceStore, now: ClockTime) -> Bool {
         let request: PendingRequest = waiting.request
-        guard request.purpose == .take, request.cost > 0, request.bucket.isAccount else { return false }
+        guard request.purpose == .take, request.cost > 0, request.bucket.isAccount, !waiting.hasID, !waiting.needsLog
+        else { return false }
         let finding: AccountAllowances.Finding = store.withTable(for: request.bucket.id) {
             $0.accounts.take(request.cost, of: request.bucket, takes: !waiting.isRead, now: now)
         }
@@ -112,15 +120,21 @@ extension Holder {
             account: id, limits: limits, purpose: first?.purpose ?? .take, cost: first?.cost ?? 0,
             count: UInt32(requests.count))
         (request.mayDrain, request.call) = (first?.isDemand ?? true, call)
+        (request.id, request.needsLog) = (requests.first?.id, requests.first?.needsLog ?? false)
+        if limits.rule != nil { request.key = first?.keyBytes ?? KeyBytes(accounts.open[id]!.key) }
         if requests.first?.isRead == true { (request.purpose, request.cost) = (.take, 0) }
         // A look has numbers of its own, and a reset must leave the key unused.
         let mayBorrow: Bool = first.map { $0.cost > 0 && $0.purpose != .giveBack } ?? true
-        if borrows, mayBorrow, hasRoomForLoan(of: id, bucket) { request.want = accounts.open[id]!.demand.want }
+        if borrows, mayBorrow, request.id == nil, hasRoomForLoan(of: id, bucket) {
+            request.want = accounts.open[id]!.demand.want
+        }
         accounts.open[id]!.operations += 1
         if !requests.isEmpty { accounts.open[id]!.operationsWithRequests += 1 }
         accounts.send(
             .request(request),
-            OpenAccounts.Asked(account: bucket, requests: requests, concernsLoan: request.want > 0, since: now))
+            OpenAccounts.Asked(
+                account: bucket, requests: requests, concernsLoan: request.want > 0, since: now,
+                mayLend: request.id == nil))
     }
 
     /// The limits that a request asks for, with the plan of its address.
@@ -172,6 +186,7 @@ extension Holder {
     /// Takes an answer that describes no account: about a reservation, or that a count was withheld.
     private mutating func takeWord(_ answer: AccountAnswer, for waiting: Waiting, now: ClockTime) {
         accounts.waitingCount -= 1
+        if answer.isRepeat, let call = waiting.step?.call { return replay(call, answer, now: now) }
         if answer.admitted > 0 { return decide(waiting, Decision(outcome: .allowed, limit: 0)) }
         guard answer.refusal == .withheld, let step = waiting.step else {
             return fail(waiting, answer.refusal.failure ?? .timeout, now: now)
@@ -197,7 +212,9 @@ extension Holder {
                 take(
                     AccountResult(view: view, spent: before, tokens: tokens, isRefused: !isAdmitted), for: waiting,
                     now: now)
-            } else if isAdmitted, tokens > 0, request.purpose == .take, request.bucket.onIsolation == .deny {
+            } else if isAdmitted, tokens > 0, request.purpose == .take, request.bucket.onIsolation == .deny,
+                waiting.id == nil
+            {
                 // Its caller was told that nobody could decide. A reservation in the log is ended as a whole.
                 if waiting.step?.call?.reservation == nil || !knowsCalls { accounts.unused.append((view, tokens)) }
             }
@@ -216,7 +233,7 @@ extension AccountAnswer.Refusal {
     /// Why nobody could decide; nil if this is a decision.
     fileprivate var failure: Decision.Cause? {
         switch self {
-        case .quota, .blocked, .noRoom, .notYet, .withheld: nil
+        case .quota, .blocked, .noRoom, .notYet, .withheld, .replayed, .conflict: nil
         case .noRule: .starting
         case .timeout: .timeout
         case .overloaded: .overloaded

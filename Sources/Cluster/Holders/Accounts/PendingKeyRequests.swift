@@ -29,6 +29,14 @@ struct PendingKeyRequests {
         unsent.isEmpty ? [] : unsent.takeAll().map { .keyRequest(number: $0, pending[$0]!.request) }
     }
 
+    /// Gives up the requests that a node of an earlier release could not read.
+    mutating func giveUpBeyondFormat11() -> [(number: UInt64, answer: KeyAnswer)] {
+        let new: [UInt64] = unsent.filter { !pending[$0]!.request.isOfFormat11 }
+        for number in new { pending[number] = nil }
+        unsent.removeAll { pending[$0] == nil }
+        return new.map { ($0, .notUpgraded) }
+    }
+
     /// The request with this number; nil if it was given up or not sent.
     mutating func answered(_ number: UInt64) -> KeyRequest? {
         unsent.contains(number) ? nil : pending.removeValue(forKey: number)?.request

@@ -4,7 +4,7 @@ import LimiterCore
 ///
 /// 1. Read each account: its plan, its block and its quotas.
 /// 2. Take each rate.
-/// 3. Count all quotas and keep the reservation, together or not at all.
+/// 3. Count all quotas and keep the reservation and the idempotency key, together or not at all.
 ///
 /// So the log decides last, and only a rate ever gets tokens back. The holder carries out the actions of
 /// ``next(isKnownShort:now:)``, passes their answers in, and asks again when it has them all.
@@ -16,7 +16,10 @@ struct CallSteps {
         case take(Int)
         /// Looks at the rate.
         case look(Int)
-        case count([Int], reserves: Bool)
+        /// The accounts of `remembers` have nothing to count, and only keep the idempotency key.
+        case count([Int], remembers: [Int] = [], reserves: Bool)
+        /// Waits until the log has decided all earlier calls, and asks it whether one had the same idempotency key.
+        case recall(Int)
         /// Returns all that a permit has got. Like the next two, it has no answer.
         case giveBack(Int)
         /// Lets the log refuse a request too, because its quota counts refusals.
@@ -28,7 +31,10 @@ struct CallSteps {
     }
 
     /// What it waits for.
-    private enum Phase { case start, reads, rates, counts, pauseBeforeCount, looks, pauseBeforeCheck, check }
+    private enum Phase {
+        case start, reads, rates, counts, pauseBeforeCount, looks, pauseBeforeRecall, recall, pauseBeforeCheck, check,
+            replay
+    }
 
     private var phase: Phase = .start
     private(set) var permits: [PermitProgress]
@@ -40,11 +46,20 @@ struct CallSteps {
     private(set) var askedAt = ClockTime(ns: 0)
     private var attempts: Int = 0
     private var hasCountedRequired: Bool = false
+    private let hasID: Bool
+    /// Whether the log has yet to keep its idempotency key.
+    private var needsID: Bool
+    /// Whether the log has said that it is no repeat. Only then may it be refused.
+    private var isNew: Bool = false
+    /// The log's answer, if that knew its idempotency key.
+    private(set) var earlier: AccountAnswer?
 
     /// A call that keeps finding its tokens held by others is refused, and told to retry at once.
     private static let maximumAttempts: Int = 4
 
-    init(_ permits: [PermitProgress], reserves: Bool) { (self.permits, needsReservation) = (permits, reserves) }
+    init(_ permits: [PermitProgress], reserves: Bool, hasID: Bool = false) {
+        (self.permits, needsReservation, self.hasID, needsID) = (permits, reserves, hasID, hasID)
+    }
 
     /// A call for one permit that its account has decided already.
     init(_ permits: [PermitProgress], counted result: AccountResult) {
@@ -65,10 +80,11 @@ struct CallSteps {
         }
     }
 
-    /// The keys whose rates it holds while it waits for the log, which may still refuse it.
-    var keysInDoubt: [BucketID] {
-        phase == .counts ? permits.compactMap { $0.taken == nil ? nil : $0.request.bucket.id } : []
-    }
+    /// Whether only a shadow rule refuses it, so that its caller is told that it has passed.
+    var isShadowed: Bool { permits.count == 1 && permits[0].request.bucket.isShadow && !refusing.isEmpty }
+
+    /// Whether it would be refused, although it may be the repeat of a call that has passed.
+    var isInDoubt: Bool { hasID && !isNew && refusing.contains { permits[$0].outcome == .limited } }
 
     // MARK: Answers
 
@@ -76,12 +92,26 @@ struct CallSteps {
 
     mutating func counted(_ i: Int, _ result: AccountResult) {
         (permits[i].account, permits[i].isCounted) = (result, true)
+        if permits[i].need == .required { needsID = false }
     }
+
+    mutating func remembered() { needsID = false }
+
+    /// The log knows the idempotency key.
+    mutating func found(_ i: Int, _ view: AccountView) {
+        if earlier?.refusal != .conflict { earlier = view.answer }
+        if !permits[i].isCounted { permits[i].account = AccountResult(view: view, spent: 0) }
+    }
+
+    mutating func failedToRecall() { isNew = false }
 
     /// The log could not be asked about an account.
     mutating func decidedAlone(_ i: Int, _ decision: Decision) {
         guard phase != .check else { return }
-        (permits[i].alone, permits[i].isCounted) = (decision, true)
+        (permits[i].alone, needsID) = (decision, false)
+        permits[i].isCounted = true
+        // The count may be in the log all the same. Then a repeat passes without asking the rates.
+        if hasID, phase == .counts, decision.cause == .timeout { for i in permits.indices { gaveBack(i) } }
     }
 
     mutating func reserved(_ decision: Decision) {
@@ -116,7 +146,12 @@ struct CallSteps {
 
     /// What to do next. `isKnownShort` says whether the holder has heard that a bucket lacks so many tokens.
     mutating func next(isKnownShort: (RequestedBucket, Int64) -> Bool, now: ClockTime) -> [Action] {
+        if earlier != nil, phase != .replay {
+            phase = .replay
+            return returns + all { $0.bucket != nil }.map(Action.look)
+        }
         switch phase {
+        case .replay: return [.finish]
         case .start:
             (phase, attempts) = (.reads, attempts + 1)
             return all(where: \.hasAccount).map(Action.read)
@@ -133,7 +168,14 @@ struct CallSteps {
             return all { $0.bucket != nil && $0.outcome == .allowed }.map(Action.take)
         case .rates, .counts, .pauseBeforeCount:
             return refusing.isEmpty && verdict?.isAllowed != false ? count() : refuse()
-        case .looks where !suspects.isEmpty:
+        // Other calls may hold the tokens. They need a moment to reach the log, and another one to return them.
+        case .looks where !suspects.isEmpty && permits.contains(where: \.hasAccount):
+            phase = .pauseBeforeRecall
+            return [.pause]
+        case .looks where hasID, .pauseBeforeRecall:
+            (phase, isNew) = (.recall, true)
+            return all(where: \.hasAccount).map(Action.recall)
+        case .looks where !suspects.isEmpty, .recall where !suspects.isEmpty:
             phase = .pauseBeforeCheck
             return [.pause]
         case .pauseBeforeCheck:
@@ -141,7 +183,7 @@ struct CallSteps {
             // Those calls may also have used up a quota meanwhile.
             return suspects.map(Action.look)
                 + all { $0.account?.view.hasQuotas == true && !$0.account!.isRefused }.map(Action.read)
-        case .looks, .check: return refusing.isEmpty ? tryAgain() : finish()
+        case .looks, .recall, .check: return refusing.isEmpty ? tryAgain() : finish()
         }
     }
 
@@ -154,7 +196,7 @@ struct CallSteps {
         // The call may pass without these, so each counts by itself.
         let apart: [Int] = due.filter { permits[$0].need != .required }
         if permits.contains(where: { $0.alone != nil }) { needsReservation = false }
-        guard !due.isEmpty || needsReservation else {
+        guard !due.isEmpty || needsReservation || needsID else {
             return all { $0.outcome != .allowed && $0.taken != nil }.map(Action.giveBack) + finish()
         }
         // The log has withheld them all, because a window cannot open yet.
@@ -163,14 +205,16 @@ struct CallSteps {
             return [.pause]
         }
         (phase, hasCountedRequired) = (.counts, apart.isEmpty)
-        return apart.isEmpty ? [.count(due, reserves: needsReservation)] : apart.map { .count([$0], reserves: false) }
+        guard apart.isEmpty else { return apart.map { .count([$0], reserves: false) } }
+        return [.count(due, remembers: needsID ? all { !$0.needsCount } : [], reserves: needsReservation)]
     }
+
+    private var returns: [Action] { all { $0.taken != nil || $0.isCounted }.map(Action.giveBack) }
 
     /// Returns what the call holds, and looks at its rates: for their waits, and so that the tokens are back before its
     /// caller can ask again.
     private mutating func refuse() -> [Action] {
         phase = .looks
-        let returns: [Action] = all { $0.taken != nil || $0.isCounted }.map(Action.giveBack)
         guard verdict == nil, permits.allSatisfy({ $0.alone == nil }) else { return returns + finish() }
         return returns + all { $0.bucket != nil && $0.rate?.outcome != .limited }.map(Action.look)
     }
@@ -181,8 +225,9 @@ struct CallSteps {
         if permits[i].account?.isRefused == false { permits[i].account!.tokens = 0 }
     }
 
-    /// Refusals that would block a key or lengthen the wait, and that tokens held by other calls may have caused.
+    /// Refusals that would block a key, lengthen the wait or hit a copy, and that tokens held by other calls may have caused.
     private var suspects: [Int] {
+        guard !isShadowed else { return [] }
         // The number of such calls that the quotas have room for. Further ones hold their rates in vain.
         let room: Int64? = permits.compactMap { permit in
             permit.takes ? permit.account.map { $0.view.remaining(after: $0.spent) / permit.request.cost } : nil
@@ -190,7 +235,8 @@ struct CallSteps {
         let hasOthers: Bool = refusing.count > 1
         return all { permit in
             guard permit.isOverRate, permit.account?.isRefused != true else { return false }
-            return permit.deservesBlock || hasOthers || room ?? .max <= permit.rate!.limit / permit.request.cost
+            return permit.deservesBlock || hasOthers || hasID
+                || room ?? .max <= permit.rate!.limit / permit.request.cost
         }
     }
 
@@ -204,11 +250,12 @@ struct CallSteps {
         permits = permits.map {
             PermitProgress(request: $0.request, need: $0.need, blockFor: $0.blockFor, totalCost: $0.totalCost)
         }
-        (phase, hasCountedRequired) = (.start, false)
+        (phase, hasCountedRequired, needsID, isNew) = (.start, false, hasID, false)
         return []
     }
 
     private mutating func finish() -> [Action] {
+        guard !isInDoubt else { return [.finish] }
         var actions: [Action] = []
         let isValid: Bool = !permits.contains { $0.need == .required && $0.neverPasses }
         for (i, permit) in permits.enumerated() {

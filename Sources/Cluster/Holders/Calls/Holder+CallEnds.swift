@@ -6,8 +6,11 @@ import LimiterCore
 
 extension Holder {
     mutating func finish(_ call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime) {
+        calls.finished(call)
+        if let earlier = call.steps.earlier { return replay(call, earlier, now: now) }
         let (permits, refusing, request) = (call.steps.permits, call.steps.refusing, call.waiting.request)
         var failure: Decision? = call.steps.verdict.flatMap { $0.isAllowed || !refusing.isEmpty ? nil : $0 }
+        if call.steps.isInDoubt { failure = .unavailable(.timeout, limit: request.bucket.burst) }
         let isAdmitted: Bool = refusing.isEmpty && failure == nil
         if isAdmitted, call.reservation != nil {
             let isInLog: Bool = call.steps.verdict?.isIsolated == false
@@ -40,7 +43,26 @@ extension Holder {
         decided[decided.count - 1].admissions = permits.map(\.admission)
     }
 
-    mutating func answer(_ call: OpenCalls.Call, _ decision: Decision, _ joint: JointAnswer) {
+    /// Answers a call whose idempotency key the log knew. That is no decision for the metrics, trials or recordings.
+    mutating func replay(_ call: OpenCalls.Call, _ earlier: AccountAnswer, now: ClockTime) {
+        let isConflict: Bool = earlier.refusal == .conflict
+        let decisions: [Decision] = call.steps.permits.map {
+            isConflict ? .conflict(limit: $0.request.bucket.burst) : $0.replay(now: now)
+        }
+        var joint = JointAnswer(decisions, refusing: [])
+        var decision: Decision =
+            !decisions.isEmpty
+            ? decisions[joint.deciding] : isConflict ? .conflict(limit: 0) : Decision(outcome: .allowed, limit: 0)
+        decision.isReplayed = !isConflict
+        switch isConflict ? nil : call.waiting.request.joint?.kind {
+        case .reserve?: joint.reservation = earlier.firstResult
+        case .end(_, let actual)?: joint.end = JointAnswer.End(max(0, actual), of: Int64(clamping: earlier.firstResult))
+        case .acquire?, nil: break
+        }
+        answer(call, decision, call.waiting.request.joint == nil ? nil : joint)
+    }
+
+    mutating func answer(_ call: OpenCalls.Call, _ decision: Decision, _ joint: JointAnswer?) {
         decided.append(
             Decided(
                 sink: call.waiting.sink, number: call.waiting.request.number, decision: decision, joint: joint,

@@ -9,21 +9,27 @@ extension Holder {
     mutating func begin(_ request: PendingRequest, sink: Int, now: ClockTime) {
         counters.requests += UInt64(request.joint?.permits.count ?? 1)
         let waiting: Waiting = waiting(request, sink: sink, now: now)
-        let isOverloaded: Bool = waitingCount >= Holder.maximumWaiting
+        let hasID: Bool = request.idempotencyKey != nil && request.joint?.permits.isEmpty != true
+        let obstacle: Decision.Cause? =
+            waitingCount >= Holder.maximumWaiting ? .overloaded : hasID && !knowsCalls ? .notUpgraded : nil
         if request.joint == nil {
-            if isOverloaded { return decide(waiting, .unavailable(.overloaded, limit: request.bucket.burst)) }
+            if let obstacle { return decide(waiting, .unavailable(obstacle, limit: request.bucket.burst)) }
             guard request.cost <= Quota.maximumTokens else {
                 return decide(waiting, Decision(outcome: .limited, limit: request.bucket.burst))
             }
             // Without a rate, the count is the only step.
-            guard !request.bucket.isAccount || directory?.policy(of: request.bucket)?.hasRates == true else {
+            guard
+                !request.bucket.isAccount || directory?.policy(of: request.bucket)?.hasRates == true
+                    || hasID && request.bucket.isShadow
+            else {
                 return submitToAccount(waiting, now: now)
             }
         }
         let reserves: Bool = if case .reserve? = request.joint?.kind { true } else { false }
-        let call = OpenCalls.Call(waiting, CallSteps(permits(of: request), reserves: reserves && knowsCalls))
-        guard isOverloaded else { return calls.ready.append(call) }
-        let failure: Decision = .unavailable(.overloaded, limit: request.bucket.burst)
+        let call = OpenCalls.Call(
+            waiting, CallSteps(permits(of: request), reserves: reserves && knowsCalls, hasID: hasID))
+        guard let obstacle else { return calls.begin(call) }
+        let failure: Decision = .unavailable(obstacle, limit: request.bucket.burst)
         let decisions: [Decision] = call.steps.permits.map {
             note(failure, about: $0.request, tells: false, arrived: now)
         }
@@ -31,8 +37,12 @@ extension Holder {
     }
 
     private func permits(of request: PendingRequest) -> [PermitProgress] {
+        let hasID: Bool = request.idempotencyKey != nil
         func progress(_ request: PendingRequest, _ need: JointCall.Need) -> PermitProgress {
-            PermitProgress(
+            var request: PendingRequest = request
+            // Its account has its ids, under any rule.
+            if hasID { request.mayBeBlocked = true }
+            return PermitProgress(
                 request: request, need: need, blockFor: directory?.policy(of: request.bucket)?.blockFor,
                 totalCost: request.cost)
         }
@@ -68,7 +78,6 @@ extension Holder {
         if case .end(let id, let actual)? = call.waiting.request.joint?.kind {
             return end(reservation: id, actual: max(0, actual), for: call, store: store, now: now)
         }
-        calls.noteKeysInDoubt([], of: call)
         // An answer that comes at once must not make the call ready.
         call.awaited += 1
         while call.awaited == 1 {
@@ -79,7 +88,6 @@ extension Holder {
             if actions.last == .finish || actions.last == .pause { break }
         }
         call.awaited -= 1
-        if call.awaited > 0 { calls.noteKeysInDoubt(call.steps.keysInDoubt, of: call) }
     }
 
     private mutating func carryOut(
@@ -89,7 +97,12 @@ extension Holder {
         case .read(let i): submitToAccount(step(.read, i, of: call, now: now), now: now)
         case .take(let i): askRate(.take, i, of: call, now: now)
         case .look(let i): askRate(.look, i, of: call, now: now)
-        case .count(let permits, let reserves): count(permits, reserves: reserves, of: call, store: store, now: now)
+        case .recall(let i): submitToAccount(step(.recall, i, of: call, now: now), now: now)
+        case .count(let permits, let others, let reserves):
+            let steps: [Waiting] =
+                permits.map { step(.count, $0, of: call, now: now) }
+                + others.map { step(.remember, $0, of: call, now: now) }
+            count(steps, reserves: reserves, of: call, store: store, now: now)
         case .giveBack(let i):
             settle(
                 call.steps.permits[i], used: 0, as: call.reservation?.id ?? 0, since: call.steps.askedAt, store: store,
@@ -102,7 +115,9 @@ extension Holder {
         case .block(let i):
             let account: RequestedBucket = call.steps.permits[i].account!.view.account
             forgetLoan(of: account.id, store: store, now: now)
-            accounts.send(.lockOut(account.id, rule: account.ruleHash), OpenAccounts.Asked(since: now))
+            accounts.send(
+                .lockOut(account.id, rule: account.ruleHash, key: call.steps.permits[i].request.key),
+                OpenAccounts.Asked(since: now))
         case .pause: calls.paused.append((call, now + OpenCalls.pause))
         case .finish: finish(call, store: store, now: now)
         }
@@ -136,13 +151,12 @@ extension Holder {
     }
 
     private mutating func count(
-        _ permits: [Int], reserves: Bool, of call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime
+        _ steps: [Waiting], reserves: Bool, of call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime
     ) {
-        let steps: [Waiting] = permits.map { step(.count, $0, of: call, now: now) }
         if now >= call.waiting.deadline, !steps.isEmpty {
             for waiting in steps { decideAlone(waiting, cause: .timeout, now: now) }
         } else if !reserves,
-            !knowsCalls || steps.count == 1 || steps.allSatisfy({ isLent($0.request, store, now: now) })
+            !knowsCalls || steps.count == 1 || steps.allSatisfy({ !$0.hasID && isLent($0.request, store, now: now) })
         {
             for waiting in steps { submitToAccount(waiting, now: now) }
         } else {
@@ -168,7 +182,12 @@ extension Holder {
     /// Takes what an account has said about a request.
     mutating func take(_ result: AccountResult, for waiting: Waiting, now: ClockTime) {
         guard let step = waiting.step else {
-            guard result.view.rate == nil else {
+            guard !result.view.answer.isRepeat else {
+                var steps = CallSteps(permits(of: waiting.request), reserves: false, hasID: true)
+                steps.found(0, result.view)
+                return calls.ready.append(OpenCalls.Call(waiting, steps))
+            }
+            guard result.view.rate == nil || waiting.hasID else {
                 // The rule has got a rate since the request came.
                 let call = OpenCalls.Call(waiting, CallSteps(permits(of: waiting.request), counted: result))
                 return calls.ready.append(call)
@@ -176,10 +195,12 @@ extension Holder {
             noteTraffic(of: result, waiting.request, now: now)
             return decide(waiting, result.decision(about: waiting.request.cost, rate: nil, now: now))
         }
-        if step.kind == .read {
-            step.call?.steps.read(step.permit, result)
-        } else {
-            step.call?.steps.counted(step.permit, result)
+        switch step.kind {
+        case _ where result.view.answer.isRepeat: step.call?.steps.found(step.permit, result.view)
+        case .read: step.call?.steps.read(step.permit, result)
+        case .remember: step.call?.steps.remembered()
+        case .count: step.call?.steps.counted(step.permit, result)
+        case .recall, .take, .look, .reservation, .refund: break
         }
         calls.answered(step)
     }
@@ -189,7 +210,8 @@ extension Holder {
         guard let call = step.call else { return }
         let i: Int = step.permit
         switch step.kind {
-        case .read, .count: call.steps.decidedAlone(i, decision)
+        case .read, .count, .remember: call.steps.decidedAlone(i, decision)
+        case .recall: call.steps.failedToRecall()
         case .take:
             let isDoubtful: Bool = doubts(decision, in: call.steps.permits[i].request.bucket.range, askedAt: step.since)
             let tokens = PermitProgress.Taken(span: span, at: step.axis, bucket: bucket.id, terms: bucket.terms)

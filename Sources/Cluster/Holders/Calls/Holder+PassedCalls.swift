@@ -4,13 +4,17 @@ import LimiterCore
 // What the holder of an embedded client does for the calls that its node decides.
 
 extension Holder {
-    /// The call by its names, if a node decides it better: the log keeps reservations, and only a node knows enough
+    /// The call by its names, if a node decides it better: the log keeps reservations and ids, and only a node knows enough
     /// to block the right key of several.
-    func named(_ call: JointCall, store: some AllowanceStore, now: ClockTime) -> NamedCall? {
+    func named(_ request: PendingRequest, store: some AllowanceStore, now: ClockTime) -> NamedCall? {
         guard let directory else { return nil }
+        guard let call = request.joint else {
+            return request.idempotencyKey == nil ? nil : NamedCall(request, in: directory)
+        }
         switch call.kind {
         case .end(let id, let actual):
             return calls.reservations.contains(id) ? nil : NamedCall(ending: id, actual: actual)
+        case _ where request.idempotencyKey != nil: return NamedCall(call, in: directory)
         case .acquire where call.permits.allSatisfy({ directory.policy(of: $0.bucket)?.blockFor == nil }): return nil
         // The owner counts those tokens as used, and might refuse the node.
         case .reserve where call.permits.contains(where: { hasAllowance(for: $0, store: store, now: now) }): return nil

@@ -20,6 +20,9 @@ extension Holder {
             account: directory?.account(of: bucket, key: key).id ?? bucket.id, rule: bucket.ruleHash, cost: cost)
         if let view = permit.account?.view, view.hasQuotas {
             (part.limits, part.time) = (limits(of: bucket, key: key), permit.isCounted ? view.answer.time : 0)
+            if permit.isCounted, let spent = permit.account?.spent {
+                part.credits = view.credits(after: spent) - view.credits(after: spent + cost)
+            }
         }
         if let taken = permit.taken, let rate = permit.bucket {
             part.rate = Reserved.Rate(
@@ -43,9 +46,12 @@ extension Holder {
         accounts.send(operation, OpenAccounts.Asked(requests: [waiting], since: now))
     }
 
-    /// Ends a reservation that the log has kept after its caller was told that nobody could decide.
+    /// Ends a reservation that the log has kept after its caller was told that nobody could decide. With an
+    /// idempotency key, it stays for the repeat.
     mutating func cancelReservation(of late: Waiting, now: ClockTime) {
-        guard late.request.bucket.onIsolation == .deny, let id = late.step?.call?.reservation?.id else { return }
+        guard late.request.bucket.onIsolation == .deny, !late.hasID, let id = late.step?.call?.reservation?.id else {
+            return
+        }
         accounts.send(.end(reservation: id, actual: 0), OpenAccounts.Asked(since: now))
     }
 
@@ -60,7 +66,7 @@ extension Holder {
             settle(local, actual: actual, store: store, now: now)
         }
         guard call.end != nil || !knowsCalls else {
-            return send(.end(reservation: id, actual: actual), for: call, now: now)
+            return send(.end(reservation: id, actual: actual, id: call.id), for: call, now: now)
         }
         answer(call, Decision(outcome: .allowed, limit: 0), JointAnswer(end: call.end ?? .notOpen))
     }
@@ -156,7 +162,7 @@ extension Holder {
 }
 
 extension JointAnswer.End {
-    fileprivate init(_ actual: Int64, of reserved: Int64) {
+    init(_ actual: Int64, of reserved: Int64) {
         self = actual > reserved ? .exceeded(reserved: reserved) : .returned(reserved - actual)
     }
 }

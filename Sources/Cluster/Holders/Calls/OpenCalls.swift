@@ -10,11 +10,13 @@ struct OpenCalls {
         var steps: CallSteps
         /// The number of steps without an answer.
         var awaited: Int = 0
-        fileprivate var keysInDoubt: [BucketID] = []
+        let id: CallID?
         /// How the reservation has ended, if that is what the call asks for.
         var end: JointAnswer.End?
 
-        init(_ waiting: Holder.Waiting, _ steps: CallSteps) { (self.waiting, self.steps) = (waiting, steps) }
+        init(_ waiting: Holder.Waiting, _ steps: CallSteps) {
+            (self.waiting, self.steps, id) = (waiting, steps, CallID(of: waiting.request))
+        }
 
         /// The reservation that it makes.
         var reservation: (id: UInt64, life: Int64, caller: UInt64)? {
@@ -25,7 +27,7 @@ struct OpenCalls {
 
     /// What a request to an owner or to the log is for.
     final class Step {
-        enum Kind { case read, take, look, count, reservation, refund }
+        enum Kind { case read, take, look, count, recall, remember, reservation, refund }
 
         let kind: Kind
         /// Nil if nobody waits for it.
@@ -45,12 +47,23 @@ struct OpenCalls {
         }
     }
 
+    private struct Original: Hashable {
+        var key: IdempotencyKey
+        var bucket: BucketID
+
+        init?(_ call: Call) {
+            guard let id = call.id, !call.steps.permits.isEmpty else { return nil }
+            (key, bucket) = (id.key, call.waiting.request.bucket.id)
+        }
+    }
+
     /// The calls that have all their answers.
     var ready: [Call] = []
     /// In the order of their times.
     var paused: [(call: Call, until: ClockTime)] = []
-    /// For each key, the number of calls that hold its rate and wait for the log.
-    private var inDoubt: [BucketID: Int] = [:]
+    /// The copies that wait for a call with their idempotency key, so that they take nothing of its rate.
+    private var copies: [Original: [Call]] = [:]
+    private var copyCount: Int = 0
     /// The last ``AccountOperation/call``.
     var lastNumber: UInt32 = 0
     /// At an embedded client, before log format 12, and while the node is cut off.
@@ -58,30 +71,31 @@ struct OpenCalls {
 
     /// Enough for other calls to be refused and to return their tokens, in nanoseconds.
     static let pause: Int64 = 25_000_000
-    /// If the log is slower, a call waits up to this long for those of its own holder.
-    private static let longestPause: Int64 = 400_000_000
 
-    var waitingCount: Int { ready.count + paused.count }
+    var waitingCount: Int { ready.count + paused.count + copyCount }
 
-    mutating func noteKeysInDoubt(_ keys: [BucketID], of call: Call) {
-        for key in call.keysInDoubt { inDoubt[key] = inDoubt[key] == 1 ? nil : inDoubt[key]! - 1 }
-        for key in keys { inDoubt[key, default: 0] += 1 }
-        call.keysInDoubt = keys
+    mutating func begin(_ call: Call) {
+        if let original = Original(call) {
+            guard copies[original] == nil else {
+                copyCount += 1
+                return copies[original]!.append(call)
+            }
+            copies[original] = []
+        }
+        ready.append(call)
+    }
+
+    mutating func finished(_ call: Call) {
+        guard let original = Original(call), let waiting = copies.removeValue(forKey: original) else { return }
+        copyCount -= waiting.count
+        ready += waiting
     }
 
     /// Makes the calls ready whose pause is over.
     mutating func resume(now: ClockTime) {
         let due: [Call] = paused.prefix { $0.until <= now }.map(\.call)
         paused.removeFirst(due.count)
-        for call in due {
-            if now - call.steps.askedAt < OpenCalls.longestPause, now + 2 * OpenCalls.pause < call.waiting.deadline,
-                call.steps.permits.contains(where: { $0.isOverRate && inDoubt[$0.request.bucket.id] != nil })
-            {
-                paused.append((call, now + OpenCalls.pause))
-            } else {
-                ready.append(call)
-            }
-        }
+        ready += due
     }
 
     mutating func answered(_ step: Step) {
@@ -99,6 +113,20 @@ struct LocalReservation {
 }
 
 extension Holder.Waiting {
-    var isRead: Bool { step?.kind == .read }
+    /// Whether it counts nothing in its account.
+    var isRead: Bool { step?.kind == .read || step?.kind == .recall || step?.kind == .remember }
+    var hasID: Bool { step.map { $0.call?.id != nil } ?? (request.idempotencyKey != nil) }
+    /// Whether neither an allowance nor the node's replica may answer it.
+    var needsLog: Bool { step?.kind == .recall || hasID && step?.kind != .read }
+
+    /// The id that it takes to its account. A permit that the call can pass without has none: it counts earlier.
+    var id: CallID? {
+        guard let step else { return CallID(of: request) }
+        guard var id = step.call?.id, step.kind != .count || step.call!.steps.permits[step.permit].need == .required
+        else { return nil }
+        if step.kind == .read || step.kind == .recall && !step.call!.steps.isShadowed { id.use = .check }
+        return id
+    }
+
     var reservation: UInt64 { step?.reservation ?? 0 }
 }

@@ -2,7 +2,8 @@ import LimiterCore
 
 /// The calls that an embedded client passes to its node whole, until the node has replied.
 ///
-/// A reservation ends only once, so its end is repeated until a node confirms it. No other call is sent twice.
+/// A reservation ends only once, so its end is repeated until a node confirms it. A call with an idempotency key
+/// is repeated over a new connection. No other call is sent twice.
 struct PassedCalls {
     typealias Submitted = (request: PendingRequest, sink: Int)
 
@@ -91,7 +92,7 @@ struct PassedCalls {
         // A reservation that has timed out may be in the log all the same.
         if decision.cause == .timeout || call.caller == nil && decision.isAllowed { cancel(call, now: now) }
         answer(&call, decision, joint)
-        if call.isEnd, joint.end == nil { pending[number] = call }
+        if call.isEnd, joint.end == nil, !decision.isConflict { pending[number] = call }
         return request
     }
 
@@ -100,7 +101,7 @@ struct PassedCalls {
         for number in pending.keys.sorted() {
             let wasSent: Bool = sent.contains(number)
             let call: Pending = remove(number)
-            if call.isEnd {
+            if call.isEnd || call.call.idempotencyKey != nil && call.caller != nil {
                 pending[number] = call
                 unsent.insert(number)
                 continue
@@ -136,7 +137,10 @@ struct PassedCalls {
     }
 
     private mutating func cancel(_ call: Pending, now: ClockTime) {
-        if case .reserve(let id, _, _) = call.call.kind { add(NamedCall(ending: id, actual: 0), for: nil, now: now) }
+        // With an idempotency key, it stays for the repeat.
+        if case .reserve(let id, _, _) = call.call.kind, call.call.idempotencyKey == nil {
+            add(NamedCall(ending: id, actual: 0), for: nil, now: now)
+        }
     }
 
     private mutating func fail(_ call: inout Pending, _ cause: Decision.Cause) {
@@ -155,6 +159,8 @@ struct PassedCalls {
     private mutating func answer(_ call: inout Pending, _ decision: Decision, _ joint: JointAnswer) {
         guard let (request, sink) = call.caller.take() else { return }
         decided.append(
-            Holder.Decided(sink: sink, number: request.number, decision: decision, joint: joint, arrived: call.since))
+            Holder.Decided(
+                sink: sink, number: request.number, decision: decision, joint: request.joint == nil ? nil : joint,
+                arrived: call.since))
     }
 }

@@ -90,6 +90,17 @@ struct PermitProgress {
         return refusal
     }
 
+    /// What the repeat of a call that has passed is told: where the key stands today.
+    func replay(now: ClockTime) -> Decision {
+        var look: Decision? = rate
+        if look != nil { (look!.outcome, look!.retryAfter, look!.dueIn) = (.allowed, -1, 0) }
+        var decision: Decision =
+            account?.view.decision(after: account!.spent, tokens: 0, rate: look, now: now)
+            ?? Decision(outcome: .allowed, limit: request.bucket.burst)
+        decision.isReplayed = true
+        return decision
+    }
+
     /// What its caller is told. A refusal has the longest wait of all the key's limits and its block.
     func decision(now: ClockTime) -> Decision {
         if let alone, alone.outcome == outcome { return alone }

@@ -18,6 +18,7 @@ public enum CallReply: Hashable, Sendable {
         writer.write(decision)
         writer.write(each: joint.decisions) { $0.write($1) }
         writer.write(varying: Int64(joint.deciding))
+        writer.write(joint.reservation ?? 0)
         switch joint.end {
         case nil: writer.write(UInt8(0))
         case .notOpen: writer.write(UInt8(1))
@@ -35,6 +36,7 @@ public enum CallReply: Hashable, Sendable {
             joint.decisions.append(try reader.readDecision())
         }
         joint.deciding = Int(try reader.readVarying(upTo: Int64(max(0, joint.decisions.count - 1))))
+        if case let id = try reader.read(UInt64.self), id != 0 { joint.reservation = id }
         switch try reader.read(UInt8.self) {
         case 0: break
         case 1: joint.end = .notOpen
@@ -53,7 +55,9 @@ extension ByteWriter {
         for number in [decision.limit, decision.remaining, decision.retryAfter, decision.resetAfter, decision.dueIn] {
             write(number)
         }
-        for flag in [decision.isIsolated, decision.isShadowed, decision.hasNoRoom] { write(flag) }
+        for flag in [
+            decision.isIsolated, decision.isShadowed, decision.hasNoRoom, decision.isReplayed, decision.isConflict,
+        ] { write(flag) }
         let state: KeyState? = decision.account.map {
             KeyState(plan: $0.plan, isPlanStored: $0.isPlanStored, blockedUntil: $0.blockedUntil, limits: $0.limits)
         }
@@ -73,6 +77,7 @@ extension ByteReader {
         (decision.isIsolated, decision.isShadowed, decision.hasNoRoom) = (
             try readBool(), try readBool(), try readBool()
         )
+        (decision.isReplayed, decision.isConflict) = (try readBool(), try readBool())
         guard case .done(let state) = try readKeyAnswer() else { throw DecodingFailure("a decision without a state") }
         guard let state else { return decision }
         decision.account = AccountDetails(

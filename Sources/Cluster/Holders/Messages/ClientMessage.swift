@@ -114,6 +114,29 @@ public enum ClientMessage: Hashable, Sendable {
 }
 
 extension ClientMessage {
+    /// The messages for a client's operations. Their keys can be long.
+    static func split(_ operations: [AccountOperation], first: UInt64) -> [ClientMessage] {
+        var (messages, start, bytes): ([ClientMessage], Int, Int) = ([], 0, 0)
+        for (i, operation) in operations.enumerated() {
+            bytes += operation.keyBytes
+            guard i + 1 == operations.count || i + 1 - start == AccountOperation.maximumPerBatch || bytes > 128 << 10
+            else { continue }
+            messages.append(.accountOperations(first: first + UInt64(start), Array(operations[start...i])))
+            (start, bytes) = (i + 1, 0)
+        }
+        return messages
+    }
+
+    /// A node's message as a client before protocol 4 can read it. Its rules need ``Rule/inFormat11``.
+    public var inFormat11: ClientMessage {
+        switch self {
+        case .accountAnswers(let all):
+            .accountAnswers(all.map { NumberedAnswer(number: $0.number, answer: $0.answer.inFormat11) })
+        case .keyAnswer(let number, .done(let state)): .keyAnswer(number: number, .done(state?.inFormat11))
+        default: self
+        }
+    }
+
     /// Whether only clients and nodes that know accounts can read it.
     package var needsAccounts: Bool {
         switch self {

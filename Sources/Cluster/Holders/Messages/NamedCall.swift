@@ -1,7 +1,7 @@
 import Basics
 package import LimiterCore
 
-/// A joint call on its way from an embedded client to its node. It names rules, since the two may know different
+/// A call on its way from an embedded client to its node. It names rules, since the two may know different
 /// versions of them.
 public struct NamedCall: Hashable, Sendable {
     fileprivate struct Permit: Hashable, Sendable {
@@ -14,6 +14,9 @@ public struct NamedCall: Hashable, Sendable {
 
     package let kind: JointCall.Kind
     private var permits: [Permit] = []
+    package var idempotencyKey: IdempotencyKey?
+    /// Set if it is no joint call: how long it may wait, or -1 for a charge.
+    private var wait: Int64?
 
     /// The maximum number of permits.
     package static let maximumPermits: Int = 16
@@ -37,7 +40,27 @@ public struct NamedCall: Hashable, Sendable {
         }
     }
 
+    /// A single request.
+    init?(_ request: PendingRequest, in directory: RuleDirectory) {
+        self.init(
+            JointCall(.acquire, permits: [.init(bucket: request.bucket, key: request.key, cost: request.cost)]),
+            in: directory)
+        wait = request.purpose == .charge ? -1 : min(max(0, request.maximumWait), Rule.maximumDelay)
+    }
+
     /// The call under the node's rules; nil if they lack one of its rules or plans. `caller` stands for the client.
+    package func request(in directory: RuleDirectory, caller: UInt64) -> PendingRequest? {
+        guard let joint = resolved(in: directory, caller: caller) else { return nil }
+        var call = Call(joint)
+        if let wait, let one = joint.permits.first {
+            call =
+                wait < 0
+                ? Call(charging: one.cost, to: one.bucket, key: one.key)
+                : Call(taking: one.cost, from: one.bucket, key: one.key, within: one.bucket.mayWait ? wait : 0)
+        }
+        return call.idempotent(by: idempotencyKey).request
+    }
+
     package func resolved(in directory: RuleDirectory, caller: UInt64) -> JointCall? {
         var resolved: [JointCall.Permit] = []
         for permit in permits {
@@ -71,6 +94,9 @@ public struct NamedCall: Hashable, Sendable {
             writer.write(permit.priority == .critical)
             writer.write(varying: permit.cost)
         }
+        writer.write(idempotencyKey != nil)
+        idempotencyKey?.encode(into: &writer)
+        if kind == .acquire, permits.count == 1 { writer.write(varying: (wait ?? -2) + 2) }
     }
 
     init(from reader: inout ByteReader) throws(DecodingFailure) {
@@ -90,6 +116,12 @@ public struct NamedCall: Hashable, Sendable {
                     key: Array(try reader.readCounted(limit: Rule.maximumKeyBytes)),
                     plan: PlanID(rawValue: try reader.read()), priority: try reader.readBool() ? .critical : .normal,
                     cost: try reader.readVarying()))
+        }
+        if try reader.readBool() { idempotencyKey = try IdempotencyKey(from: &reader) }
+        if tag == 0, permits.count == 1, case let number = try reader.readVarying(upTo: Rule.maximumDelay + 2),
+            number > 0
+        {
+            wait = number - 2
         }
         guard permits.isEmpty == (tag == 2), !permits.contains(where: \.key.isEmpty) else {
             throw DecodingFailure("a call of kind \(tag) with \(permits.count) permits, or with an empty key")

@@ -52,7 +52,7 @@ extension AccountTable {
         var request: AccountRequest = asked
         request.want = 0
         let ruling: Ruling = ruling(on: request, at: clock, drift: drift)
-        store(ruling, about: request.account)
+        store(ruling, about: request)
         var answer: AccountAnswer = ruling.answer
         answer.life = 0
         return answer

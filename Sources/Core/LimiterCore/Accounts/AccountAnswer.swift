@@ -18,6 +18,10 @@ public struct AccountAnswer: Hashable, Sendable {
         case notUpgraded
         /// Another operation of the same call has not passed, or must wait. Nothing was counted.
         case withheld
+        /// A call with the same idempotency key has passed. Nothing was counted.
+        case replayed
+        /// The idempotency key was used for another call.
+        case conflict
     }
 
     /// One quota before the requests. Its ``end`` is that after them, since they may have opened the window.
@@ -34,6 +38,19 @@ public struct AccountAnswer: Hashable, Sendable {
             (self.limit, self.used, self.previousUsed) = (limit, used, previousUsed)
             (self.end, self.length, self.unit) = (end, length, unit)
         }
+    }
+
+    /// What a holder cannot tell of a quota from its rule.
+    package struct Particulars: Hashable, Sendable {
+        /// Those of a whole window.
+        package var tokens: Int64
+        package var countsRefused: Bool
+        package var fromCredits: Int64 = 0
+        package var credits: Int64 = 0
+        /// Nil unless it slides.
+        package var slide: SlidingUsage?
+
+        package init(tokens: Int64, countsRefused: Bool) { (self.tokens, self.countsRefused) = (tokens, countsRefused) }
     }
 
     package var refusal: Refusal
@@ -55,7 +72,11 @@ public struct AccountAnswer: Hashable, Sendable {
     package var mayFall: Bool = false
     /// Whether a holder may refuse what does not fit. If not, the log must hear of each refusal.
     package var allowsRefusals: Bool = true
-    package var windows: [Window] = []
+    package var windows = ShortList<Window>()
+    /// One for each window, if the key has terms of its own or a sliding quota.
+    package var particulars: [Particulars]?
+    /// For a replay, the reservation that the first call has made, or the cost of the one that it has ended.
+    package var firstResult: UInt64 = 0
 
     /// The longest ``life``. It is under a second, so that a change of a key reaches all holders within one.
     package static let maximumLife: Int64 = 800_000_000
@@ -63,4 +84,18 @@ public struct AccountAnswer: Hashable, Sendable {
     package static let returningTime: Int64 = 400_000_000
 
     package init(_ refusal: Refusal = .quota) { self.refusal = refusal }
+
+    /// Whether the log knew the call's idempotency key.
+    package var isRepeat: Bool { refusal == .replayed || refusal == .conflict }
+
+    /// The answer for a client that knows no particulars. Credits look like a grant to it.
+    package var inFormat11: AccountAnswer {
+        var answer: AccountAnswer = self
+        for (i, known) in (answer.particulars.take() ?? []).enumerated() {
+            let paid: Int64 = (Amount(windows[i].limit) + known.fromCredits).value
+            answer.windows[i].limit =
+                known.credits > 0 ? (Amount(max(paid, windows[i].used)) + known.credits).value : paid
+        }
+        return answer
+    }
 }

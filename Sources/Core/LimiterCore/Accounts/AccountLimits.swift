@@ -5,6 +5,14 @@ package enum AccountLimits: Hashable, Sendable, BitwiseCopyable {
     case window(CallerWindow)
     /// A caller's window in place of the limits of this rule. It counts where a quota of the same period does.
     case windowInRule(UInt64, CallerWindow)
+
+    /// The hash of the rule whose key it is.
+    package var rule: UInt64? {
+        switch self {
+        case .rule(let rule, _), .windowInRule(let rule, _): rule
+        case .window: nil
+        }
+    }
 }
 
 extension RequestedBucket {

@@ -21,20 +21,34 @@ package final class AccountView: Sendable {
 
     /// The tokens that the nearest quota has left, after `spent` more than the answer says.
     package func remaining(after spent: Int64) -> Int64 {
-        answer.windows.reduce(Quota.maximumTokens) { min($0, max(0, (Amount($1.limit) - $1.used - spent).value)) }
+        var least: Int64 = Quota.maximumTokens
+        for i in 0..<answer.windows.count { least = min(least, standing(of: i, after: spent, now: heardAt).remaining) }
+        return least
     }
 
     /// Whether the tokens of a refused request count too.
     package var countsRefused: Bool {
-        account.windowOptions.contains(.countsRefused) || tier?.quotas.contains(where: \.countsRefused) == true
+        if let known = answer.particulars { return known.contains(where: \.countsRefused) }
+        return account.windowOptions.contains(.countsRefused) || tier?.quotas.contains(where: \.countsRefused) == true
     }
 
     /// Whether no window of some quota can ever have `cost` tokens. A short window is followed by whole ones.
     package func neverAdmits(_ cost: Int64) -> Bool { answer.windows.indices.contains { cost > largestCost(in: $0) } }
 
     private func largestCost(in window: Int) -> Int64 {
-        guard let quotas = tier?.quotas, window < quotas.count else { return answer.windows[window].limit }
-        return max(answer.windows[window].limit, quotas[window].tokens)
+        let (limit, known) = (answer.windows[window].limit, answer.particulars?[window])
+        guard let tokens = known?.tokens ?? tier?.quotas.dropFirst(window).first?.tokens else { return limit }
+        // A prepaid key is only ever short of credits.
+        return tokens == 0 ? .max : (Amount(max(limit, tokens)) + (known?.credits ?? 0)).value
+    }
+
+    /// How long a request waits until a quota has its tokens. Those that were taken since the answer come back last.
+    private func wait(for cost: Int64, in window: Int, _ standing: LimitStanding, now: ClockTime) -> Int64 {
+        guard let slide = answer.particulars?[window].slide else {
+            return standing.endsAt == nil && standing.limit == 0 ? standing.window : standing.resetAfter
+        }
+        let missing: Int64 = (Amount(standing.used) + cost - standing.limit).value
+        return slide.end(ofFirst: missing).map { time(until: $0, now: now) } ?? standing.window
     }
 
     /// The decision about a request that the account has admitted. `rate` is the token bucket's, which may refuse it.
@@ -48,7 +62,7 @@ package final class AccountView: Sendable {
         var isNearestKnown: Bool = rate != nil
         // In a debug build, an array's iterator allocates memory.
         for i in 0..<answer.windows.count where decision.isAllowed {
-            let standing: LimitStanding = standing(of: answer.windows[i], after: spent, now: now)
+            let standing: LimitStanding = standing(of: i, after: spent, now: now)
             guard !isNearestKnown || standing.remaining < decision.remaining else { continue }
             isNearestKnown = true
             (decision.limit, decision.remaining) = (standing.limit, standing.remaining)
@@ -68,14 +82,14 @@ package final class AccountView: Sendable {
             after: after, tokens: 0, rate: rate?.isAllowed == true ? rate : nil, listsLimits: listsLimits, now: now)
         (decision.outcome, decision.retryAfter, decision.dueIn) = (.limited, 0, 0)
         // The request must wait for the last of the windows that have too little left.
-        for (i, window) in answer.windows.enumerated()
-        where standing(of: window, after: spent, now: now).remaining < cost {
-            let short: LimitStanding = standing(of: window, after: after, now: now)
-            guard decision.retryAfter >= 0, cost > largestCost(in: i) || short.resetAfter >= decision.retryAfter else {
+        for i in answer.windows.indices where standing(of: i, after: spent, now: now).remaining < cost {
+            let short: LimitStanding = standing(of: i, after: after, now: now)
+            let wait: Int64 = wait(for: cost, in: i, short, now: now)
+            guard decision.retryAfter >= 0, cost > largestCost(in: i) || wait >= decision.retryAfter else {
                 continue
             }
             (decision.limit, decision.remaining, decision.resetAfter) = (short.limit, short.remaining, short.resetAfter)
-            decision.retryAfter = cost > largestCost(in: i) ? -1 : short.resetAfter
+            decision.retryAfter = cost > largestCost(in: i) ? -1 : wait
         }
         if answer.mayFall { decision.retryAfter = min(decision.retryAfter, AccountAnswer.maximumLife) }
         if answer.refusal == .noRoom { (decision.hasNoRoom, decision.retryAfter) = (true, AccountView.roomPause) }
@@ -89,13 +103,15 @@ package final class AccountView: Sendable {
 
     private func time(until end: Int64, now: ClockTime) -> Int64 { max(0, end - answer.time - max(0, now - heardAt)) }
 
-    private func standing(of window: AccountAnswer.Window, after spent: Int64, now: ClockTime) -> LimitStanding {
-        var standing = LimitStanding(
-            kind: .quota, limit: window.limit, used: max(0, (Amount(window.used) + spent).value),
-            resetAfter: time(until: window.end, now: now), window: window.length)
-        (standing.unit, standing.previousUsed) = (window.unit, window.previousUsed)
-        standing.endsAt = window.end > 0 ? window.end : nil
-        return standing
+    private func standing(of index: Int, after spent: Int64, now: ClockTime) -> LimitStanding {
+        LimitStanding(
+            quota: answer.windows[index], answer.particulars?[index], after: spent,
+            at: answer.time + max(0, now - heardAt))
+    }
+
+    /// The key's credits after `spent` more tokens than the answer says.
+    package func credits(after spent: Int64) -> Int64 {
+        answer.particulars?.indices.map { standing(of: $0, after: spent, now: heardAt).credits }.max() ?? 0
     }
 
     private func details(after spent: Int64, tokens: Int64, rate decided: Decision?, now: ClockTime) -> AccountDetails {
@@ -106,7 +122,7 @@ package final class AccountView: Sendable {
             let full = Decision(outcome: .allowed, limit: rate.burst, remaining: rate.burst)
             limits.append(LimitStanding(rate: rate, decided ?? full))
         }
-        for window in answer.windows { limits.append(standing(of: window, after: spent, now: now)) }
+        for window in answer.windows.indices { limits.append(standing(of: window, after: spent, now: now)) }
         return AccountDetails(
             plan: (tier?.name, answer.isPlanStored), limits: limits,
             blockedUntil: answer.blockedUntil > 0 ? answer.blockedUntil : nil, tokens: tokens, view: self)

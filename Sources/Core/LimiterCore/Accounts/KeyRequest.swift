@@ -1,4 +1,4 @@
-/// An operator's request about keys of one rule: to show one, or to change some, all or none.
+/// An operator's request about keys of one rule: to show one, to list them, or to change some, all or none.
 public struct KeyRequest: Hashable, Sendable {
     /// What to do to a key.
     public enum Action: Hashable, Sendable {
@@ -12,6 +12,15 @@ public struct KeyRequest: Hashable, Sendable {
         case plan(String?)
         /// Adds tokens to the current window of each of the key's quotas.
         case grant(Int64)
+        /// Adds to the key's ``KeyTerms/credits``.
+        case credit(Int64)
+        /// Nil removes the key's own.
+        case startDay(Int?)
+        case timeZone(TimeZoneRules?)
+        /// None removes the key's own.
+        case quotas([Quota])
+        /// Sets the usage of the current window of a period; with nil, of the key's only quota.
+        case used(Int64, per: Period?)
     }
 
     /// One action for one key.
@@ -27,10 +36,14 @@ public struct KeyRequest: Hashable, Sendable {
     public var items: [Item]
     /// The plan that the key's requests name. It counts for grants and in the answer, unless the key has a stored one.
     public var plan: String?
+    /// With it, the changes of one key happen once, however often they are asked for.
+    public var idempotencyKey: IdempotencyKey?
+    /// Set if it has no items, and lists keys. Embedded clients cannot ask that.
+    public private(set) var query: KeyQuery?
 
     /// The maximum number of items.
     public static let maximumItems: Int = 20_000
-    /// The maximum size of all keys and their plans' names together, in bytes. A request must fit into one log entry.
+    /// The maximum of ``textBytes``. A request must fit into one log entry.
     public static let maximumKeyBytes: Int = 768 << 10
 
     public init(rule: String, items: [Item], plan: String? = nil) {
@@ -42,30 +55,57 @@ public struct KeyRequest: Hashable, Sendable {
         self.init(rule: rule, items: [Item(key: key, action: action)], plan: plan)
     }
 
+    /// A request for one page of a rule's keys.
+    public init(rule: String, listing query: KeyQuery) {
+        self.init(rule: rule, items: [], plan: query.plan)
+        self.query = query
+    }
+
+    /// Whether log format 11 and client protocol 3 have it.
+    public var isOfFormat11: Bool {
+        idempotencyKey == nil && query == nil
+            && items.allSatisfy { item in
+                switch item.action {
+                case .show, .reset, .block, .plan, .grant: true
+                case .credit, .startDay, .timeZone, .quotas, .used: false
+                }
+            }
+    }
+
     /// Whether it changes nothing.
     public var isReadOnly: Bool { items.allSatisfy { $0.action == .show } }
 
     /// The key, if all items have the same one.
     public var onlyKey: [UInt8]? { items.allSatisfy { $0.key == items[0].key } ? items.first?.key : nil }
 
-    /// The size of all keys and their plans' names, in bytes.
+    /// The size of all keys, plans' names, quotas and different time zones, in bytes.
     public var textBytes: Int {
-        items.reduce(0) { sum, item in
-            if case .plan(let name?) = item.action {
-                sum + item.key.count + name.utf8.count
-            } else {
-                sum + item.key.count
-            }
+        var zones: Set<String> = []
+        return items.reduce(0) { sum, item in
+            let more: Int =
+                switch item.action {
+                case .plan(let name?): name.utf8.count
+                case .timeZone(let zone?) where zones.insert(zone.name).inserted: 80 + 8 * zone.changes.count
+                case .quotas(let quotas): 18 * quotas.count
+                case .used: 10
+                default: 0
+                }
+            return sum + item.key.count + more
         }
     }
 
     /// Why no rule can take it; nil if there is no such reason.
     public var fault: String? {
+        if let plan, !Rule.isName(plan) { return KeyRequest.fault(ofPlan: plan) }
+        if let query {
+            return (1...KeyQuery.maximumTop).contains(query.top) && items.isEmpty
+                ? nil : "a page can have 1 to \(KeyQuery.maximumTop) keys"
+        }
         guard (1...KeyRequest.maximumItems).contains(items.count), textBytes <= KeyRequest.maximumKeyBytes else {
             return "a request can have 1 to \(KeyRequest.maximumItems) changes, with "
                 + "\(KeyRequest.maximumKeyBytes >> 10) KiB of keys and plans: split it"
         }
-        if let plan, !Rule.isName(plan) { return KeyRequest.fault(ofPlan: plan) }
+        if idempotencyKey != nil, onlyKey == nil { return "an idempotency key belongs to one key: omit it" }
         for item in items {
             guard (1...Rule.maximumKeyBytes).contains(item.key.count) else {
                 return "a key must have 1 to \(Rule.maximumKeyBytes) bytes"
@@ -75,9 +115,19 @@ public struct KeyRequest: Hashable, Sendable {
             case .block(let time?) where !Rule.blockTimes.contains(time):
                 return "a block must last from 1 ms to 36 years"
             case .plan(let name?) where !Rule.isName(name): return KeyRequest.fault(ofPlan: name)
-            case .grant(let tokens) where !(1...Quota.maximumTokens).contains(tokens):
+            case .grant(let tokens) where !(1...Quota.maximumTokens).contains(tokens),
+                .credit(let tokens) where !(1...Quota.maximumTokens).contains(tokens):
                 return "a grant must have 1 to \(Quota.maximumTokens) tokens, not \(tokens)"
-            case .show, .reset, .block, .plan, .grant: continue
+            case .startDay(let day?) where !(1...31).contains(day):
+                return "a month can start on day 1 to 31, not on day \(day): write 31 for its last day"
+            case .quotas(let quotas)
+            where min(Quota.maximumPeriods, Set(quotas.map(\.period.counter)).count) < quotas.count:
+                return "a key can have one quota for each period of its rule: omit the others"
+            case .used(let tokens, _) where !(0...Quota.maximumTokens).contains(tokens):
+                return "a usage must be from 0 to \(Quota.maximumTokens) tokens, not \(tokens)"
+            case .used(_, let period?) where !Period.lengths.contains(period.length):
+                return "no rule has such a period: name one of the rule's"
+            default: continue
             }
         }
         return nil
@@ -93,6 +143,11 @@ public enum KeyAnswer: Hashable, Sendable {
     /// The changes are committed, and act at this node. A request about one key gets the key's state afterwards, unless
     /// that could not be read in time.
     case done(KeyState?)
+    /// The same, but an earlier request with its idempotency key has made the changes.
+    case replayed(KeyState?)
+    /// Its idempotency key was used for another call. Nothing has changed.
+    case conflict
+    case listed(KeyPage)
     case noSuchRule
     /// Nothing has changed, and trying again will not help. The text says why.
     case refused(String)
@@ -100,6 +155,10 @@ public enum KeyAnswer: Hashable, Sendable {
     case unavailable(String)
     /// No result came in time. The changes may still take effect.
     case unknown
+
+    /// To a request that is not ``KeyRequest/isOfFormat11``, while nodes of that format remain.
+    public static let notUpgraded: KeyAnswer = .unavailable(
+        "some nodes run an earlier version, which has no ids, terms, credits or lists of keys: upgrade them")
 }
 
 /// Answers requests about keys: a node, or a stand-in in tests.

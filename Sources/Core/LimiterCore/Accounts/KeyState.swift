@@ -8,9 +8,21 @@ public struct KeyState: Hashable, Sendable {
     public var blockedUntil: Int64?
     /// The rate, then the quotas. An unlimited plan has none.
     public var limits: [LimitStanding]
+    /// Its own calendar and quotas, and its credits.
+    public var terms = KeyTerms()
 
     public init(plan: String? = nil, isPlanStored: Bool = false, blockedUntil: Int64? = nil, limits: [LimitStanding]) {
         (self.plan, self.isPlanStored, self.blockedUntil, self.limits) = (plan, isPlanStored, blockedUntil, limits)
+    }
+
+    /// The state for a client that knows no terms. Credits look like a grant to it.
+    package var inFormat11: KeyState {
+        var state = KeyState(plan: plan, isPlanStored: isPlanStored, blockedUntil: blockedUntil, limits: limits)
+        for (i, limit) in limits.enumerated() where limit.credits > 0 || limit.fromCredits > 0 {
+            state.limits[i].limit = (Amount(limit.used) + limit.remaining).value
+            (state.limits[i].credits, state.limits[i].fromCredits) = (0, 0)
+        }
+        return state
     }
 
     /// The tokens that a request could take now; nil if there is no limit.
@@ -28,6 +40,8 @@ public struct PastKeyChange: Hashable, Sendable {
     /// How many more changes the same request made. Only the first of a long list is remembered.
     public var others: Int
     public var origin: ChangeOrigin
+    /// For a reset, the usage that it forgot: the tokens of each period that had any.
+    public var forgotten: [Quota] = []
 
     /// How much of a key is remembered.
     public static let maximumKeyBytes: Int = 256

@@ -21,6 +21,10 @@ public struct LimitStanding: Hashable, Sendable {
     public var endsAt: Int64?
     /// The tokens that were used in the window before.
     public var previousUsed: Int64 = 0
+    /// The part of ``used`` that credits have paid for.
+    public var fromCredits: Int64 = 0
+    /// The key's credits, if they are spent once this quota is used up.
+    public var credits: Int64 = 0
 
     public init(kind: Kind, limit: Int64, used: Int64, resetAfter: Int64, window: Int64) {
         (self.kind, self.limit, self.used, self.resetAfter, self.window) = (kind, limit, used, resetAfter, window)
@@ -33,6 +37,18 @@ public struct LimitStanding: Hashable, Sendable {
             resetAfter: decision.resetAfter, window: bucket.room)
     }
 
-    /// The tokens that are left.
-    public var remaining: Int64 { max(0, (Amount(limit) - used).value) }
+    /// A quota at a time of the cluster's clock, after `spent` more tokens than the log has said.
+    package init(quota: AccountAnswer.Window, _ known: AccountAnswer.Particulars?, after spent: Int64, at time: Int64) {
+        self.init(
+            kind: .quota, limit: quota.limit, used: max(0, (Amount(quota.used) + spent).value),
+            resetAfter: max(0, quota.end - time), window: quota.length)
+        (unit, previousUsed, endsAt) = (quota.unit, quota.previousUsed, quota.end > 0 ? quota.end : nil)
+        guard let known else { return }
+        let room: Int64 = max(0, (Amount(quota.limit) - quota.used + known.fromCredits).value)
+        let paid: Int64 = min(known.credits, max(0, max(0, spent) - room))
+        (fromCredits, credits) = ((Amount(known.fromCredits) + paid).value, known.credits - paid)
+    }
+
+    /// The tokens that are left, with the credits.
+    public var remaining: Int64 { (Amount(max(0, (Amount(limit) - used + fromCredits).value)) + credits).value }
 }

@@ -16,6 +16,9 @@ package final class AccountPolicy: Sendable {
     package let periods: [Period]
     /// Nil for a shadow rule, whose lock-outs would act as soon as it is enforced.
     package let blockFor: Int64?
+    /// Borrowed tokens would be lost in a crash, and leave it open whether a refusal must block the key.
+    package let lendsQuotas: Bool
+    package let rememberIdsFor: Int64
     /// Whether any key can have a rate.
     package let hasRates: Bool
     /// The narrowest ranges come first.
@@ -29,6 +32,7 @@ package final class AccountPolicy: Sendable {
                 quotas: plan.isUnlimited ? [] : plan.quotas ?? own.quotas, isUnlimited: plan.isUnlimited)
         }
         (tiers, periods, blockFor) = ([own] + others, rule.periods, rule.shadow ? nil : rule.blockFor)
+        (lendsQuotas, rememberIdsFor) = (blockFor == nil && !rule.exact, rule.rememberIdsFor)
         hasRates = tiers.contains { $0.limit != nil } || !rule.overrides.isEmpty
         addresses = rule.plans.flatMap { plan in plan.addresses.map { (range: $0, plan: PlanID(name: plan.name)) } }
             .sorted { $0.range.length > $1.range.length }
@@ -39,6 +43,30 @@ package final class AccountPolicy: Sendable {
         // In a debug build, `firstIndex` allocates memory.
         for i in 0..<tiers.count where tiers[i].id == plan { return i }
         return nil
+    }
+
+    /// The period that a user means. `15m` also names an aligned or a sliding one, and `hour` a sliding hour.
+    package func period(like named: Period) -> Period? {
+        periods.first { $0.counter == named.counter }
+            ?? periods.first { $0.length == named.length && ($0.isSliding || $0.unit == nil && named.unit == nil) }
+    }
+
+    /// The quotas of a key with terms of its own. Those for periods that the rule has lost do not count.
+    package func quotas(of tier: Tier, _ terms: KeyTerms) -> [Quota] {
+        let own: [Quota] = terms.quotas.compactMap { quota in
+            let like: Quota? = tier.quotas.first { $0.period.counter == quota.period.counter }
+            let period: Period? = like?.period ?? periods.first { $0.counter == quota.period.counter }
+            return period.map { quota.with($0, countsRefused: like?.countsRefused ?? false) }
+        }
+        return own.isEmpty ? tier.quotas : own
+    }
+
+    /// Why a request cannot name this plan; nil if it can.
+    package func refusal(ofPlan name: String?, rule: String) -> String? {
+        guard let name, index(of: PlanID(name: name)) == nil else { return nil }
+        let known: [String] = tiers.compactMap(\.name)
+        return "rule '\(rule)' has no plan '\(name)': "
+            + (known.isEmpty ? "add it to the rule first" : "its plans are \(known.joined(separator: ", "))")
     }
 
     /// The plan to request for a proxy's visitor. The visitor may have written its key, so that must not count.

@@ -7,6 +7,8 @@ public enum Period: Hashable, Sendable {
     case duration(Int64)
     /// At each multiple of this length since 1970.
     case aligned(Int64)
+    /// Each token comes back this long after it was taken, so no interval of this length has more than the quota.
+    case sliding(Int64)
 
     /// The lengths that a window may have: from a millisecond to 36 years.
     public static let lengths: ClosedRange<Int64> = 1_000_000...Limit.maximumTolerance
@@ -17,17 +19,22 @@ public enum Period: Hashable, Sendable {
     public var length: Int64 {
         switch self {
         case .calendar(let unit, _, _): unit.seconds * Period.second
-        case .duration(let length), .aligned(let length): length
+        case .duration(let length), .aligned(let length), .sliding(let length): length
         }
     }
 
     /// The unit, if the windows follow the calendar.
     public var unit: CalendarUnit? { if case .calendar(let unit, _, _) = self { unit } else { nil } }
 
+    public var isSliding: Bool { if case .sliding = self { true } else { false } }
+
+    /// The same without a time zone or a start day.
+    package var plain: Period { unit.map { .calendar($0) } ?? self }
+
     /// The end of the window that a request opens at `time`, which is not negative. It is later than `time`.
     public func end(ofWindowAt time: Int64) -> Int64 {
         switch self {
-        case .duration(let length): time + length
+        case .duration(let length), .sliding(let length): time + length
         case .aligned(let length): (time / length + 1) * length
         case .calendar(let unit, let zone, let startDay):
             Period.end(of: unit, at: time / Period.second, in: zone, startDay: Int64(startDay)) * Period.second
@@ -40,6 +47,7 @@ public enum Period: Hashable, Sendable {
         case .calendar(let unit, _, _): UInt64(unit.rawValue)
         case .duration(let length): UInt64(length) << 1
         case .aligned(let length): UInt64(length) << 1 | 1
+        case .sliding(let length): UInt64(length) << 1 | 1 << 63
         }
     }
 

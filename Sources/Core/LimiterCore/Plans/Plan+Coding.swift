@@ -1,4 +1,4 @@
-import Basics
+package import Basics
 
 // The encoding of a rule's quotas and plans, shared by log entries, snapshots and messages.
 
@@ -22,21 +22,31 @@ extension ByteWriter {
         write(quota.tokens)
         write(quota.countsRefused)
         switch quota.period {
-        case .duration(let length):
-            write(UInt8(0))
-            write(length)
-        case .aligned(let length):
-            write(UInt8(7))
-            write(length)
+        case .duration, .aligned, .sliding: write(plain: quota.period)
         case .calendar(let unit, let zone, let startDay):
             write(unit.rawValue)
             write(UInt8(startDay))
-            write(zone.name)
-            write(zone.offset)
-            write(each: zone.changes) { writer, change in
-                writer.write(UInt32(change.time))
-                writer.write(change.offset)
-            }
+            write(zone)
+        }
+    }
+
+    /// Writes a period without its time zone and start day.
+    package mutating func write(plain period: Period) {
+        switch period {
+        case .calendar(let unit, _, _): return write(unit.rawValue)
+        case .duration: write(UInt8(0))
+        case .aligned: write(UInt8(7))
+        case .sliding: write(UInt8(8))
+        }
+        write(period.length)
+    }
+
+    package mutating func write(_ zone: TimeZoneRules) {
+        write(zone.name)
+        write(zone.offset)
+        write(each: zone.changes) { writer, change in
+            writer.write(UInt32(change.time))
+            writer.write(change.offset)
         }
     }
 }
@@ -84,19 +94,29 @@ extension ByteReader {
     }
 
     private mutating func readPeriod() throws(DecodingFailure) -> Period {
+        let plain: Period = try readPlainPeriod()
+        guard let unit = plain.unit else { return plain }
+        let day: UInt8 = try read()
+        return .calendar(unit, zone: try readZone(), startDay: Int(day))
+    }
+
+    package mutating func readPlainPeriod() throws(DecodingFailure) -> Period {
         let kind: UInt8 = try read()
-        if kind == 0 { return .duration(try read()) }
-        if kind == 7 { return .aligned(try read()) }
-        guard let unit = CalendarUnit(rawValue: kind) else { throw DecodingFailure("an unknown period \(kind)") }
-        let (day, name) = (try read(UInt8.self), try readString(limit: TimeZoneRules.maximumNameLength))
+        if let unit = CalendarUnit(rawValue: kind) { return .calendar(unit) }
+        let length: Int64 = try read()
+        guard kind <= 8, Period.lengths.contains(length) else { throw DecodingFailure("an unknown period \(kind)") }
+        return kind == 0 ? .duration(length) : kind == 7 ? .aligned(length) : .sliding(length)
+    }
+
+    package mutating func readZone() throws(DecodingFailure) -> TimeZoneRules {
+        let name: String = try readString(limit: TimeZoneRules.maximumNameLength)
         let offset: Int32 = try read()
         let changes: [TimeZoneRules.Change] = try readEach(limit: TimeZoneRules.maximumChanges, bytesEach: 8) {
             (reader: inout ByteReader) throws(DecodingFailure) -> TimeZoneRules.Change in
             TimeZoneRules.Change(time: Int64(try reader.read(UInt32.self)), offset: try reader.read())
         }
         do {
-            let zone = try TimeZoneRules(name: name, offset: offset, changes: changes)
-            return .calendar(unit, zone: zone, startDay: Int(day))
+            return try TimeZoneRules(name: name, offset: offset, changes: changes)
         } catch {
             throw DecodingFailure("\(error)")
         }

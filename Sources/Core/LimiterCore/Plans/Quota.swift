@@ -12,8 +12,8 @@ public struct Quota: Hashable, Sendable {
 
     /// Throws if a number is out of range.
     public init(tokens: Int64, per period: Period, countsRefused: Bool = false) throws(RuleError) {
-        guard (1...Quota.maximumTokens).contains(tokens) else {
-            throw RuleError("a quota must have 1 to \(Quota.maximumTokens) tokens, not \(tokens)")
+        guard (0...Quota.maximumTokens).contains(tokens) else {
+            throw RuleError("a quota must have 0 to \(Quota.maximumTokens) tokens, not \(tokens)")
         }
         switch period {
         case .calendar(.week, _, let day) where !(1...7).contains(day):
@@ -23,10 +23,20 @@ public struct Quota: Hashable, Sendable {
         case .calendar(let unit, _, let day) where unit != .week && unit != .month && day != 1:
             throw RuleError("only weeks and months have a start day: omit 'startDay'")
         case .duration(let length) where !Period.lengths.contains(length),
-            .aligned(let length) where !Period.lengths.contains(length):
+            .aligned(let length) where !Period.lengths.contains(length),
+            .sliding(let length) where !Period.lengths.contains(length):
             throw RuleError("the window of a quota must last from a millisecond to 36 years")
-        case .calendar, .duration, .aligned: break
+        case .sliding where countsRefused:
+            throw RuleError(
+                "a sliding quota that counts refusals would never let a caller that retries back in: omit 'countsRefused'"
+            )
+        case .calendar, .duration, .aligned, .sliding: break
         }
         (self.tokens, self.period, self.countsRefused) = (tokens, period, countsRefused)
+    }
+
+    /// The same tokens in a period that another quota has, with that one's way to count.
+    package func with(_ period: Period, countsRefused: Bool) -> Quota {
+        try! Quota(tokens: tokens, per: period, countsRefused: countsRefused)
     }
 }

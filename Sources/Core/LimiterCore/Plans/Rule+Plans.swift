@@ -24,6 +24,36 @@ extension Rule {
         }
     }
 
+    /// The same rule, with another life for idempotency keys.
+    public func rememberingIds(for life: Int64) throws(RuleError) -> Rule {
+        guard IdempotencyKey.lives.contains(life) else {
+            throw RuleError("rule '\(name)': 'rememberIdsFor' must be from 5m to 31d")
+        }
+        return try changed { $0.rememberIdsFor = life }
+    }
+
+    /// The rule as log format 11 and client protocol 3 can express it. The log decides for such clients, so their
+    /// quotas only say which costs they may ask for.
+    public var inFormat11: Rule {
+        func known(_ quotas: [Quota]) -> [Quota] {
+            var seen: Set<UInt64> = []
+            return quotas.map { quota in
+                try! Quota(
+                    tokens: quota.tokens == 0 ? Quota.maximumTokens : quota.tokens,
+                    per: quota.period.isSliding ? .duration(quota.period.length) : quota.period,
+                    countsRefused: quota.countsRefused)
+            }.filter { seen.insert($0.period.counter).inserted }
+        }
+        var rule: Rule = self
+        (rule.quotas, rule.rememberIdsFor) = (known(quotas), IdempotencyKey.defaultLife)
+        rule.plans = plans.map {
+            try! Plan(
+                name: $0.name, limit: $0.limit, quotas: $0.quotas.map(known), isUnlimited: $0.isUnlimited,
+                addresses: $0.addresses)
+        }
+        return rule
+    }
+
     /// The rule as embedded clients of earlier releases get it. Their nodes decide for them, so the limit only says
     /// which costs they may ask for, and what their answers show.
     public var withoutAccounts: Rule {

@@ -14,6 +14,10 @@ extension AllowanceStore {
     @inline(__always)
     fileprivate func submission(of call: Call, key: () -> [UInt8], drift: DriftBound, now: ClockTime) -> Submission {
         var request: PendingRequest = call.request
+        guard request.idempotencyKey == nil else {
+            request.key = key()
+            return .pending(request)
+        }
         if let joint = request.joint {
             guard let (decision, answer) = decide(joint, describesAll: call.describesAll, drift: drift, now: now) else {
                 return .pending(request)

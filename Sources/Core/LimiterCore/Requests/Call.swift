@@ -90,6 +90,18 @@ public struct Call: Sendable {
         if let bucket { request.bucket = bucket }
     }
 
+    /// The same call, but it counts once however often it is repeated with this key. Looks ignore the key, and so do
+    /// calls that bring their own limit.
+    public consuming func idempotent(by key: IdempotencyKey?) -> Call {
+        guard let key else { return self }
+        let isOfRules: Bool = request.joint?.permits.allSatisfy { !$0.bucket.isOfCaller } ?? !request.bucket.isOfCaller
+        let counts: Bool = request.joint != nil || request.cost > 0 && request.purpose != .giveBack
+        if isOfRules, counts { request.idempotencyKey = key }
+        return self
+    }
+
+    package init(_ joint: JointCall) { request = PendingRequest(joint, number: 0) }
+
     /// The same call with the number under which its answer comes to the mailbox.
     public consuming func numbered(_ number: UInt64) -> Call {
         request.number = number

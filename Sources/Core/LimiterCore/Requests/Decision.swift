@@ -33,6 +33,10 @@ public struct Decision: Equatable, Sendable {
     public var isShadowed = false
     /// True if the key was refused because it is new, and its limit has used up its part of the memory for keys.
     public var hasNoRoom = false
+    /// True if an earlier call with the same idempotency key has passed, so that this one has counted nothing.
+    public var isReplayed: Bool = false
+    /// True if it can never pass, because its idempotency key was used for another call or cost.
+    public var isConflict: Bool = false
     /// Tokens in a full bucket.
     public var limit: Int64
     /// Whole tokens left, as far as the deciding node knows.
@@ -64,7 +68,7 @@ public struct Decision: Equatable, Sendable {
 
     /// After a charge, how long the key refuses requests, in nanoseconds. A quota's debt ends with its window.
     package var debt: Int64 {
-        (account?.limits ?? []).filter { $0.kind == .quota && $0.used > $0.limit }.reduce(dueIn) {
+        (account?.limits ?? []).filter { $0.kind == .quota && $0.used - $0.fromCredits > $0.limit }.reduce(dueIn) {
             max($0, $1.resetAfter)
         }
     }
@@ -82,6 +86,12 @@ public struct Decision: Equatable, Sendable {
     package mutating func wait(atLeast time: Int64) {
         guard retryAfter >= 0, time > retryAfter else { return }
         (retryAfter, resetAfter) = (time, max(resetAfter, time))
+    }
+
+    package static func conflict(limit: Int64) -> Decision {
+        var decision = Decision(outcome: .limited, limit: limit)
+        decision.isConflict = true
+        return decision
     }
 
     /// A request that nobody could decide, with the reason.

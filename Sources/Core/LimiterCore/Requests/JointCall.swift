@@ -70,6 +70,8 @@ public struct JointAnswer: Equatable, Sendable {
     public var deciding: Int
     /// For the end of a reservation, unless the call's decision is unavailable.
     public var end: End?
+    /// For a replayed reservation, the id that it got at first. That replaces the id of this call.
+    public var reservation: UInt64?
 
     public init(decisions: [Decision] = [], deciding: Int = 0, end: End? = nil) {
         (self.decisions, self.deciding, self.end) = (decisions, deciding, end)

@@ -1,7 +1,7 @@
 /// The bytes of a key, which need no array if they are few.
 ///
 /// A front end would allocate that array for each request, and the runtime would free it on another thread.
-package struct KeyBytes: Sendable {
+package struct KeyBytes: Hashable, Sendable {
     private typealias Words = (UInt64, UInt64, UInt64, UInt64, UInt64, UInt64)
 
     /// The bytes of a short key. The last byte is their number.
@@ -22,6 +22,15 @@ package struct KeyBytes: Sendable {
             words[words.count - 1] = UInt8(bytes.count)
         }
     }
+
+    package var count: Int { withBytes(\.count) }
+    /// The memory that it takes beside its own, in bytes.
+    package var allocatedBytes: Int { stored.map { 48 + $0.count } ?? 0 }
+
+    package static func == (a: KeyBytes, b: KeyBytes) -> Bool {
+        a.withBytes { own in b.withBytes { $0.elementsEqual(own) } }
+    }
+    package func hash(into hasher: inout Hasher) { withBytes { hasher.combine(bytes: $0) } }
 
     /// This may allocate.
     package var array: [UInt8] { stored ?? withBytes { Array($0) } }

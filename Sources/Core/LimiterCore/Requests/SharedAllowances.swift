@@ -26,7 +26,8 @@ public struct PendingRequest: Sendable {
     public var closed: Int64 = 0
     /// Whether the key may be blocked, although its rule has no accounts. Then its account decides first all the same.
     package var mayBeBlocked: Bool = false
-    /// If it is set, the other fields mean nothing, apart from the ``number``.
+    package internal(set) var idempotencyKey: IdempotencyKey?
+    /// If it is set, the other fields mean nothing, apart from the ``number`` and the idempotency key.
     public var joint: JointCall?
     /// The caller's own number for the request, returned with the decision.
     public var number: UInt64

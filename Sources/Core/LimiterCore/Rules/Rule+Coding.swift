@@ -38,7 +38,7 @@ extension ByteWriter {
         write(rule.exact)
         let parts: UInt8 =
             (rule.keySource == .address ? 0 : 0x80) | (rule.hasAccounts ? 0x40 : 0)
-            | (rule.visitors == .standard ? 0 : 0x20)
+            | (rule.visitors == .standard ? 0 : 0x20) | (rule.rememberIdsFor == IdempotencyKey.defaultLife ? 0 : 0x10)
         write(UInt8(rule.tries != nil ? 2 : rule.shadow ? 1 : 0) | parts)
         // An earlier version refuses a reserve above 99 %, so it does not misread what follows.
         write(UInt8(rule.reserveForCritical) | (rule.concurrency == nil ? 0 : 0x80))
@@ -48,6 +48,7 @@ extension ByteWriter {
         if case .header(let name) = rule.keySource { write(name) }
         if rule.hasAccounts { write(accountsOf: rule) }
         if rule.visitors != .standard { write(rule.visitors) }
+        if parts & 0x10 != 0 { write(rule.rememberIdsFor) }
     }
 
     private mutating func write(_ visitors: VisitorOptions) {
@@ -138,7 +139,7 @@ extension ByteReader {
             throw DecodingFailure("rule '\(name)' has an unknown onIsolation")
         }
         let (exact, flags, reserve) = (try readBool(), try read(UInt8.self), try read(UInt8.self))
-        let kind = flags & 0x1F
+        let kind = flags & 0x0F
         guard kind <= 2 else { throw DecodingFailure("rule '\(name)' is of an unknown kind \(kind)") }
         let overrides = try readOverrides()
         let concurrency = reserve & 0x80 != 0 ? try readConcurrency() : nil
@@ -147,12 +148,14 @@ extension ByteReader {
             flags & 0x80 != 0 ? .header(try readString(limit: KeySource.maximumHeaderLength)) : .address
         let accounts: AccountParts = flags & 0x40 != 0 ? try readAccountParts() : ([], [], nil, nil)
         let visitors: VisitorOptions = flags & 0x20 != 0 ? try readVisitorOptions() : .standard
+        let usual: Int64 = IdempotencyKey.defaultLife
+        let life: Int64 = flags & 0x10 != 0 ? try read(Int64.self, otherThan: usual) : usual
         do {
             return try Rule(
                 name: name, limit: limit, onLimit: wait == 0 ? .reject : .delay(wait), onIsolation: isolation,
                 exact: exact, shadow: kind != 0
             ).reserving(percentForCritical: Int(reserve & 0x7F)).overriding(overrides).limiting(to: concurrency)
-                .trying(beside: tries).keyed(by: source, visitors: visitors)
+                .trying(beside: tries).keyed(by: source, visitors: visitors).rememberingIds(for: life)
                 .with(
                     quotas: accounts.quotas, plans: accounts.plans, blockFor: accounts.blockFor,
                     planHeader: accounts.planHeader)

@@ -62,6 +62,8 @@ public struct Rule: Hashable, Sendable {
     public internal(set) var blockFor: Int64?
     /// The header field that names the plan when a reverse proxy asks.
     public internal(set) var planHeader: String?
+    /// How long it remembers the idempotency keys of calls, in nanoseconds.
+    public internal(set) var rememberIdsFor: Int64 = IdempotencyKey.defaultLife
 
     public struct Override: Hashable, Sendable {
         public var key: String

@@ -99,17 +99,17 @@ extension RuleDirectory {
         return (Int(compiled[index].account), range, id)
     }
 
-    /// The template of a rule's accounts. A request may cost as much as the most generous plan could ever admit.
+    /// The template of a rule's accounts. Only the rates cap a cost: a key may have credits or quotas of its own.
     static func account(of rule: Rule, _ policy: AccountPolicy, like bucket: RequestedBucket) -> RequestedBucket {
         let overridden: Int64 = rule.overrides.map(\.limit.burst).max() ?? 0
-        let largest: [Int64] = policy.tiers.map { tier in
-            let ofRate: Int64 = tier.limit.map { max($0.burst, overridden) } ?? .max
-            return tier.quotas.reduce(min(Quota.maximumTokens, ofRate)) { min($0, $1.tokens) }
+        let bursts: [Int64] = policy.tiers.map {
+            min(Quota.maximumTokens, $0.limit.map { max($0.burst, overridden) } ?? .max)
         }
-        let limit: Int64 = largest.max()!
+        let limit: Int64 = zip(policy.tiers, bursts).map { $0.quotas.reduce($1) { min($0, $1.tokens) } }.max()!
         let countsAll: Bool = rule.quotas.contains(where: \.countsRefused)
         var account = RequestedBucket(
-            account: .none, range: bucket.range, limit: limit, maximumCost: countsAll ? Quota.maximumTokens : limit)
+            account: .none, range: bucket.range, limit: limit,
+            maximumCost: countsAll ? Quota.maximumTokens : bursts.max()!)
         account.takeSettings(of: bucket)
         return account
     }

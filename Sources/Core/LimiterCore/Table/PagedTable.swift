@@ -1,13 +1,13 @@
 public import Basics
 
-/// A map from bucket identities to small plain values, for millions of keys (decision 27).
+/// A map from bucket identities to small values, for millions of keys (decision 27).
 ///
 /// The values are sorted by identity, in small pages with hardly any empty cells. Identities are keyed hashes, so their
 /// first bits name the page, and the next ones say about where in it they are. As in linear hashing, the table grows
 /// and shrinks by one page at a time, so no change takes long. A copy shares the pages until they change.
-public struct PagedTable<Value: BitwiseCopyable & Sendable>: Sendable {
+public struct PagedTable<Value: Sendable>: Sendable {
     @usableFromInline
-    struct Cell: BitwiseCopyable, Sendable {
+    struct Cell: Sendable {
         @usableFromInline var id: BucketID
         @usableFromInline var value: Value
 
@@ -104,6 +104,19 @@ public struct PagedTable<Value: BitwiseCopyable & Sendable>: Sendable {
     @inlinable public func forEach(_ body: (BucketID, Value) -> Void) {
         for page in halves.chunks.joined() { for cell in page { body(cell.id, cell.value) } }
         for page in pages.chunks.joined() { for cell in page { body(cell.id, cell.value) } }
+    }
+
+    /// Does the same for the identities above `last`, while `body` returns true. Returns whether it has reached the end.
+    @inlinable public func scan(after last: BucketID?, _ body: (BucketID, Value) -> Bool) -> Bool {
+        var next: UInt64 = last.map(position) ?? 0
+        repeat {
+            let bits: Int = bits(at: next)
+            for cell in self[next, bits: bits] where last == nil || last! < cell.id {
+                guard body(cell.id, cell.value) else { return false }
+            }
+            next = (next >> (64 - bits) &+ 1) << (64 - bits)
+        } while next != 0
+        return true
     }
 
     // MARK: Changing

@@ -1,12 +1,13 @@
 import LimiterCore
 
-/// Reads the parts of a rule that need an account for each key: `quota`, `plans`, `planFrom` and `blockFor`.
+/// Reads the parts of a rule that need an account for each key: quotas, plans, blocks and ids.
 extension RuleReader {
     struct AccountParts {
         var quotas: [Quota]
         var plans: [Plan]
         var blockFor: Int64?
         var planHeader: String?
+        var rememberIdsFor: Int64
     }
 
     /// Nil after a problem. `limit` is the rule's own.
@@ -17,8 +18,13 @@ extension RuleReader {
             duration($0, path: path, name: "blockFor", range: Rule.blockTimes)
         }
         let header: String?? = fields["planFrom"].map { planHeader($0, path: path) }
-        guard let quotas, let plans, blockFor != .some(nil), header != .some(nil) else { return nil }
-        return AccountParts(quotas: quotas, plans: plans, blockFor: blockFor ?? nil, planHeader: header ?? nil)
+        let life: Int64? =
+            fields["rememberIdsFor"].map {
+                duration($0, path: path, name: "rememberIdsFor", range: IdempotencyKey.lives)
+            } ?? IdempotencyKey.defaultLife
+        guard let quotas, let plans, let life, blockFor != .some(nil), header != .some(nil) else { return nil }
+        return AccountParts(
+            quotas: quotas, plans: plans, blockFor: blockFor ?? nil, planHeader: header ?? nil, rememberIdsFor: life)
     }
 
     private mutating func planHeader(_ node: Document, path: String) -> String? {

@@ -2,7 +2,7 @@ import LimiterCore
 
 /// Reads quotas, as `10000/month` or as `{tokens: 10000, per: month, timeZone: Europe/Berlin}`.
 extension RuleReader {
-    static let quotaFields: [String] = ["tokens", "per", "timeZone", "startDay", "aligned", "countsRefused"]
+    static let quotaFields: [String] = ["tokens", "per", "timeZone", "startDay", "aligned", "sliding", "countsRefused"]
 
     /// One quota or a list of them; nil after a problem.
     mutating func quotas(_ node: Document, path: String) -> [Quota]? {
@@ -38,7 +38,7 @@ extension RuleReader {
             report(node.position, "\(path): field 'quota': '\(missing)' is missing: write {tokens: 10000, per: month}")
         }
         let tokens: Int64? = fields["tokens"].flatMap {
-            integer($0, path: path, name: "quota.tokens", range: 1...Quota.maximumTokens)
+            integer($0, path: path, name: "quota.tokens", range: 0...Quota.maximumTokens)
         }
         let period: Period? = fields["per"].flatMap { self.period($0, fields, path: path) }
         let countsRefused: Bool? = flag(fields["countsRefused"], path: path, name: "quota.countsRefused")
@@ -57,7 +57,7 @@ extension RuleReader {
 
     // MARK: The period
 
-    /// What `per`, `timeZone`, `startDay` and `aligned` describe.
+    /// What `per`, `timeZone`, `startDay`, `aligned` and `sliding` describe.
     private mutating func period(_ per: Document, _ fields: [String: Document], path: String) -> Period? {
         guard let period = text(per).flatMap({ QuotaText.parse(period: $0[...]) }) else {
             report(
@@ -67,6 +67,8 @@ extension RuleReader {
                     + periodHint(text(per)?[...] ?? ""))
             return nil
         }
+        guard let slides = flag(fields["sliding"], path: path, name: "quota.sliding") else { return nil }
+        if slides { return sliding(period, per, fields, path: path) }
         guard let unit = period.unit else {
             for name in ["timeZone", "startDay"] {
                 guard let field = fields[name] else { continue }
@@ -88,6 +90,24 @@ extension RuleReader {
         let day: Int? = fields["startDay"].map { startDay($0, of: unit, path: path) } ?? 1
         guard let zone, let day else { return nil }
         return .calendar(unit, zone: zone, startDay: day)
+    }
+
+    private mutating func sliding(_ period: Period, _ per: Document, _ fields: [String: Document], path: String)
+        -> Period?
+    {
+        for name in ["timeZone", "startDay", "aligned"] {
+            guard let field = fields[name] else { continue }
+            report(
+                field.position,
+                "\(path): field 'quota.\(name)': a sliding quota has no windows that could begin at a set time: omit it"
+            )
+        }
+        guard period.unit == .month || period.unit == .year else { return .sliding(period.length) }
+        report(
+            per.position,
+            "\(path): field 'quota.per': months and years differ in length, so they cannot slide: write days, such as 30d"
+        )
+        return nil
     }
 
     private func periodHint(_ text: Substring) -> String {

@@ -14,6 +14,7 @@ package struct RuleReader {
     static let ruleFields = [
         "name", "rate", "burst", "onLimit", "onIsolation", "exact", "shadow", "reserveForCritical", "overrides",
         "concurrency", "lease", "weights", "tries", "key", "quota", "plans", "planFrom", "blockFor", "methods",
+        "rememberIdsFor",
     ]
 
     package init(file: String) { self.file = file }
@@ -114,7 +115,8 @@ package struct RuleReader {
                 beside: tries ?? nil
             ).keyed(by: keySource, visitors: visitors).with(
                 quotas: accounts.quotas, plans: accounts.plans, blockFor: accounts.blockFor,
-                planHeader: accounts.planHeader)
+                planHeader: accounts.planHeader
+            ).rememberingIds(for: accounts.rememberIdsFor)
         } catch {
             report(node.position, error.description)
             return nil

@@ -12,7 +12,7 @@ package enum QuotaText {
     ]
 
     /// Parses a period. A unit alone follows the calendar, in UTC, and a number with a unit is a duration.
-    static func parse(period text: Substring) -> Period? {
+    package static func parse(period text: Substring) -> Period? {
         let text: String = text.split(separator: " ").joined(separator: " ")
         let word: String = text.lowercased()
         if let unit = CalendarUnit(name: word) ?? words[word] { return .calendar(unit) }
@@ -33,6 +33,7 @@ package enum QuotaText {
             if zone != .utc { details.append(zone.name) }
             if day != 1 { details.append(unit == .week ? "from \(weekdays[day - 1])" : "from day \(day)") }
         case .aligned: details.append("aligned")
+        case .sliding: details.append("sliding")
         case .duration: break
         }
         if quota.countsRefused { details.append("counts refused") }

@@ -1,0 +1,126 @@
+import LimiterCore
+
+// A counter at one moment, and the tokens that come back to it.
+
+extension AccountTable {
+    /// One counter while it is read or changed.
+    struct Window {
+        let terms: CounterTerms
+        let stored: Counter?
+        var counter: Counter
+        var isOpen: Bool
+        var fromCredits: Int64 = 0
+        var slide: SlidingUsage?
+
+        var limit: Int64? { terms.limit(of: counter) }
+        /// What is left of its quota, without credits.
+        var room: Int64? { limit.map { max(0, $0 - max(0, counter.used - fromCredits)) } }
+
+        /// Whether this window or a later one can have so many tokens. A prepaid key is only ever short of credits.
+        func mayEverHave(_ cost: Int64) -> Bool {
+            terms.tokens.map { $0 == 0 || cost <= max($0, limit ?? 0) + (terms.credits ?? 0) } ?? true
+        }
+
+        var figures: AccountAnswer.Window? {
+            guard let limit else { return nil }
+            return AccountAnswer.Window(
+                limit: limit, used: counter.used, previousUsed: counter.previousUsed,
+                end: isOpen || terms.isFixed ? counter.end : 0,
+                length: terms.period?.length ?? max(0, counter.end - counter.start), unit: terms.period?.unit)
+        }
+
+        var particulars: AccountAnswer.Particulars? {
+            guard let tokens = terms.tokens else { return nil }
+            var known = AccountAnswer.Particulars(tokens: tokens, countsRefused: terms.options.contains(.countsRefused))
+            (known.fromCredits, known.credits, known.slide) = (fromCredits, terms.credits ?? 0, slide)
+            return known
+        }
+
+        /// Counts tokens. Returns how many of them credits have paid for.
+        mutating func count(_ tokens: Int64, at time: Int64) -> Int64 {
+            let paid: Int64 = terms.credits.map { min($0, max(0, max(0, tokens) - (room ?? 0))) } ?? 0
+            (counter.used, fromCredits) = (
+                max(0, (Amount(counter.used) + tokens).value), (Amount(fromCredits) + paid).value
+            )
+            if slide != nil, tokens > 0 {
+                slide!.take(tokens, at: time, for: terms.period!.length)
+                counter.end = min(slide!.lastEnd!, Period.latestTime + Period.lengths.upperBound)
+            }
+            return paid
+        }
+    }
+
+    func window(_ terms: CounterTerms, at clock: ClusterClock) -> Window {
+        let stored: Counter? = counter(terms.id, at: clock).map { $0.era == era ? $0 : datedAgain($0, by: terms) }
+        var (counter, isOpen) = terms.current(stored, at: clock.time, keepsEnds: knowsCalls)
+        counter.era = era
+        var window = Window(terms: terms, stored: stored, counter: counter, isOpen: isOpen)
+        if case .sliding? = terms.period {
+            var usage: SlidingUsage = (isOpen ? books.slides[terms.id]?.usage : nil) ?? SlidingUsage()
+            usage.expire(at: clock.time)
+            (window.slide, window.isOpen) = (usage, usage.lastEnd != nil)
+            (window.counter.used, window.counter.previousUsed) = (usage.used, 0)
+            window.counter.end = min(usage.lastEnd ?? terms.end(ofWindowAt: clock.time), counter.end)
+        } else if terms.credits != nil, isOpen {
+            window.fromCredits = storedBill(terms.id, at: clock)?.current.fromCredits ?? 0
+        }
+        return window
+    }
+
+    /// Takes back the rest of an allowance, or the tokens of a call that has not passed. Credits come back first.
+    mutating func putBack(_ returned: AccountReturn) {
+        // The clock was set back since, so nobody knows their window.
+        if knowsCalls, returned.time > clock.time { return }
+        let all: ShortList<CounterTerms> = allCounters(of: returned.account, by: returned.limits)
+        for (i, terms) in all.enumerated() {
+            let most: Int64 = terms.credits != nil && i == all.longest ? returned.tokens : 0
+            let credits: Int64? = putBack(
+                returned.tokens, credits: most, countedAt: returned.time, to: terms.id, terms, isReserved: false)
+            books.addCredits(credits ?? 0, to: returned.account)
+        }
+    }
+
+    /// Takes tokens off the window in which they were counted, if that is the latest one or the one before. Returns
+    /// how many of `credits` it had; nil if it is gone. Without `terms`, the rule has lost the period.
+    mutating func putBack(
+        _ tokens: Int64, credits: Int64, countedAt time: Int64, to id: BucketID, _ terms: CounterTerms?,
+        isReserved: Bool
+    ) -> Int64? {
+        guard var counter = counter(id, at: clock) else { return nil }
+        if let terms, counter.era != era { counter = datedAgain(counter, by: terms) }
+        if var slide = books.slides[id] {
+            if time >= counter.start { slide.usage.giveBack(tokens, takenAt: time, for: slide.length, now: clock.time) }
+            books.store(slide, as: id)
+            return nil
+        }
+        var bill: Bill? = storedBill(id, at: clock)
+        let isLatest: Bool = time >= counter.start
+        guard isLatest || isPrevious(time, to: counter, bill, terms) else { return nil }
+        let window: WritableKeyPath<Bill, Bill.Window> = isLatest ? \.current : \.previous
+        if !isReserved, let bill, terms?.isClosed(isLatest ? counter.end : bill.previous.end, at: clock.time) == true {
+            return nil
+        }
+        if isLatest {
+            counter.used = max(0, counter.used - tokens)
+        } else {
+            counter.previousUsed = max(0, counter.previousUsed - tokens)
+        }
+        let freed: Int64 = credits > 0 ? min(credits, bill?[keyPath: window].fromCredits ?? 0) : 0
+        if freed > 0 {
+            bill![keyPath: window].fromCredits -= freed
+            books.bills.set(id, to: bill)
+            counter.stamp = min(1, counter.stamp)
+        }
+        store(counter, as: id)
+        return freed
+    }
+
+    private func isPrevious(_ time: Int64, to counter: Counter, _ bill: Bill?, _ terms: CounterTerms?) -> Bool {
+        if let bill, bill.current.end == counter.end {
+            return counter.previousUsed > 0 && bill.previous.start <= time && time < bill.previous.end
+        }
+        guard let terms else { return false }
+        let next: Int64 = terms.end(ofWindowAt: terms.end(ofWindowAt: time))
+        return terms.isFixed ? next == counter.end : next > counter.start
+    }
+}

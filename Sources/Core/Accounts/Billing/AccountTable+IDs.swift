@@ -1,0 +1,71 @@
+import LimiterCore
+
+// A call with an idempotency key counts once: the operation that counts it also remembers its key.
+
+extension AccountTable {
+    private func identity(of call: CallID, in scope: BucketID) -> BucketID {
+        var state = SipState(hash.secret)
+        state.absorb(scope.high)
+        state.absorb(scope.low)
+        state.absorb(call.key.high)
+        state.absorb(call.key.low)
+        let (high, low) = state.finish128()
+        return BucketID(high: high, low: low)
+    }
+
+    /// The answer to a call that must not be decided, because of its key; nil if it is new. `scope` is its account.
+    func recall(_ call: CallID, in scope: BucketID, at clock: ClusterClock) -> AccountAnswer? {
+        guard let first = ids.entry(identity(of: call, in: scope), at: clock) else {
+            return call.use == .refuse ? AccountAnswer(.overloaded) : nil
+        }
+        var answer = AccountAnswer(first.fingerprint == call.fingerprint ? .replayed : .conflict)
+        answer.firstResult = first.result
+        return answer
+    }
+
+    mutating func remember(_ call: CallID, in scope: BucketID, rule: UInt64?, result: UInt64, isGrant: Bool = false) {
+        let life: Int64 = rule.flatMap { policies[$0]?.rememberIdsFor } ?? IdempotencyKey.defaultLife
+        ids.add(
+            identity(of: call, in: scope), call, result: result,
+            life: max(life, isGrant ? IdempotencyKey.lifeOfGrants : 0),
+            isGrant: isGrant, at: clock)
+    }
+
+    /// Remembers the key of a request that has passed.
+    mutating func remember(_ request: AccountRequest) {
+        guard let call = request.id, call.use == .record else { return }
+        remember(call, in: request.account, rule: request.limits.rule, result: call.reservation)
+    }
+
+    /// Ends a reservation once. Its accounts are not known afterwards, so the key is also remembered under its id.
+    mutating func end(reservation id: UInt64, actual: Int64, as call: CallID) -> AccountOutcome {
+        let (own, part) = (BucketID(high: id, low: 0), reservations[id]?.parts.first)
+        let scopes: [BucketID] = part.map { [own, $0.account] } ?? [own]
+        for scope in scopes { if let known = recall(call, in: scope, at: clock) { return .answer(known) } }
+        guard let ended = end(reservation: id, actual: actual) else { return .ended(nil) }
+        for scope in scopes { remember(call, in: scope, rule: part?.rule, result: UInt64(ended.reserved.cost)) }
+        return .ended(ended)
+    }
+
+    // MARK: The budget
+
+    /// So many ids take one place.
+    static let idsPerPlace: Int = 2
+
+    package var idCount: Int { ids.count }
+    /// See ``RememberedCalls/shortenedLife(at:)``.
+    package var shortenedLifeOfIDs: Int64? { ids.shortenedLife(at: clock) }
+
+    /// Ids may have half of the budget, so that they do not keep new keys out.
+    package func hasRoomForID(budget: Int) -> Bool {
+        ids.count / AccountTable.idsPerPlace < budget / 2 && free(of: budget) > 0
+    }
+
+    /// The operation that lets the oldest ids go, if new ones would soon find no room.
+    package func makingRoomForIDs(budget: Int) -> AccountOperation? {
+        guard ids.count / AccountTable.idsPerPlace >= budget / 16 * 7 || free(of: budget) <= budget / 64 else {
+            return nil
+        }
+        return ids.higherFloor(at: clock).map { .forgetIDs(before: $0) }
+    }
+}

@@ -1,0 +1,103 @@
+import LimiterCore
+
+// The changes of a key's own terms, its credits and its usage.
+
+extension AccountTable {
+    /// Why a request cannot change its keys' terms. An item is judged by the plan and the terms that those before it
+    /// would leave.
+    func refusal(ofTermsIn request: KeyRequest, rule: UInt64, _ policy: AccountPolicy) -> String? {
+        var drafts: [BucketID: (plan: PlanID?, terms: KeyTerms)] = [:]
+        var zones: Set<String> = []
+        let known: String =
+            policy.periods.isEmpty
+            ? "it has no quota" : "it counts by \(policy.periods.map(\.name).joined(separator: ", "))"
+        func lacking(_ what: String) -> String {
+            "rule '\(request.rule)' has no quota \(what), \(known): add one to the rule first"
+        }
+        for item in request.items {
+            let id: BucketID = account(of: item.key.span.bytes, rule: rule)
+            var (plan, terms) = drafts[id] ?? (storedPlan(of: id), books.terms(of: id) ?? KeyTerms())
+            switch item.action {
+            case .plan(let name): plan = name.map(PlanID.init(name:))
+            case .credit where policy.periods.allSatisfy(\.isSliding):
+                return lacking("with windows for credits to follow")
+            case .credit(let tokens) where terms.credits + tokens > Quota.maximumTokens:
+                return "a key can have \(Quota.maximumTokens) credits in all: grant fewer"
+            case .startDay(.some) where policy.period(like: .calendar(.month)) == nil: return lacking("per month")
+            case .timeZone(.some) where policy.periods.allSatisfy { $0.unit == nil }:
+                return lacking("that follows the calendar")
+            case .timeZone(let zone?) where books.zones[zone.name] == nil: zones.insert(zone.name)
+            case .quotas(let quotas):
+                if let odd = quotas.first(where: { policy.period(like: $0.period) == nil }) {
+                    return lacking("per \(odd.period.name)")
+                }
+            case .used(_, let period?) where policy.period(like: period)?.isSliding ?? true:
+                return lacking("with windows per \(period.name)")
+            case .used(_, nil):
+                let tier: Int =
+                    plan.flatMap(policy.index) ?? policy.index(of: self.plan(of: item, in: request, policy)) ?? 0
+                let count: Int = policy.quotas(of: policy.tiers[tier], terms).count { !$0.period.isSliding }
+                guard count != 1 else { break }
+                return
+                    "key '\(String(decoding: item.key.prefix(80), as: UTF8.self))' has \(count) quotas with windows: "
+                    + "name the period of its usage, as in {\"month\":1234}"
+            default: break
+            }
+            terms.apply(item.action, policy)
+            drafts[id] = (plan, terms)
+        }
+        guard books.zones.count + zones.count > KeyBooks.maximumZones else { return nil }
+        return "keys can have \(KeyBooks.maximumZones) different time zones: use one that another key has"
+    }
+
+    mutating func changeTerms(of customer: Customer, by action: KeyRequest.Action, _ policy: AccountPolicy) {
+        var own: StoredTerms = books.terms[customer.account] ?? StoredTerms(rule: customer.rule)
+        own.terms.apply(action, policy)
+        own.hasHadCredits = own.hasHadCredits || own.terms.credits > 0
+        if case .timeZone(let zone?) = action { books.zones[zone.name] = zone }
+        books.store(own.hasHadCredits || own.terms != KeyTerms() ? own : nil, as: customer.account)
+    }
+
+    /// Sets the usage of a window. What was lent or reserved before does not come back to it.
+    mutating func setUsage(of customer: Customer, in terms: CounterTerms, to used: Int64) {
+        var window: Window = window(terms, at: clock)
+        let opened: Int64 = window.counter.start
+        reservations.update(of: customer.account) { reserved in
+            for i in reserved.parts.indices where reserved.parts[i].time >= opened {
+                reserved.parts[i].counters = reserved.parts[i].counters.map { $0 == terms.id ? nil : $0 }
+            }
+        }
+        (window.counter.used, window.counter.start, window.fromCredits) = (
+            used, clock.time, min(used, window.fromCredits)
+        )
+        store(window, of: customer)
+    }
+}
+
+extension KeyTerms {
+    fileprivate mutating func apply(_ action: KeyRequest.Action, _ policy: AccountPolicy) {
+        switch action {
+        case .credit(let tokens): credits += tokens
+        case .startDay(let day): startDay = day
+        case .timeZone(let zone): timeZone = zone?.withoutOffsets
+        case .quotas(let own):
+            var seen: Set<Period> = []
+            quotas = own.map { $0.with(policy.period(like: $0.period)!.plain, countsRefused: false) }.filter {
+                seen.insert($0.period).inserted
+            }
+        case .show, .reset, .block, .plan, .grant, .used: break
+        }
+    }
+}
+
+extension Period {
+    /// For an error.
+    fileprivate var name: String {
+        let units: [(name: String, ms: Int64)] = [
+            ("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1),
+        ]
+        let ms: Int64 = length / 1_000_000
+        return unit?.name ?? units.first { ms % $0.ms == 0 }.map { "\(ms / $0.ms)\($0.name)" }!
+            + (isSliding ? " (sliding)" : "")
+    }
+}

@@ -1,0 +1,55 @@
+import LimiterCore
+
+/// What an export needs beside a rule's ``Counter``. It changes only with a window, a limit or credits.
+struct Bill: Sendable, BitwiseCopyable {
+    struct Window: Sendable, BitwiseCopyable {
+        var start: Int64
+        var end: Int64
+        /// -1 if the key's plan has no such quota.
+        var limit: Int64
+        var plan: PlanID
+        var fromCredits: Int64 = 0
+    }
+
+    var current: Window
+    /// That of ``Counter/previousUsed``, if this is not 0.
+    var previous: Window
+    /// That of its counter.
+    var keptUntil: UInt32
+    /// Whether its dates stay when an operator sets the clock.
+    var isFixed: Bool
+}
+
+/// The key behind an account.
+struct AccountName: Sendable {
+    var key: KeyBytes
+    var rule: UInt64
+    /// The plan that its last counted request has named.
+    var plan: PlanID
+    /// Until when it has usage, and until when a block, a plan or terms, as in ``Counter/keptUntil``.
+    var usedUntil: UInt32 = 0
+    var heldUntil: UInt32 = 0
+
+    var keptUntil: UInt32 { max(usedUntil, heldUntil) }
+}
+
+/// The ``KeyTerms`` of an account.
+struct StoredTerms: Sendable {
+    /// Its time zone has only a name here. The offsets are in ``KeyBooks/zones``.
+    var terms = KeyTerms()
+    var rule: UInt64
+    /// Then its bills may have tokens from credits, and it stays.
+    var hasHadCredits: Bool = false
+}
+
+/// The tokens behind the counter of a sliding quota.
+struct Slide: Sendable {
+    var usage: SlidingUsage
+    var length: Int64
+    var keptUntil: UInt32
+}
+
+extension ClusterClock {
+    /// Whether it is past a time in the unit of ``Counter/keptUntil``.
+    func isPast(_ keptUntil: UInt32) -> Bool { time >> 31 > Int64(keptUntil) }
+}

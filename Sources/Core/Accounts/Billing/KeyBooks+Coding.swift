@@ -1,0 +1,132 @@
+import Basics
+import LimiterCore
+
+extension KeyBooks {
+    func encode(into writer: inout ByteWriter, at clock: ClusterClock) {
+        writer.write(each: zones.keys.sorted()) { $0.write(zones[$1]!) }
+        writer.write(names, where: { !clock.isPast($0.keptUntil) }) { writer, name in
+            writer.write(name.key)
+            writer.write(name.rule)
+            writer.write(name.plan.rawValue)
+            writer.write(name.usedUntil)
+            writer.write(name.heldUntil)
+        }
+        writer.write(terms, where: { _ in true }) { writer, own in
+            writer.write(own.terms)
+            writer.write(own.rule)
+            writer.write(own.hasHadCredits)
+        }
+        writer.write(bills, where: { !clock.isPast($0.keptUntil) }) { writer, bill in
+            writer.write(bill.current)
+            writer.write(bill.previous)
+            writer.write(bill.keptUntil)
+            writer.write(bill.isFixed)
+        }
+        writer.write(slides, where: { !clock.isPast($0.keptUntil) }) { writer, slide in
+            slide.usage.encode(into: &writer)
+            writer.write(varying: slide.length - Period.lengths.lowerBound)
+            writer.write(slide.keptUntil)
+        }
+    }
+
+    mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
+        for _ in 0..<(try reader.readCount(limit: KeyBooks.maximumZones, bytesEach: 13)) {
+            let zone: TimeZoneRules = try reader.readZone()
+            zones[zone.name] = zone
+        }
+        for _ in 0..<(try reader.readCount(bytesEach: 41, for: &names)) {
+            let id: BucketID = try reader.readBucketID()
+            try store(
+                AccountName(
+                    key: reader.readKey(), rule: reader.read(), plan: PlanID(rawValue: reader.read()),
+                    usedUntil: reader.read(), heldUntil: reader.read()), as: id)
+        }
+        for _ in 0..<(try reader.readCount(bytesEach: 32, for: &terms)) {
+            let id: BucketID = try reader.readBucketID()
+            try store(
+                StoredTerms(terms: reader.readKeyTerms(), rule: reader.read(), hasHadCredits: reader.readBool()), as: id
+            )
+        }
+        for _ in 0..<(try reader.readCount(bytesEach: 73, for: &bills)) {
+            try bills.set(
+                reader.readBucketID(),
+                to: Bill(
+                    current: reader.readBilled(), previous: reader.readBilled(), keptUntil: reader.read(),
+                    isFixed: reader.readBool()))
+        }
+        for _ in 0..<(try reader.readCount(bytesEach: 24, for: &slides)) {
+            let id: BucketID = try reader.readBucketID()
+            try store(
+                Slide(
+                    usage: SlidingUsage(from: &reader),
+                    length: reader.readVarying(upTo: Period.lengths.upperBound) + Period.lengths.lowerBound,
+                    keptUntil: reader.read()), as: id)
+        }
+    }
+}
+
+extension ByteWriter {
+    fileprivate mutating func write(_ window: Bill.Window) {
+        write(window.start)
+        write(window.end)
+        write(varying: window.limit + 1)
+        write(window.plan.rawValue)
+        write(varying: window.fromCredits)
+    }
+
+    mutating func write(_ key: KeyBytes) {
+        key.withBytes { bytes in
+            write(varying: Int64(bytes.count))
+            write(raw: bytes)
+        }
+    }
+
+    /// Its time zone keeps only its name.
+    mutating func write(_ terms: KeyTerms) {
+        write(UInt8(terms.startDay ?? 0))
+        write(terms.timeZone != nil)
+        if let zone = terms.timeZone { write(zone.withoutOffsets) }
+        write(plain: terms.quotas)
+        write(varying: terms.credits)
+    }
+
+    mutating func write(plain quotas: [Quota]) {
+        write(each: quotas) { writer, quota in
+            writer.write(varying: quota.tokens)
+            writer.write(plain: quota.period)
+        }
+    }
+}
+
+extension ByteReader {
+    fileprivate mutating func readBilled() throws(DecodingFailure) -> Bill.Window {
+        try Bill.Window(
+            start: readTime(), end: readTime(), limit: readVarying() - 1, plan: PlanID(rawValue: read()),
+            fromCredits: readVarying())
+    }
+
+    mutating func readKey() throws(DecodingFailure) -> KeyBytes {
+        try read(rawCount: Int(try readVarying())).withUnsafeBytes { KeyBytes(copying: $0) }
+    }
+
+    mutating func readKeyTerms() throws(DecodingFailure) -> KeyTerms {
+        var terms = KeyTerms()
+        if case let day = try readVarying(upTo: 31), day > 0 { terms.startDay = Int(day) }
+        if try readBool() { terms.timeZone = try readZone() }
+        (terms.quotas, terms.credits) = (try readPlainQuotas(), try readVarying(upTo: Quota.maximumTokens))
+        return terms
+    }
+
+    mutating func readPlainQuotas() throws(DecodingFailure) -> [Quota] {
+        try readEach(limit: Quota.maximumPeriods, bytesEach: 2) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> Quota in
+            let (tokens, period) = (try reader.readVarying(), try reader.readPlainPeriod())
+            guard let quota = try? Quota(tokens: tokens, per: period) else { throw DecodingFailure("an invalid quota") }
+            return quota
+        }
+    }
+}
+
+extension TimeZoneRules {
+    var withoutOffsets: TimeZoneRules { try! TimeZoneRules(name: name, offset: 0, changes: []) }
+}

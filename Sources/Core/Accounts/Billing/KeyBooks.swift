@@ -1,0 +1,95 @@
+import LimiterCore
+
+/// What the keys of rules have beside their counters, blocks and plans.
+struct KeyBooks: Sendable {
+    /// These two are found by the account, and the next two by the counter.
+    var names: ShardedTable<AccountName> = ShardedTable()
+    var terms: ShardedTable<StoredTerms> = ShardedTable()
+    var bills: ShardedTable<Bill> = ShardedTable()
+    var slides: ShardedTable<Slide> = ShardedTable()
+    /// The time zones of all terms, each as it was last given.
+    var zones: [String: TimeZoneRules] = [:]
+    /// The memory that the values take outside their cells.
+    private var allocatedBytes: Int = 0
+
+    static let maximumZones: Int = 4_096
+
+    /// Its part of the budget. Memory counts twice, since a snapshot copies it.
+    var places: Int {
+        names.count + terms.count + bills.count + slides.count + 2 * allocatedBytes / AccountTable.bytesPerPlace
+    }
+
+    /// About the size of its encoding, and rather more.
+    var expectedBytes: Int { 96 * places }
+
+    func terms(of account: BucketID) -> KeyTerms? {
+        guard var own = terms[account]?.terms else { return nil }
+        own.timeZone = own.timeZone.flatMap { zones[$0.name] }
+        return own
+    }
+
+    func name(of account: BucketID, at clock: ClusterClock) -> AccountName? {
+        names[account].flatMap { clock.isPast($0.keptUntil) ? nil : $0 }
+    }
+
+    mutating func store(_ name: AccountName?, as account: BucketID) {
+        allocatedBytes += (name?.key.allocatedBytes ?? 0) - (names.set(account, to: name)?.key.allocatedBytes ?? 0)
+    }
+
+    mutating func store(_ own: StoredTerms?, as account: BucketID) {
+        allocatedBytes += 96 * ((own?.terms.quotas.count ?? 0) - (terms.set(account, to: own)?.terms.quotas.count ?? 0))
+    }
+
+    mutating func store(_ slide: Slide?, as id: BucketID) {
+        allocatedBytes += (slide?.usage.allocatedBytes ?? 0) - (slides.set(id, to: slide)?.usage.allocatedBytes ?? 0)
+    }
+
+    /// Spends credits, or returns them if `tokens` is positive.
+    mutating func addCredits(_ tokens: Int64, to account: BucketID) {
+        guard tokens != 0, var own = terms[account] else { return }
+        own.terms.credits = min(Quota.maximumTokens, own.terms.credits + tokens)
+        terms.set(account, to: own)
+    }
+
+    mutating func sweep(_ steps: Int, at clock: ClusterClock) {
+        names.sweep(steps, where: { clock.isPast($0.keptUntil) }) { allocatedBytes -= $0.key.allocatedBytes }
+        slides.sweep(steps, where: { clock.isPast($0.keptUntil) }) { allocatedBytes -= $0.usage.allocatedBytes }
+        bills.sweep(steps, where: { clock.isPast($0.keptUntil) }) { _ in }
+    }
+
+    /// Frees the terms of rules that no rollback can bring back.
+    mutating func forget(rules: Set<UInt64>) {
+        let old: KeyBooks = self
+        old.terms.forEach { id, own in if rules.contains(own.rule) { store(nil as StoredTerms?, as: id) } }
+        old.names.forEach { id, name in
+            guard rules.contains(name.rule), name.heldUntil == .max, case var freed = name else { return }
+            freed.heldUntil = 0
+            store(freed, as: id)
+        }
+    }
+
+    /// Follows a step of the clock, as the counters do.
+    mutating func move(by step: Int64, from clock: ClusterClock) {
+        let old: KeyBooks = self
+        func kept(_ time: UInt32) -> UInt32 { max(time, UInt32(clamping: Int64(time) + step >> 31 + 1)) }
+        old.names.forEach { id, known in
+            var name: AccountName = known
+            (name.usedUntil, name.heldUntil) = (kept(name.usedUntil), kept(name.heldUntil))
+            store(clock.isPast(known.keptUntil) ? nil : name, as: id)
+        }
+        old.slides.forEach { id, known in
+            var slide = Slide(usage: known.usage, length: known.length, keptUntil: kept(known.keptUntil))
+            slide.usage.expire(at: clock.time)
+            slide.usage.moveEnds { $0.moved(by: step) }
+            store(clock.isPast(known.keptUntil) ? nil : slide, as: id)
+        }
+        old.bills.forEach { id, known in
+            var bill: Bill = known
+            bill.keptUntil = kept(known.keptUntil)
+            for date in [\Bill.current.start, \.current.end, \.previous.start, \.previous.end] where !bill.isFixed {
+                bill[keyPath: date] = bill[keyPath: date].moved(by: step)
+            }
+            bills.set(id, to: clock.isPast(known.keptUntil) ? nil : bill)
+        }
+    }
+}

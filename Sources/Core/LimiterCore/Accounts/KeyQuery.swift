@@ -1,0 +1,91 @@
+import Basics
+
+/// A question for one page of a rule's keys.
+///
+/// The keys come in the order of their hashes, which is the same at all nodes and never changes. So the pages have
+/// each lasting key exactly once, whichever nodes answer and whatever other keys come and go.
+public struct KeyQuery: Hashable, Sendable {
+    /// A place in that order.
+    public struct Cursor: Hashable, Sendable, LosslessStringConvertible {
+        package let last: BucketID
+
+        package init(after last: BucketID) { self.last = last }
+
+        /// Nil if the text is damaged.
+        public init?(_ text: String) {
+            guard let high = UInt64(text.prefix(16), radix: 16),
+                let low = UInt64(text.dropFirst(16).prefix(16), radix: 16)
+            else { return nil }
+            last = BucketID(high: high, low: low)
+            guard description == text else { return nil }
+        }
+
+        public var description: String {
+            var check = SipState((last.high, last.low))
+            return last.description + check.finish64().hexadecimal().prefix(8)
+        }
+    }
+
+    /// Which window of each quota is wanted for a bill.
+    public enum Window: Hashable, Sendable { case current, previous }
+
+    /// Only the keys that have this plan.
+    public var plan: String?
+    public var isBlockedOnly: Bool = false
+    public var prefix: [UInt8] = []
+    /// The maximum number of keys: 1 to ``maximumTop``.
+    public var top: Int = 1_000
+    public var after: Cursor?
+    /// If it is set, the keys have their ``KeyPage/Entry/usage``, and those without any are left out.
+    public var usage: Window?
+
+    public static let maximumTop: Int = 10_000
+
+    public init() {}
+}
+
+/// The answer to a ``KeyQuery``. It has all that was confirmed before the question.
+public struct KeyPage: Hashable, Sendable {
+    /// One key.
+    public struct Entry: Hashable, Sendable {
+        public var key: [UInt8]
+        /// Without its rate. Unless a plan is stored, it has that of its last counted request.
+        public var state: KeyState
+        public var usage: [WindowUsage]
+
+        public init(key: [UInt8], state: KeyState, usage: [WindowUsage] = []) {
+            (self.key, self.state, self.usage) = (key, state, usage)
+        }
+    }
+
+    /// A node searches only for a moment. So there may be fewer than were asked for, or none, although more follow.
+    public var keys: [Entry] = []
+    /// Nil at the end.
+    public var next: KeyQuery.Cursor?
+    /// The part of all keys that this page and those before it have searched, from 0 to 1.
+    public var progress: Double { next.map { Double($0.last.high) / 0x1p64 } ?? 1 }
+    /// Whether the rule has accounts without a name, from an earlier release or its embedded clients.
+    public var isIncomplete: Bool = false
+
+    public init() {}
+}
+
+/// One line of a bill: what a key has used in one window. Times are nanoseconds since 1970.
+public struct WindowUsage: Hashable, Sendable {
+    public var period: Period
+    public var start: Int64
+    public var end: Int64
+    /// It includes ``fromCredits``.
+    public var used: Int64
+    public var fromCredits: Int64 = 0
+    /// Once the window has ended, these two are as its last request or change has left them.
+    public var plan: String?
+    /// With what was granted to the window; nil if only other plans have this period.
+    public var limit: Int64?
+    /// Whether no call can change the figures any more.
+    public var isFinal: Bool = false
+
+    public init(period: Period, start: Int64, end: Int64, used: Int64) {
+        (self.period, self.start, self.end, self.used) = (period, start, end, used)
+    }
+}

@@ -1,0 +1,18 @@
+/// What one key has of its own, under any plan.
+public struct KeyTerms: Hashable, Sendable {
+    /// The day on which its months begin.
+    public var startDay: Int?
+    public var timeZone: TimeZoneRules?
+    /// Its quotas in place of all of its plan's. Only their tokens and the kinds of their periods count.
+    public var quotas: [Quota] = []
+    /// Tokens that are spent once the quota with the longest period is used up. They outlive windows, plans and resets.
+    public var credits: Int64 = 0
+
+    public init() {}
+
+    /// A period of the key's rule in the key's own calendar.
+    package func adjusted(_ period: Period) -> Period {
+        guard case .calendar(let unit, let zone, let day) = period else { return period }
+        return .calendar(unit, zone: timeZone ?? zone, startDay: unit == .month ? startDay ?? day : day)
+    }
+}

@@ -1,0 +1,117 @@
+import LimiterCore
+import Testing
+
+@testable import Accounts
+
+struct ExportTests {
+    private let api = rule(quota(100), plans: [try! Plan(name: "pro", quotas: [quota(1_000)])])
+
+    @Test func pagesHaveEachLastingKeyOnceWhileOthersComeAndGo() throws {
+        var ledger = Ledger(api)
+        func plans(_ numbers: Range<Int>, _ plan: String?) -> AccountOperation {
+            .change(
+                KeyRequest(rule: "api", items: numbers.map { .init(key: Array("\($0)".utf8), action: .plan(plan)) }),
+                by: .unknown)
+        }
+        _ = ledger.apply(plans(0..<600, "pro"))
+        var (seen, cursor, pages): ([String], String?, Int) = ([], nil, 0)
+        repeat {
+            let page = ledger.page { ($0.top, $0.after) = (250, cursor.flatMap(KeyQuery.Cursor.init)) }
+            (seen, cursor, pages) = (seen + page.names, page.next?.description, pages + 1)
+            // So many that the table's pages are split and merged.
+            if pages < 3 {
+                _ = ledger.apply(plans(600..<5_000, pages == 1 ? "pro" : nil))
+            } else {
+                try ledger.restart()
+            }
+        } while cursor != nil
+        #expect(seen.map { Int($0)! }.filter { $0 < 600 }.sorted() == Array(0..<600))
+        let (count, text) = (
+            ledger.table.keyCount(onPlan: "pro", ofRule: "api"), ledger.page { $0.top = 1 }.next!.description
+        )
+        #expect(count == 600 && KeyQuery.Cursor("f" + text.dropFirst()) == nil && KeyQuery.Cursor(text + "0") == nil)
+    }
+
+    @Test func aWindowKeepsItsPlanAndLimitUntilTheNextOneEnds() throws {
+        var ledger = Ledger(api)
+        ledger.change(.credit(50))
+        ledger.take(120)
+        ledger.wait(33 * day)
+        var january = WindowUsage(period: .calendar(.month), start: newYear, end: newYear + 31 * day, used: 120)
+        (january.fromCredits, january.limit, january.isFinal) = (20, 100, true)
+        var found = ledger.usage(.previous)
+        for action: KeyRequest.Action in [.plan("pro"), .used(7, per: nil), .reset, .grant(1)] {
+            ledger.change(action)
+            try ledger.restart()
+            found += ledger.usage(.previous)
+        }
+        let (current, forgotten) = (ledger.usage(.current), ledger.table.pastChanges[1].forgotten)
+        #expect(found == Array(repeating: january, count: 5) && forgotten == [quota(7)])
+        #expect(current.map(\.plan) == ["pro"] && current[0].limit == 1_001 && !current[0].isFinal)
+        ledger.wait(27 * day)
+        found = ledger.usage(.previous)
+        #expect(found == [])
+    }
+
+    @Test func anotherBillingDayLeavesNoGapBetweenBills() {
+        var ledger = Ledger(api)
+        ledger.take(5)
+        ledger.change(.startDay(2))
+        ledger.wait(40 * day)
+        let lines = ledger.usage(.previous) + ledger.usage(.current)
+        #expect(
+            lines.map { [($0.start - newYear) / day, ($0.end - newYear) / day, $0.used] } == [
+                [0, 31, 5], [31, 60, 0],
+            ])
+    }
+
+    @Test func aFinalFigureNeverChanges() {
+        var ledger = Ledger(api)
+        ledger.wait(31 * day - second)
+        let answer = ledger.take(30)
+        var part = Reserved.Part(account: ledger.account("k"), rule: 0, cost: 10)
+        (part.limits, part.time) = (ledger.limits(), answer.time)
+        _ = ledger.apply(.reserve(Reserved(id: 1, life: hour, caller: 0, cost: 10, parts: [part]), call: 0))
+        ledger.wait(60 * second)
+        var lines = ledger.usage(.previous)
+        _ = ledger.apply(.end(reservation: 1, actual: 4))
+        ledger.putBack(20, of: answer)
+        lines += ledger.usage(.previous)
+        #expect(lines.map(\.used) == [30, 24] && lines.map(\.isFinal) == [false, true])
+    }
+
+    @Test func olderAccountsGetTheirNamesEvenFromARefusal() {
+        var ledger = Ledger(api)
+        ledger.table.knowsCalls = false
+        ledger.ask(100)
+        ledger.change(.plan("pro"), key: "silent")
+        ledger.table.knowsCalls = true
+        var pages = [ledger.page()]
+        ledger.take(1)
+        pages.append(ledger.page())
+        ledger.change(.plan("pro"), key: "silent")
+        pages.append(ledger.page())
+        #expect(
+            pages.map { $0.names.sorted() } == [[], ["k"], ["k", "silent"]]
+                && pages.map(\.isIncomplete) == [true, true, false])
+    }
+
+    @Test func namesTakeMemoryUntilTheirUsageIsOver() {
+        var ledger = Ledger(api)
+        ledger.take(1, key: String(repeating: "x", count: 4_000))
+        var forged = ledger.named(1)
+        forged.key = KeyBytes([1])
+        _ = ledger.apply(.request(forged))
+        let (names, free) = (ledger.page().keys.count, ledger.table.free(of: 100))
+        ledger.wait(80 * day)
+        let later = (ledger.page().keys.count, ledger.table.free(of: 100))
+        #expect((names, free) == (1, 64) && later == (0, 100))
+    }
+
+    @Test func aWrongItemChangesNothing() {
+        var ledger = Ledger(api)
+        let answer = ledger.change(.plan("pro"), .credit(5), .used(1, per: .calendar(.day)))
+        let names = ledger.page().names
+        #expect("\(answer)".contains("has no quota with windows per day, it counts by month") && names == [])
+    }
+}

@@ -1,0 +1,78 @@
+import LimiterCore
+import Testing
+
+@testable import Accounts
+
+struct RememberedCallTests {
+    @Test func anIdOutlivesItsWindowAndASnapshotButNotItsHour() throws {
+        var ledger = Ledger(rule(quota(5, .calendar(.minute))))
+        ledger.take(5, id: "a")
+        ledger.wait(hour - second)
+        try ledger.restart()
+        var answers = [ledger.take(5, id: #""a""#), ledger.take(4, id: "a"), ledger.take(5, key: "other", id: "a")]
+        ledger.wait(3 * second)
+        answers.append(ledger.take(5, id: "a"))
+        #expect(
+            answers.map(\.refusal) == [.replayed, .conflict, .quota, .quota] && answers.map(\.counted) == [0, 0, 5, 5])
+    }
+
+    @Test func theOldestGoEarlyButNoneWithinFiveMinutesAndNoGrant() throws {
+        var ledger = Ledger(rule(quota(1_000)))
+        var grant = KeyRequest(rule: "api", key: Array("k".utf8), action: .credit(5))
+        grant.idempotencyKey = IdempotencyKey("paid")
+        _ = ledger.apply(.change(grant, by: .unknown))
+        for i in 0..<64 {
+            ledger.take(1, id: "\(i)")
+            ledger.wait(4 * second)
+        }
+        let early = (ledger.table.hasRoomForID(budget: 64), ledger.table.makingRoomForIDs(budget: 64))
+        #expect(early == (false, nil))
+        ledger.wait(80 * second)
+        _ = ledger.apply(.readClock)
+        let operation = ledger.table.makingRoomForIDs(budget: 64)
+        _ = ledger.apply(try #require(operation))
+        try ledger.restart()
+        let later = (ledger.table.hasRoomForID(budget: 64), ledger.table.shortenedLifeOfIDs)
+        let (answers, repeated) = (
+            [8, 9].map { ledger.take(1, id: "\($0)").refusal }, ledger.apply(.change(grant, by: .unknown))
+        )
+        #expect(
+            later == (true, 300 * second) && answers == [.quota, .replayed] && repeated == .changed(.replayed(nil)))
+    }
+
+    @Test func withoutMemoryARepeatStillPassesAndANewCallCountsNothing() {
+        var ledger = Ledger(rule(quota(5)))
+        ledger.take(1, id: "a")
+        let refusals = ["a", "b"].map { id in
+            var request = ledger.named(1, id: id)
+            request.id!.use = .refuse
+            return if case .answer(let answer) = ledger.apply(.request(request)) { answer.refusal } else {
+                AccountAnswer.Refusal.timeout
+            }
+        }
+        let used = ledger.look()[0].used
+        #expect(refusals == [.replayed, .overloaded] && used == 1)
+    }
+
+    @Test func anIdTakesLessThan64Bytes() {
+        var table = PagedTable<RememberedCalls.Entry>()
+        var ledger = Ledger(rule(quota(5)))
+        ledger.take(1, id: "a")
+        ledger.table.ids.entries.forEach { _, entry in
+            for i: UInt64 in 1...2_000 { table.set(BucketID(high: i &* 0x9e37_79b9_7f4a_7c15, low: i), to: entry) }
+        }
+        let bytes = table.capacity * MemoryLayout<(BucketID, RememberedCalls.Entry)>.stride / 2_000
+        #expect((40...56).contains(bytes))
+    }
+
+    @Test func neitherAnExactRuleNorAKeyWithCreditsLends() {
+        var exact = rule(quota(1_000))
+        exact.exact = true
+        var ledger = Ledger(exact)
+        var lent = [ledger.ask(want: 10).lent]
+        ledger.follow([rule(quota(1_000))])
+        ledger.change(.credit(1))
+        lent += [ledger.ask(want: 10).lent, ledger.ask(key: "other", want: 10).lent]
+        #expect(lent == [0, 0, 10])
+    }
+}

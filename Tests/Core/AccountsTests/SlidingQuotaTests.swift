@@ -1,0 +1,23 @@
+import Basics
+import LimiterCore
+import Testing
+
+@testable import Accounts
+
+struct SlidingQuotaTests {
+    @Test(arguments: [(5, 0), (64, 0), (400, hour / 64)] as [(Int64, Int64)])
+    func noIntervalHasMoreAndNoTokenComesBackLate(tokens: Int64, lateness: Int64) throws {
+        var ledger = Ledger(rule(quota(tokens, .sliding(hour))))
+        var (random, times): (SplitMix64, [Int64]) = (SplitMix64(seed: 1), [])
+        for i in 0..<1_500 {
+            ledger.wait(Int64(random.next(below: UInt64(3 * hour / 2 / tokens))))
+            if i % 500 == 499 { try ledger.restart() }
+            let answer = ledger.ask(want: 10)
+            let age = times.count < tokens ? .max : answer.time - times[times.count - Int(tokens)]
+            try #require(answer.lent == 0 && (answer.admitted == 1 ? age >= hour : age < hour + lateness))
+            if answer.admitted == 1 { times.append(answer.time) }
+        }
+        let bytes = ledger.bytes.count
+        #expect((900..<1_400).contains(times.count) && bytes < 1_700)
+    }
+}
