@@ -31,7 +31,8 @@ extension AccountTable {
         let rule: UInt64 = hash(ofRule: request.rule)
         guard let policy = policies[rule] else { return .noSuchRule }
         if let reason = policy.refusal(ofPlan: request.plan, rule: request.rule) { return .refused(reason) }
-        let (call, first) = (CallID(of: request), account(of: request.items[0].key.span.bytes, rule: rule))
+        let firstKey: [UInt8] = request.items[0].key
+        let (call, first) = (CallID(of: request), account(of: firstKey.span.bytes, rule: rule))
         if let call, let known = recall(call, in: first, at: clock) {
             return known.refusal == .replayed ? .replayed(nil) : .conflict
         }
