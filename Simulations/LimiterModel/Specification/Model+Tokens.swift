@@ -108,7 +108,7 @@ extension Model {
         return opened
     }
 
-    /// Ends a reservation. Its rest goes back to its credits first, to the windows that it was taken from, and to the rate.
+    /// Ends a reservation. Its rest goes back to its credits first, to the windows that counted it, and to the rate.
     mutating func commit(_ id: Int, actual: Int) -> Answer {
         guard let reservation = reservations.removeValue(forKey: id) else { return Answer(.invalid) }
         let (name, rest) = (reservation.permit.name, max(0, reservation.permit.cost - actual))

@@ -8,6 +8,7 @@ extension Mutant {
     private static let clusterClock = "Sources/Core/Accounts/ClusterClock.swift"
     private static let nodeAccounts = "Sources/Cluster/NodeRuntime/NodeRuntime+Accounts.swift"
     private static let ruling = "Sources/Core/Accounts/AccountTable+Ruling.swift"
+    private static let windows = "Sources/Core/Accounts/AccountTable+Windows.swift"
     private static let wallClocks = "Sources/Core/Accounts/WallClocks.swift"
 
     /// Bugs in the rules of "Quotas" in docs/internals/proof.md.
@@ -20,7 +21,7 @@ extension Mutant {
             "quotas.allowance-not-counted",
             "The log does not count an allowance as used.",
             .expression(
-                "answer.lent", becomes: "0", within: "Amount(counter.used) + answer.counted + answer.lent", in: ruling)),
+                "counted + lent", becomes: "counted", in: ruling)),
         Mutant(
             "quotas.batch-twice",
             "The log applies a repeated batch again.",
@@ -28,7 +29,7 @@ extension Mutant {
         Mutant(
             "quotas.returns-to-any-window",
             "Tokens come back to a later window than the one that has counted them, or after a reset.",
-            .expression("time >= counter.start", becomes: "true", in: accountTable)),
+            .expression("time >= counter.start", becomes: "true", within: "Bool = time >= counter.start", in: windows)),
         Mutant(
             "quotas.snapshot-forgets-usage",
             "A replica that is read from a snapshot has no counters.",
@@ -55,13 +56,14 @@ extension Mutant {
         Mutant(
             "quotas.opens-while-lent",
             "After the wall clocks have jumped, a window opens while allowances of the last one are in use.",
-            .expression("clock.steady < $0.stored?.lentUntil ?? 0", becomes: "false", in: ruling),
+            .expression("true", becomes: "false", within: "waitsForLoans = true", in: ruling),
             regression: "wall-clocks-jump-while-lent.json"),
         Mutant(
             "quotas.outlives-window",
             "An allowance lives as long at the end of a window as at its beginning.",
             .expression(
-                "min(AccountAnswer.maximumLife, end - time - endingMargin)", becomes: "AccountAnswer.maximumLife",
+                "min(AccountAnswer.maximumLife, end - clock.time - AccountTable.endingMargin)",
+                becomes: "AccountAnswer.maximumLife",
                 in: ruling)),
         Mutant(
             "quotas.life-from-answer",
@@ -100,7 +102,7 @@ extension Mutant {
             "quotas.plan-resets",
             "A key that gets another plan loses its usage.",
             .insert(
-                "if case .plan = item.action { reset(account, by: limits) }", before: "switch item.action {",
+                "if case .plan = item.action { _ = reset(customer, by: limits) }", before: "updateBooks(of: customer)",
                 in: accountChanges)),
         Mutant(
             "quotas.lock-out-forgotten",
@@ -124,7 +126,9 @@ extension Mutant {
         Mutant(
             "quotas.lends-by-limit",
             "An allowance is an eighth of what is left, whatever its holder has spent.",
-            .expression("request.want", becomes: "(request.want > 0 ? Quota.maximumTokens : 0)", in: ruling)),
+            .expression(
+                "request.want", becomes: "(request.want > 0 ? Quota.maximumTokens : 0)", within: "min(request.want",
+                in: ruling)),
         Mutant(
             "quotas.refusal-by-rate-counts",
             "A request that the rate refuses goes on to its quotas.",

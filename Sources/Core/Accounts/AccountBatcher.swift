@@ -294,8 +294,10 @@ package struct AccountBatcher: Sendable {
 }
 
 extension AccountRequest {
-    /// What a new key takes of the budget: its counter, and under a rule its bill and its name.
-    fileprivate var places: Int { key.map { 3 + 2 * $0.count / AccountTable.bytesPerPlace } ?? 1 }
+    /// What a new key takes of the budget.
+    fileprivate var places: Int {
+        LimitNumber(limits).placesPerKey + 2 * (key?.count ?? 0) / AccountTable.bytesPerPlace
+    }
 }
 
 extension AccountOperation {

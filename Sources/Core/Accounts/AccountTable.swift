@@ -251,11 +251,12 @@ package struct AccountTable: ~Copyable {
     }
 
     /// Whether a limit may have a new key, beside `pending` ones that are on their way to the log. As at the owners, a
-    /// limit may have eight keys for each free place, and the last 64th is only for rules (design, section 3).
+    /// limit may have eight places for each free one, and the last 64th is only for rules (design, section 3).
     package func hasRoom(for limits: AccountLimits, pending: Int, budget: Int) -> Bool {
         let (limit, free) = (LimitNumber(limits), free(of: budget) - pending)
         guard free < budget / 2 else { return free > 0 }
-        return keysByLimit[limit, default: 0] < 8 * free && (!limit.isOfCaller || free > budget / 64)
+        return keysByLimit[limit, default: 0] * limit.placesPerKey < 8 * free
+            && (!limit.isOfCaller || free > budget / 64)
     }
 }
 

@@ -50,6 +50,8 @@ struct LimitNumber: Hashable, Sendable, BitwiseCopyable {
     var rawValue: UInt32
 
     var isOfCaller: Bool { rawValue >> 31 == 0 }
+    /// Its counter, and under a rule its bill and its name.
+    var placesPerKey: Int { isOfCaller ? 1 : 3 }
 }
 
 extension LimitNumber {

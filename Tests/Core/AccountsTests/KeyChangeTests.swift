@@ -85,11 +85,11 @@ struct KeyChangeTests {
     @Test func aFloodLeavesRoomForOtherRulesUntilItsWindowsAreOver() {
         var ledger = Ledger(rule(quota(1, .aligned(hour))), rule(quota(1), name: "other"))
         var keys = 0
-        while ledger.table.hasRoom(for: ledger.limits(), pending: 0, budget: 900) {
-            ledger.ask(key: "\(keys)")
+        while ledger.table.hasRoom(for: ledger.limits(), pending: 0, budget: 2_700) {
+            ledger.take(1, key: "\(keys)")
             keys += 1
         }
-        let hasRoom = ledger.table.hasRoom(for: ledger.limits(rule: "other"), pending: 0, budget: 900)
+        let hasRoom = ledger.table.hasRoom(for: ledger.limits(rule: "other"), pending: 0, budget: 2_700)
         #expect(keys == 800 && hasRoom)
         var (new, known) = (ledger.request(key: "new"), ledger.request(cost: 0, key: "0"))
         (new.mayOpen, known.mayOpen) = (false, false)

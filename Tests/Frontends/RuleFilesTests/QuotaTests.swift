@@ -27,7 +27,12 @@ private let second: Int64 = 1_000_000_000
     }
 
     @Test(arguments: [
-        ("quota: 5", "such as 10000/month"), ("quota: 10k/month", "whole tokens"), ("quota: 0/day", "1 to "),
+        ("quota: 5", "such as 10000/month"), ("quota: 10k/month", "whole tokens"),
+        ("quota: 2000000000000000000/day", "0 to "),
+        ("quota: {tokens: 5, per: month, sliding: true}", "cannot slide"),
+        ("quota: {tokens: 5, per: day, sliding: true, timeZone: UTC}", "has no windows"),
+        ("quota: {tokens: 5, per: 1h, sliding: true, countsRefused: true}", "omit 'countsRefused'"),
+        ("quota: 5/day, rememberIdsFor: 1m", "5m"),
         ("quota: 5/m", "write minute or month"), ("quota: 5/mnth", "did you mean 'month'?"),
         ("quota: 5/3 months", "or days, such as 90d"), ("quota: 5/0s", "from a millisecond"),
         ("quota: []", "quota: 10000/month or concurrency"), ("quota: {tokens: 5}", "'per' is missing"),

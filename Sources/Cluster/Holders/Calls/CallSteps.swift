@@ -225,7 +225,7 @@ struct CallSteps {
         if permits[i].account?.isRefused == false { permits[i].account!.tokens = 0 }
     }
 
-    /// Refusals that would block a key, lengthen the wait or hit a copy, and that tokens held by other calls may have caused.
+    /// Refusals that would block a key, lengthen the wait or hit a copy, and that other calls may have caused.
     private var suspects: [Int] {
         guard !isShadowed else { return [] }
         // The number of such calls that the quotas have room for. Further ones hold their rates in vain.

@@ -4,8 +4,8 @@ import LimiterCore
 // What the holder of an embedded client does for the calls that its node decides.
 
 extension Holder {
-    /// The call by its names, if a node decides it better: the log keeps reservations and ids, and only a node knows enough
-    /// to block the right key of several.
+    /// The call by its names, if a node decides it better: the log keeps reservations and ids, and only a node knows
+    /// enough to block the right key of several.
     func named(_ request: PendingRequest, store: some AllowanceStore, now: ClockTime) -> NamedCall? {
         guard let directory else { return nil }
         guard let call = request.joint else {

@@ -106,7 +106,7 @@ public struct PagedTable<Value: Sendable>: Sendable {
         for page in pages.chunks.joined() { for cell in page { body(cell.id, cell.value) } }
     }
 
-    /// Does the same for the identities above `last`, while `body` returns true. Returns whether it has reached the end.
+    /// Does the same for the identities above `last`, while `body` returns true. Returns true at the end.
     @inlinable public func scan(after last: BucketID?, _ body: (BucketID, Value) -> Bool) -> Bool {
         var next: UInt64 = last.map(position) ?? 0
         repeat {
