@@ -124,13 +124,19 @@ extension Session {
     }
 
     /// Asks for tokens, and answers with the five integers of `CL.THROTTLE`.
-    mutating func ask(_ bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64, drift: DriftBound) {
+    mutating func ask(
+        _ bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64, id: IdempotencyKey? = nil,
+        drift: DriftBound
+    ) {
         guard !hasResets, !undecided.conflict(with: bucket, key: key, cost: cost) else {
-            postponed = (bucket, Array(key), cost, drift)
+            postponed = (bucket, Array(key), cost, id, drift)
             return
         }
-        guard let reply = decideHere(bucket, key: key, cost: cost, drift: drift, reply: { ThrottleReply($0) }) else {
-            return submit(to: bucket, key: key, cost: cost, form: .throttle)
+        // Only the log knows whether an id has counted.
+        guard id == nil,
+            let reply = decideHere(bucket, key: key, cost: cost, drift: drift, reply: { ThrottleReply($0) })
+        else {
+            return submit(to: bucket, key: key, cost: cost, id: id, form: .throttle)
         }
         if replies.isEmpty { output.throttle(reply) } else { replies.append(.throttle(reply)) }
     }
@@ -157,7 +163,7 @@ extension Session {
     /// Passes a request to the runtime, and keeps a place for its reply.
     @inline(never)
     mutating func submit(
-        to bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64,
+        to bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64, id: IdempotencyKey? = nil,
         form: AwaitedDecision.Form
     ) {
         counts.add(.submitted)
@@ -169,7 +175,8 @@ extension Session {
         // The runtime keeps the key of an account as an array.
         let key: KeyBytes = bucket.isAccount ? KeyBytes(Array(key)) : KeyBytes(copying: key)
         requests.append(
-            Call(taking: cost, from: bucket, key: key, number: UInt64(number) << 32 | UInt64(place)).request)
+            Call(taking: cost, from: bucket, key: key, number: UInt64(number) << 32 | UInt64(place)).idempotent(by: id)
+                .request)
     }
 
     mutating func count(_ decision: Decision) {

@@ -7,9 +7,10 @@ extension Session {
         var cost: Int64 = 1
         var priority: Priority?
         var plan: UnsafeRawBufferPointer?
+        var id: IdempotencyKey?
     }
 
-    /// `MR.ACQUIRE rule key [cost [CRITICAL]] [PLAN name]`
+    /// `MR.ACQUIRE rule key [cost [CRITICAL]] [PLAN name] [ID id]`
     mutating func acquire(_ bytes: UnsafeRawBufferPointer) {
         let name: UnsafeRawBufferPointer = parser.argument(1, in: bytes)
         let key: UnsafeRawBufferPointer = parser.argument(2, in: bytes)
@@ -34,7 +35,7 @@ extension Session {
         guard bucket.time(of: wishes.cost) != nil else {
             return refuse(.aboveBurst, Session.text(ofCost: wishes.cost, above: bucket, rule: Session.text(name)))
         }
-        ask(bucket, key: key, cost: wishes.cost, drift: directory.drift)
+        ask(bucket, key: key, cost: wishes.cost, id: wishes.id, drift: directory.drift)
     }
 
     /// Adds an error if they are wrong.
@@ -46,7 +47,15 @@ extension Session {
             if word.spells("plan"), wishes.plan == nil, at + 1 < parser.argumentCount {
                 at += 1
                 wishes.plan = parser.argument(at, in: bytes)
-            } else if word.spells("plan") || wishes.priority != nil {
+            } else if word.spells("id"), wishes.id == nil, at + 1 < parser.argumentCount {
+                at += 1
+                let text: UnsafeRawBufferPointer = parser.argument(at, in: bytes)
+                guard let id = IdempotencyKey(text.bytes) else {
+                    refuse(.badArguments, "ERR an ID must have 1 to \(IdempotencyKey.maximumBytes) bytes")
+                    return nil
+                }
+                wishes.id = id
+            } else if word.spells("plan") || word.spells("id") || wishes.priority != nil {
                 refuse(.badArguments, wrongNumberText(.acquire))
                 return nil
             } else if at == 3 {

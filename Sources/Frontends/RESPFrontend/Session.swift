@@ -43,7 +43,7 @@ package struct Session: ~Copyable {
     /// The `DEL` for which all further commands wait.
     var deletion: Deletion?
     /// A request that waits for earlier ones to its key. All further commands wait for it.
-    var postponed: (bucket: RequestedBucket, key: [UInt8], cost: Int64, drift: DriftBound)?
+    var postponed: (bucket: RequestedBucket, key: [UInt8], cost: Int64, id: IdempotencyKey?, drift: DriftBound)?
     package var counts = LocalCounts()
     var identity = Identity()
     var database = Database.first
@@ -97,7 +97,7 @@ package struct Session: ~Copyable {
     }
 
     private var isPostponedInConflict: Bool {
-        guard let (bucket, key, cost, _) = postponed else { return false }
+        guard let (bucket, key, cost, _, _) = postponed else { return false }
         return hasResets || key.withUnsafeBytes { undecided.conflict(with: bucket, key: $0, cost: cost) }
     }
 
@@ -128,8 +128,8 @@ package struct Session: ~Copyable {
         }
         checkToken()
         var taken = 0
-        if !isBlocked, let (bucket, key, cost, drift) = postponed.take() {
-            key.withUnsafeBytes { ask(bucket, key: $0, cost: cost, drift: drift) }
+        if !isBlocked, let (bucket, key, cost, id, drift) = postponed.take() {
+            key.withUnsafeBytes { ask(bucket, key: $0, cost: cost, id: id, drift: drift) }
         }
         while !isBlocked {
             // A transaction has begun its reply, so it is completed even if the session is ending.
@@ -181,6 +181,13 @@ package struct Session: ~Copyable {
         }
         undecided.remove(awaited)
         startDeletion()
+        guard !decision.isConflict else {
+            counts.add(.badArguments)
+            replies[number] = encoded {
+                $0.error("ERR this ID was used for another call or cost; repeat that call, or use a new ID")
+            }
+            return 0
+        }
         count(decision)
         if decision.outcome == .unavailable {
             replies[number] = encoded { $0.error(decision.cause.errorText) }

@@ -100,6 +100,16 @@ struct PlainCounterTests {
         #expect(answer(read, at: 0, cluster)?.results?.count == 1)
     }
 
+    @Test func onlySoManyCommandsWait() {
+        let cluster: SimulatedCluster = formed()
+        let read = PlainCommand(.read, key: bucket("k", in: cluster).id)
+        var answers: [PlainAnswer] = []
+        for count in Array(repeating: PlainCommands.maximumCount, count: 32) + [1] {
+            cluster.execute(Array(repeating: read, count: count), at: 0) { answers.append($0) }
+        }
+        #expect(answers == [.unavailable(.overloaded)])
+    }
+
     @Test func keysWithoutExpiryStayWithinTheBudget() throws {
         let cluster: SimulatedCluster = formed(keyMemory: 1 << 20)
         func failures(_ action: PlainCommand.Action, _ keys: Range<Int>) throws -> Int {

@@ -1,0 +1,26 @@
+import FrontendTestSupport
+import LimiterCore
+import RESPFrontend
+import Testing
+
+/// `MR.ACQUIRE` with an `ID`.
+@Suite struct RepeatedCallTests {
+    @Test func anIDCountsOnceAndForOneCost() throws {
+        let node = try TestNode()
+        let quota = try Quota(tokens: 10, per: .duration(60_000_000_000))
+        try node.limiter.put([Rule(name: "sold", limit: .unlimited).with(quotas: [quota], plans: [])])
+        var conversation = Conversation(node)
+        // The request with the id must wait for the one before it.
+        #expect(conversation.send("MR.ACQUIRE sold k ID a\nMR.ACQUIRE sold k 9 id b").hasSuffix("|:0|:10|:0|:-1|:60"))
+        #expect(conversation.send("MR.ACQUIRE sold k 9 NORMAL ID b").hasPrefix("*5|:0|"))
+        #expect(conversation.send("MR.ACQUIRE sold k 2 ID b").hasPrefix("-ERR this ID was used for another"))
+        #expect(conversation.send("MR.ACQUIRE sold k ID c").hasPrefix("*5|:1|"))
+    }
+
+    @Test(arguments: ["ID", "ID ''", "ID a ID b", "ID " + String(repeating: "x", count: 256)])
+    func aWrongIDTakesNothing(arguments: String) throws {
+        var conversation = Conversation(try TestNode())
+        #expect(conversation.send("MR.ACQUIRE api k \(arguments)").hasPrefix("-ERR "))
+        #expect(conversation.session.counts[.submitted] == 0)
+    }
+}
