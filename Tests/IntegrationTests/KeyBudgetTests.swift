@@ -7,8 +7,9 @@ extension SystemTests {
         @Test("A flood of keys is refused with its own reason, keeps what it has, and leaves other limits alone")
         func flood() throws {
             // The smallest setting counts.
-            try ClusterHarness.run(nodes: 3, prepare: { if $0.id == 2 { $0.extraArguments = ["--key-memory", "8m"] } })
-            {
+            try ClusterHarness.run(
+                nodes: 3, prepare: { if $0.id == 2 { $0.extraArguments = ["--key-memory", "2304k"] } }
+            ) {
                 cluster in
                 let node = cluster.nodes[0]
                 try cluster.apply(#"{"rules":[{"name":"signup","rate":{"tokens":2,"per":"1d"}}]}"#)

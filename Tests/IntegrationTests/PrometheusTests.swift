@@ -22,7 +22,7 @@ extension SystemTests {
         ) throws {
             let folder = try TemporaryFolder()
             let token = try TokenTests.newToken("prometheus", "read", "decide", "rules:")
-            let arguments = ["--tokens", try folder.write("tokens", token.line), "--key-memory", "8MiB"]
+            let arguments = ["--tokens", try folder.write("tokens", token.line), "--key-memory", "2MiB"]
             var failure: (any Error)?
             try ClusterHarness.run(
                 nodes: 3, with: arguments,

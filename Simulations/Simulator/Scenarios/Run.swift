@@ -101,7 +101,7 @@ package struct Run: Sendable {
         if schedule.conditions.bucketsPerRange < Schedule.Conditions().bucketsPerRange {
             // The budget differs from the one of the first entry, so that the leader has to log it.
             let keys = (schedule.conditions.bucketsPerRange + 2) * RangeID.count
-            options.keyMemory = keys * NodeConfiguration.bytesPerKey
+            options.keyMemory = keys * KeyBudget.busyBytes
         }
         (options.keepsTrace, options.keepsRequests) = (keepsTrace, keepsRequests)
         return SimulatedCluster(seed: schedule.seed, options: options)

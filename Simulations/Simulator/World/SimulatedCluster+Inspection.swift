@@ -25,7 +25,7 @@ extension SimulatedCluster {
     }
 
     /// What a range's axis reads at its owner; nil if it has none.
-    func axis(of range: RangeID) -> Int64? {
+    package func axis(of range: RangeID) -> Int64? {
         owner(of: range).flatMap { nodes[$0].process!.runtime.axis(of: range, now: nodes[$0].clock(at: time))?.ns }
     }
 

@@ -18,13 +18,39 @@ package struct Handover: Hashable, Sendable {
         }
     }
 
+    /// A span below a key's `tat` that is not known to be spent.
+    package struct Piece: Hashable, Sendable {
+        package enum Kind: UInt8, Sendable {
+            /// It has come back, and can be handed out again.
+            case free
+            /// It may be an allowance.
+            case lent
+            /// A call may have it that is not decided yet, or that waits for its turn.
+            case held
+        }
+
+        package var key: BucketID
+        package var kind: Kind
+        package var start: AxisTime
+        package var end: AxisTime
+
+        package init(key: BucketID, kind: Kind, start: AxisTime, end: AxisTime) {
+            (self.key, self.kind, self.start, self.end) = (key, kind, start, end)
+        }
+    }
+
     /// Those of one key come oldest first.
     package var reservations: [Reservation]
-    /// From this time on, nobody can spend an allowance of the range.
+    /// All pieces of some keys, each key's in ascending order.
+    package var pieces: [Piece] = []
+    /// Whether no other key has any.
+    package var hasAllPieces: Bool = false
+    /// From this time on, nobody can spend a span that was handed out.
     package var lentUntil: AxisTime
 
     /// They must fit into a log entry beside its bounds.
     package static let maximumReservations: Int = 8_192
+    package static let maximumPieces: Int = 4_096
 
     package init(reservations: [Reservation], lentUntil: AxisTime) {
         (self.reservations, self.lentUntil) = (reservations, lentUntil)

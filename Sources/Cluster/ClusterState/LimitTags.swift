@@ -22,6 +22,8 @@ package struct LimitTags: Sendable {
 
     package init() {}
 
+    package var count: Int { indexes.count }
+
     package subscript(index: UInt32) -> LimitTag {
         if let cached, cached.index == index { cached.tag } else { entries[Int(index)].tag }
     }

@@ -21,10 +21,11 @@ extension Holder {
             ownerlessSince[range.index] = owners[range.index] == nil ? ownerlessSince[range.index] ?? now : nil
         }
         // Resend the former owner's requests to the new one. If the old one admitted them, those tokens are lost, which
-        // is safe.
+        // is safe. A former owner may still answer until there is a new one, since returns cannot be repeated.
         let stranded = tickets.filter { _, waiting in
             let range = waiting.request.bucket.range
             return moved & range.bit != 0 && waiting.askedOf != owners[range.index]
+                && (role.isClient || owners[range.index] != nil)
         }
         for ticket in stranded.keys.sorted() {
             unrouted.append(takeTicket(ticket)!.repeated)
@@ -40,7 +41,7 @@ extension Holder {
                 conversations[i].queue = staying
             }
         }
-        conversations.removeAll { !owners.contains($0.processID) }
+        conversations.removeAll { $0.waiting <= 0 && !owners.contains($0.processID) }
         for i in unrouted.indices { unrouted[i].notBefore = now }
         routeWaiting(now: now)
     }

@@ -1,3 +1,4 @@
+import Owners
 public import ClusterState
 public import Raft
 
@@ -26,13 +27,15 @@ public struct NodeConfiguration: Sendable {
     /// The memory for keys, in bytes; nil to leave the budget to the other nodes.
     public var keyMemory: Int?
 
-    /// What a live key may take: its bound, its record, the empty cells of both tables, and its part of a snapshot in
-    /// the making.
-    public static let bytesPerKey = 512
+    /// The unit in which the log counts that memory. Most keys take less.
+    public static let bytesPerKey: Int = KeyBudget.unit
     /// The snapshot of more keys would be too large to be sent.
-    public static let maximumKeys = 30_000_000
+    public static let maximumKeys: Int = KeyBudget.maximumKeys
 
-    /// The live keys that fit into ``keyMemory``; 0 if that is not set.
+    /// How many quiet keys fit into this many bytes.
+    public static func quietKeys(in memory: Int) -> Int { min(maximumKeys, memory / KeyBudget.quietBytes) }
+
+    /// ``keyMemory`` in the log's units; 0 if it is not set.
     var maximumKeys: Int { min(NodeConfiguration.maximumKeys, (keyMemory ?? 0) / NodeConfiguration.bytesPerKey) }
 
     /// Times that scale together, in nanoseconds.

@@ -152,6 +152,7 @@ extension NodeRuntime {
                 enableFeatures(of: format)
                 outputs.events.append(.upgraded(format))
             case .done(let request, let refusal) where request.incarnation == configuration.incarnation:
+                proposeAnnounced(by: request.number)
                 guard changes.contains(where: { $0.number == request.number }) else { continue }
                 changes.removeAll { $0.number == request.number }
                 if let refusal {

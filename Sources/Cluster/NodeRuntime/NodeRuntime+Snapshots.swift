@@ -37,7 +37,8 @@ extension NodeRuntime {
         let isLong: Bool =
             state.applied >= raft.snapshotIndex + configuration.compactAfterEntries
             || (excess >= 0 && excess >= roomForShortLived)
-        guard !isEncoding, isLong && isWorthIt || raft.needsSnapshot else { return }
+        // The next process needs the last releases as entries: see ``Handover``.
+        guard !isEncoding, isLong && isWorthIt && !isDraining || raft.needsSnapshot else { return }
         appliedBytes = 0
         isEncoding = true
         outputs.image = state.image()

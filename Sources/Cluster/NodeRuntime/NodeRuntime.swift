@@ -58,6 +58,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// Changes that were applied, with the time at which their callers may hear of it.
     var confirmations: [(number: UInt64, index: LogIndex, due: ClockTime)] = []
     var nextChange: UInt64
+    var announcements = Announcements()
     /// The numbers of the reads that are under way.
     var reads: [ReadID: UInt64] = [:]
     var ticks: UInt64 = 0
@@ -190,7 +191,9 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             case .readAxes(let incarnation, let askedAt):
                 send(.axes(incarnation: incarnation, askedAt: askedAt, owner.readings(now: now)), to: peer)
             case .axes(let incarnation, let askedAt, let readings):
-                if incarnation == configuration.incarnation { owner.take(readings, askedAt: askedAt, now: now) }
+                if incarnation == configuration.incarnation || askedAt == Owner.unasked {
+                    owner.take(readings, askedAt: askedAt, now: now)
+                }
             }
         case .formation(let notice):
             // Expected: the sender does not know yet that there is a cluster.
@@ -214,6 +217,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             }
         }
         if let proposal, pendingIndex(of: proposal) != nil { return }
+        if isLate(proposal, in: message, now: now) { return }
         var message = message
         if case .accounts(var batch)? = proposal, raft.role == .leader {
             // Its deadline holds only within its term.
@@ -364,9 +368,14 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
                 "not all nodes run this version yet, and the older ones do not know such changes: upgrade them first")
         }
         nextChange += 1
-        switch propose(command) {
-        case .appended, .forwarded:
-            changes.append((number, ticks + NodeRuntime.changeTimeout))
+        changes.append((number, ticks + NodeRuntime.changeTimeout))
+        completeIfRefused(number, announce(command))
+        return number
+    }
+
+    mutating func completeIfRefused(_ number: UInt64, _ outcome: ProposalOutcome) {
+        switch outcome {
+        case .appended, .forwarded: return
         case .refused(.noLeader):
             complete(number, .notProposed("no leader is known: a majority of the nodes must be up; try again"))
         case .refused(.transferringLeadership):
@@ -376,7 +385,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         case .refused(.tooLarge):
             complete(number, .refused("the change is larger than a log entry may be: apply it in parts"))
         }
-        return number
+        changes.removeAll { $0.number == number }
     }
 
     /// Says that the connection to a peer was lost. Some messages may be lost, too.

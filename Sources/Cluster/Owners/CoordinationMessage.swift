@@ -15,7 +15,7 @@ public enum CoordinationMessage: Hashable, Sendable {
     case mayStop(incarnation: UInt64)
     /// A process asks an owner what its axes read, in case it has to take them over.
     case readAxes(incarnation: UInt64, askedAt: ClockTime)
-    /// The answer, which repeats the question's numbers.
+    /// The answer, which repeats the question's numbers. An owner also sends it unasked, with a release.
     case axes(incarnation: UInt64, askedAt: ClockTime, [Stamp])
 }
 

@@ -267,7 +267,7 @@ extension Node {
     }
 
     private func logKeyMemory() {
-        let keys: Int = min(NodeConfiguration.maximumKeys, options.keyMemory / NodeConfiguration.bytesPerKey)
+        let keys: Int = NodeConfiguration.quietKeys(in: options.keyMemory)
         let metadata: Logger.Metadata = [
             "key_memory": "\(KeyMemory.description(of: options.keyMemory))", "keys": "\(keys)",
             "available": "\(KeyMemory.description(of: AvailableMemory.bytes))",

@@ -10,7 +10,7 @@ extension SystemTests {
     @Test("A new key of a limit that has no room is limited, with a reason of its own")
     func noRoom() async throws {
         let rules = [try rule("flood", 1, per: 86_400 * second, burst: 1), try rule("api", 5, burst: 5)]
-        try await TestCluster.with(nodes: 1, rules, options: { $0.keyMemory = 8 << 20 }) { cluster in
+        try await TestCluster.with(nodes: 1, rules, options: { $0.keyMemory = 2 << 20 }) { cluster in
             try await withClient(of: cluster) { client in
                 var refused: String?
                 for batch in 0..<100 where refused == nil {

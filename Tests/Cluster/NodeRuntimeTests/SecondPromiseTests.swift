@@ -132,12 +132,12 @@ struct SecondPromiseTests {
 
     @Test func aFloodOfKeysHarmsOnlyItsOwnLimit() throws {
         let cluster = cluster(seed: 8, [try rule("flood", 1, per: day), try rule("r", 1_000, per: day)]) {
-            $0.keyMemory = 18 * RangeID.count * NodeConfiguration.bytesPerKey
+            $0.keyMemory = 32 * RangeID.count * KeyBudget.quietBytes
         }
         cluster.run(for: second)
-        let flood = (0..<5).flatMap { round in cluster.decide((0..<400).map { "\(round)-\($0)" }, rule: "flood") }
+        let flood = (0..<13).flatMap { round in cluster.decide((0..<200).map { "\(round)-\($0)" }, rule: "flood") }
         #expect(flood.allSatisfy { $0.isAllowed || $0.outcome == .limited && $0.hasNoRoom && $0.remaining == 0 })
-        #expect((14 * RangeID.count...16 * RangeID.count).contains(flood.count(where: \.isAllowed)))
+        #expect((26 * RangeID.count...29 * RangeID.count).contains(flood.count(where: \.isAllowed)))
         #expect((0..<8).allSatisfy { cluster.decide(0, rule: "r", key: "new\($0)")?.isAllowed == true })
         cluster.crash(0, parts: 3)
         cluster.run(for: 2 * second)
@@ -155,5 +155,18 @@ struct SecondPromiseTests {
         cluster.run(for: second)
         cluster.stopTogether([cluster.owner(rule: "r", key: "k")])
         #expect(cluster.remaining("k") == 99_100)
+    }
+
+    @Test func aHandoverCostsAMessageAndNotACommit() throws {
+        let cluster = cluster(seed: 13, [try rule("r", 10, per: month)]) {
+            $0.syncTime = 30 * millisecond...40 * millisecond
+        }
+        let range: RangeID = try #require(cluster.bucket(0, rule: "r", key: "k")).range
+        cluster.run(for: second)
+        let before: Int64 = try #require(cluster.axis(of: range)) - cluster.time
+        cluster.stop([cluster.owner(rule: "r", key: "k")])
+        cluster.run(for: 2 * second)
+        let after: Int64 = try #require(cluster.axis(of: range)) - cluster.time
+        #expect(cluster.living.count == 2 && before - after < 5 * millisecond)
     }
 }

@@ -15,14 +15,14 @@ struct KeyMemoryTests {
         #expect(try bytes("1.5GiB") == 1_536 << 20)
         #expect(try bytes("1TiB") == 1 << 40)
         #expect(try bytes("100%") == 16 << 30)
-        #expect(try bytes("8MiB") == KeyMemory.minimum)
+        #expect(try bytes("2MiB") == KeyMemory.minimum)
     }
 
     @Test func wrongSizesSayWhatToWrite() {
         let notSizes: [String] = ["", "GiB", "-1G", "1e9", "4 gigs", "1.2.3G", "nan", "inf", "٤G", "1 0G", "1,5G", "%"]
         let cases: [(text: String, mention: String)] =
             notSizes.map { ($0, "such as 512MiB") } + [
-                ("512", "add a unit"), ("8388607b", "at least 8 MiB"), ("0%", "at least 8 MiB"),
+                ("512", "add a unit"), ("2097151b", "at least 2 MiB"), ("0%", "at least 2 MiB"),
                 ("100.1%", "at most 100%"), ("8388608T", "more than any machine"),
                 (String(repeating: "9", count: 400), "more than any machine"),
             ]
@@ -32,9 +32,9 @@ struct KeyMemoryTests {
         }
     }
 
-    @Test func halfOf24GiBHoldsTwentyMillionKeys() throws {
-        let half: Int = try KeyMemory.bytes("50%", available: 24 << 30, source: "")
-        #expect(min(NodeConfiguration.maximumKeys, half / NodeConfiguration.bytesPerKey) >= 20_000_000)
+    @Test func halfOf6GiBHoldsTwentyMillionKeys() throws {
+        let half: Int = try KeyMemory.bytes("50%", available: 6 << 30, source: "")
+        #expect(NodeConfiguration.quietKeys(in: half) >= 20_000_000)
     }
 
     @Test func theNodesOfOneProcessShareTheDefault() {

@@ -80,4 +80,30 @@ struct LateCallTests {
         }
         #expect(try #require(run.change(.look, at: leader).state).plan == nil)
     }
+
+    /// The network keeps the messages with the change, and delivers them with copies of all earlier ones.
+    @Test func aChangeOfRulesDoesNotComeBack() throws {
+        let run = ModelRun(rule)
+        let leader = try #require(run.cluster.leader)
+        let node = (leader + 1) % 3
+        var late: [PeerMessage] = []
+        run.cluster.eavesdropper = { [unowned run] _, message, _, _ in
+            guard case .raft(let sent) = message, case .forward(let bytes) = sent.body,
+                case .rules(let changes, _, _)? = try? Command(decoding: bytes)
+            else { return }
+            late.append(message)
+            if !changes.isEmpty { run.cluster.network.setCut(from: node, to: leader, true) }
+        }
+        #expect(run.answers(to: .delete(rule: "r"), at: node) == [Model.Answer(.unavailable)])
+        run.cluster.heal()
+        run.cluster.run(for: 5_000_000_000)
+        try #require(!late.isEmpty && run.cluster.leader == leader)
+        for message in late {
+            run.cluster.act(leader) { runtime, now in
+                try? runtime.receive(message, from: NodeID(UInt32(node + 1)), now: now)
+            }
+            run.cluster.run(for: 100_000_000)
+        }
+        #expect(run.take(1, at: leader).status == .ok)
+    }
 }

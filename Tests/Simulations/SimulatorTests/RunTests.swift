@@ -24,7 +24,7 @@ import Testing
             "the simulator or what it runs has changed: record anew")
     }
 
-    static let recorded = "a6a1b6ce2863385f"
+    static let recorded = "f355018d3b9f805e"
 
     @Test(.long) func aSavedScheduleIsTheSameRun() throws {
         let schedule = Profile.split.schedule(seed: 21, seconds: 2)

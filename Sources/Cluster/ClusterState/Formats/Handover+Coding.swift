@@ -11,6 +11,13 @@ extension ByteWriter {
             for time in [reservation.soonest, reservation.end, reservation.expiry] { writer.write(time.ns) }
         }
         write(handover.lentUntil.ns)
+        write(each: handover.pieces) { writer, piece in
+            writer.write(piece.key)
+            writer.write(piece.kind.rawValue)
+            writer.write(piece.start.ns)
+            writer.write(piece.end.ns)
+        }
+        write(handover.hasAllPieces)
     }
 }
 
@@ -23,6 +30,16 @@ extension ByteReader {
                 key: try reader.readBucketID(), id: try reader.read(), soonest: try reader.readPoint(),
                 end: try reader.readPoint(), expiry: try reader.readPoint())
         }
-        return Handover(reservations: reservations, lentUntil: try readPoint())
+        var handover = Handover(reservations: reservations, lentUntil: try readPoint())
+        handover.pieces = try readEach(limit: Handover.maximumPieces, bytesEach: 33) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> Handover.Piece in
+            let key: BucketID = try reader.readBucketID()
+            guard let kind = Handover.Piece.Kind(rawValue: try reader.read()) else {
+                throw DecodingFailure("an unknown kind of span in a release, before offset \(reader.consumed)")
+            }
+            return Handover.Piece(key: key, kind: kind, start: try reader.readPoint(), end: try reader.readPoint())
+        }
+        handover.hasAllPieces = try readBool()
+        return handover
     }
 }

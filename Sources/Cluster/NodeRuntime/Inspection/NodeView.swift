@@ -62,8 +62,8 @@ extension NodeRuntime {
                 NodeView.Range(range: $0, owner: state.owner(of: $0)?.node, epoch: state.epoch(of: $0))
             },
             served: owner.served, buckets: owner.bucketCount(state: state),
-            bounds: RangeID.all.reduce(0) { $0 + state.boundCount(of: $1) }, maximumKeys: state.maximumKeys,
-            keyBudgetUsed: Double(owner.mostLiveKeys(state: state) * RangeID.count) / Double(max(1, state.maximumKeys)),
+            bounds: RangeID.all.reduce(0) { $0 + state.boundCount(of: $1) }, maximumKeys: KeyBudget(state).quietKeys,
+            keyBudgetUsed: owner.budgetUsed(state: state),
             waitingAtOwner: owner.waitingGroups,
             waitingAtHolder: holder.waitingCount,
             newestStamp: RangeID.all.map { state.stamp(of: $0) }.max() ?? AxisTime(ns: 0),

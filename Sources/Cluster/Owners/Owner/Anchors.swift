@@ -48,6 +48,11 @@ struct Anchors {
         changes += 1
     }
 
+    /// An owner has told its axis. That takes one message, while a cover's stamp has aged by a whole commit.
+    mutating func told(_ reading: Stamp, clock: ClockTime, drift: DriftBound) {
+        if epoch(of: reading.range) == reading.epoch { measured(reading, clock: clock, drift: drift) }
+    }
+
     /// Records the epoch and stamp from an adopted snapshot.
     mutating func restored(_ range: RangeID, epoch: UInt64, stamp: AxisTime, clock: ClockTime) {
         if let known = anchors[range.index], known.epoch == epoch, known.stamp == stamp { return }

@@ -48,7 +48,7 @@ extension Owner {
         guard let id = tenures[range].recordID(of: named) else { return nil }
         let proposed = tenures[range].proposedBounds
         let opening = tenures[range].open(
-            named, id: id, to: intent, budget: state.maximumKeys / RangeID.count, log: state[range],
+            named, id: id, to: intent, budget: KeyBudget(state), log: state[range],
             axis: axis)
         if tenures[range].proposedBounds > proposed || !tenures[range].conversions.isEmpty {
             noteConversions(in: range)
@@ -129,9 +129,15 @@ extension Owner {
         return (tat, axis, tenures[range].shares.holders(of: id, now: now))
     }
 
-    /// The live keys of the fullest range that this process serves.
-    public func mostLiveKeys(state: borrowing ReplicatedState) -> Int {
-        RangeMask(served).reduce(0) { max($0, tenures[$1].liveKeys(log: state[$1])) }
+    /// How much of its budget the fullest range of this process uses; 1 is all of it.
+    public func budgetUsed(state: borrowing ReplicatedState) -> Double {
+        let budget = KeyBudget(state)
+        return RangeMask(served).reduce(0) { most, range in
+            var use: KeyBudget.Use = tenures[range].memoryUse(log: state[range])
+            // The count of an earlier tenure's keys is corrected only when room is short.
+            use.keys = tenures[range].liveKeys(log: state[range])
+            return max(most, budget.part(use))
+        }
     }
 }
 

@@ -261,7 +261,8 @@ extension Owner {
                 tats: Array(tats.dropFirst(k * maximumBounds).prefix(maximumBounds)),
                 floors: k == count - 1 ? floors : [])
         }
-        chunks[count - 1].handover = tenures[range].handover
+        chunks[count - 1].handover = tenures[range].handover(at: axis)
+        tellAxis(of: range, state: state, now: now)
         for waiter in tenures[range].waiting { give(Verdict(.notOwner, for: waiter.group), to: waiter.conversation) }
         waitingCount -= tenures[range].waiting.count
         tenures[range].waiting = []

@@ -35,8 +35,22 @@ extension Owner {
             .filter(\.axis.isReading)
     }
 
-    /// Takes an owner's answer to the question that this process asked at `askedAt`.
+    /// Tells all nodes how far the axis of a range has come, because one of them is about to continue it.
+    mutating func tellAxis(of range: RangeID, state: borrowing ReplicatedState, now: ClockTime) {
+        let reading = Stamp(range: range, epoch: tenures[range].epoch, axis: tenures[range].axis(at: now))
+        guard state.format >= .calls, tenures[range].isCovered, reading.axis.isReading else { return }
+        anchors.told(reading, clock: now, drift: drift)
+        for member in state.members.all where member.node != processID.node {
+            outbox.append((member.node, .axes(incarnation: processID.incarnation, askedAt: Owner.unasked, [reading])))
+        }
+    }
+
+    /// The time of the question in readings that nobody has asked for.
+    package static let unasked = ClockTime(ns: .min)
+
+    /// Takes an owner's answer to the question that this process asked at `askedAt`, or what it tells ``unasked``.
     package mutating func take(_ readings: [Stamp], askedAt: ClockTime, now: ClockTime) {
-        brackets.take(readings, askedAt: askedAt, now: now)
+        guard askedAt == Owner.unasked else { return brackets.take(readings, askedAt: askedAt, now: now) }
+        for reading in readings { anchors.told(reading, clock: now, drift: drift) }
     }
 }

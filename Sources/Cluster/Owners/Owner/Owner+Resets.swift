@@ -15,6 +15,7 @@ extension Tenure {
         (bucket.record.carriedOver, bucket.record.mayFall) = (AxisTime(ns: 0), true)
         passSlack(of: &bucket, log: log)
         returned.forget(bucket.id)
+        inheritedSpans[bucket.id] = nil
         reserved.forget(bucket.id)
         inherited[bucket.id] = nil
         unwatch(bucket.id)

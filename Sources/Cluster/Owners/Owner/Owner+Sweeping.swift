@@ -5,12 +5,15 @@ extension Owner {
     /// The cells of each range that a tick looks at, and how many more for each of ``Tenure/addedRecords``.
     private static let sweepSteps: Int = 16
     private static let sweepStepsPerRecord: Int = 4
+    /// How many more while records take memory that new keys need.
+    private static let crowdedSweepSteps: Int = 64
 
     /// Does a tick's part of removing records: those of full buckets, and those for which a note is enough. It changes
     /// nothing in `state` but the notes.
     public mutating func sweep(state: inout ReplicatedState, now: ClockTime) {
         sweptAt = now
         var mayClear: Bool = true
+        let budget = KeyBudget(state)
         for range in RangeMask(served) {
             // Clearing an earlier tenure's notes takes time, so the ranges take turns.
             if state[range].bounds.notes.epoch != tenures[range].epoch, mayClear {
@@ -24,9 +27,13 @@ extension Owner {
                 tenures[range].buckets.shrink()
                 continue
             }
-            let steps: Int = Owner.sweepSteps + Owner.sweepStepsPerRecord * tenures[range].addedRecords
+            var steps: Int = Owner.sweepSteps + Owner.sweepStepsPerRecord * tenures[range].addedRecords
             tenures[range].addedRecords = 0
             let takesNotes: Bool = !tenures[range].isLegacy && state[range].bounds.notes.epoch == tenures[range].epoch
+            if takesNotes, budget.isCrowded(by: tenures[range].memoryUse(log: state[range])) {
+                steps += Owner.crowdedSweepSteps
+                tenures[range].simplifyRecords(steps, axis: tenures[range].axis(at: now))
+            }
             let notes: [(id: BucketID, note: UInt64)] = tenures[range].sweep(
                 steps, takesNotes: takesNotes, log: state[range], axis: tenures[range].axis(at: now))
             for (id, note) in notes { state.setNote(note, of: id, in: range) }

@@ -37,6 +37,9 @@ struct BucketRecord: BitwiseCopyable, Sendable {
 
     var hasLent: Bool { loans != .nothing }
     var hearsOfSpending: Bool { loans == .reported }
+
+    /// Whether its spent span is all that the key has used.
+    func isAllSpent(at axis: AxisTime) -> Bool { tat <= axis || spentStart <= axis && spentEnd == tat }
 }
 
 /// A bucket as a holder asks for it.

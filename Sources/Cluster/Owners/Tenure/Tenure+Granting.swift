@@ -65,6 +65,9 @@ extension Tenure {
                 fileSpent(of: &bucket, axis: axis)
             }
             bucket.note(group, from: start, axis: axis)
+            if group.needsOwnSpans {
+                lentUntil = max(lentUntil, bucket.tat - bucket.terms.tolerance, axis + Loans.longestLife)
+            }
             if group.reservation != 0 { reserve(time, of: &bucket, as: group.reservation, axis: axis) }
             wasUsed = true
         }
@@ -115,7 +118,7 @@ extension Tenure {
         // The part of an allowance that the axis passes never comes back.
         if start - axis < Tenure.uncertainty { bucket.record.isEstimate = true }
         bucket.tat = allowance.end
-        lentUntil = axis + Loans.longestLife
+        lentUntil = max(lentUntil, axis + Loans.longestLife)
         wasUsed = true
         return .allowance(allowance)
     }

@@ -10,14 +10,18 @@ struct RecordNote {
     private var lookAhead: Int64
     private var isEstimate: Bool
     private var mayFall: Bool
+    private var hasLent: Bool
     /// How many tokens before the `tat` the owner has spent itself; ``allSpent`` if that is all the key has used.
     private var spentTokens: Int64
 
-    private static let allSpent: Int64 = 127
+    private static let allSpent: Int64 = 63
 
     /// Nil unless the record can be made again from the note and the bound.
     init?(_ record: BucketRecord, interval: Int64, axis: AxisTime) {
         (lookAhead, isEstimate, mayFall) = (record.proposed - record.tat, record.isEstimate, record.mayFall)
+        hasLent = record.hasLent
+        // A release looks for allowances only in records.
+        guard !hasLent || record.isAllSpent(at: axis) else { return nil }
         guard (0...Tenure.negligibleLookAhead).contains(lookAhead) else { return nil }
         spentTokens = 0
         guard record.spentEnd > max(record.spentStart, axis) else { return }
@@ -30,17 +34,20 @@ struct RecordNote {
     /// Nil for 0, which is no note.
     init?(bits: UInt64) {
         guard bits != 0 else { return nil }
-        (lookAhead, spentTokens) = (Int64(bits >> 9) - 1, Int64(bits & 127))
-        (isEstimate, mayFall) = (bits & 256 != 0, bits & 128 != 0)
+        (lookAhead, spentTokens) = (Int64(bits >> 9) - 1, Int64(bits & 63))
+        (isEstimate, mayFall, hasLent) = (bits & 256 != 0, bits & 128 != 0, bits & 64 != 0)
     }
 
     /// Half a second fits into the upper 29 of ``BoundTable/noteBits``.
-    var bits: UInt64 { UInt64(lookAhead + 1) << 9 | (isEstimate ? 256 : 0) | (mayFall ? 128 : 0) | UInt64(spentTokens) }
+    var bits: UInt64 {
+        let flags: UInt64 = (isEstimate ? 256 : 0) | (mayFall ? 128 : 0) | (hasLent ? 64 : 0)
+        return UInt64(lookAhead + 1) << 9 | flags | UInt64(spentTokens)
+    }
 
     /// The record, without its tag.
     func record(of bound: Bound, axis: AxisTime) -> BucketRecord {
         var record = BucketRecord(tat: bound.time - lookAhead, proposed: bound.time)
-        (record.isEstimate, record.mayFall) = (isEstimate, mayFall)
+        (record.isEstimate, record.mayFall, record.loans) = (isEstimate, mayFall, hasLent ? .something : .nothing)
         guard spentTokens > 0, record.tat > axis else { return record }
         let isAll: Bool = spentTokens == RecordNote.allSpent
         record.spentStart = isAll ? axis : record.tat - spentTokens * bound.tag.emissionInterval
@@ -61,7 +68,7 @@ extension Tenure {
         let note: RecordNote? = log.bounds.notes.epoch == epoch ? RecordNote(bits: bits) : nil
         var record: BucketRecord =
             note?.record(of: bound, axis: axis)
-            ?? BucketRecord(tat: bound.time + parameters.margin, proposed: bound.time, isEstimate: log.floor != .never)
+            ?? BucketRecord(tat: bound.time + parameters.margin, proposed: bound.time, isEstimate: axis < crashedUntil)
         if note == nil { (record.spentStart, record.spentEnd) = (axis, record.tat) }
         // The bound includes what was carried over.
         record.carriedOver = AxisTime(ns: 0)
@@ -81,12 +88,12 @@ extension Tenure {
         else { return nil }
         let tag: LimitTag = tags[record.tag]
         let isAsLogged: Bool =
-            record.tat == record.proposed + parameters.margin && record.isEstimate == (log.floor != .never)
-            && !record.mayFall
+            record.tat == record.proposed + parameters.margin && (record.isEstimate || axis >= crashedUntil)
+            && !record.mayFall && !record.hasLent
             && record.spentStart <= axis && record.spentEnd == record.tat
         let bits: UInt64? = isAsLogged ? 0 : RecordNote(record, interval: tag.emissionInterval, axis: axis)?.bits
         guard bits != nil, activities.find(id) == nil, returned.parts(of: id, at: axis).isEmpty,
-            log.bounds[id] == Bound(id: id, time: record.proposed, tag: tag)
+            inheritedSpans[id] == nil, log.bounds[id] == Bound(id: id, time: record.proposed, tag: tag)
         else { return nil }
         return bits
     }

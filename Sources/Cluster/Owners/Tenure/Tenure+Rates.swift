@@ -20,7 +20,8 @@ extension Tenure {
         let used: Int64 = all - time
         let own: Int64 = axis < crashedUntil ? ownSpentTime(of: bucket, axis: axis) : 0
         let known: Int64 = max(all - Tenure.uncertainty, own)
-        let certain: Int64 = bucket.record.isEstimate ? min(used, known) : used
+        let isEstimate: Bool = bucket.record.isEstimate && (bucket.record.hasLent || axis < crashedUntil)
+        let certain: Int64 = isEstimate ? min(used, known) : used
         let (least, most) = (old.convert(certain, to: tag), old.convert(used, to: tag))
         if axis < crashedUntil, !bucket.record.hasLent { return axis + min(most, least + (used - certain)) }
         return axis + max(least, min(most, bucket.terms.tolerance))
@@ -59,6 +60,7 @@ extension Tenure {
         tags.remove(old.tag)
         bucket.record = new
         returned.forget(bucket.id)
+        inheritedSpans[bucket.id] = nil
         let hasBound = max(old.proposed, bucket.bound) > axis - parameters.margin
         // The next bound is not its first one.
         if hasBound { bucket.record.proposed = max(old.proposed, axis) }

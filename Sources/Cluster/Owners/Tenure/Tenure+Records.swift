@@ -28,10 +28,10 @@ extension Tenure {
     /// The identity of a bucket's record; nil if its holder does not know yet that records belong to keys.
     func recordID(of named: NamedBucket) -> BucketID? { isLegacy ? named.id : named.key?.id }
 
-    /// Returns a bucket, and creates its record if there is none. `budget` is the maximum number of the range's live
-    /// keys.
+    /// Returns a bucket, and creates its record if there is none.
     mutating func open(
-        _ named: NamedBucket, id: BucketID, to intent: Intent, budget: Int, log: borrowing RangeState, axis: AxisTime
+        _ named: NamedBucket, id: BucketID, to intent: Intent, budget: KeyBudget, log: borrowing RangeState,
+        axis: AxisTime
     ) -> Opening {
         let tag = LimitTag(rule: named.key?.rule ?? 0, plan: named.key?.plan ?? 0, terms: named.terms)
         let known = record(of: id, log: log, axis: axis)
@@ -85,7 +85,8 @@ extension Tenure {
 
     /// Creates the record of a key without a bound; nil if there is no room.
     private mutating func add(
-        _ named: NamedBucket, _ id: BucketID, _ tag: LimitTag, _ budget: Int, log: borrowing RangeState, axis: AxisTime
+        _ named: NamedBucket, _ id: BucketID, _ tag: LimitTag, _ budget: KeyBudget, log: borrowing RangeState,
+        axis: AxisTime
     ) -> BucketRecord? {
         if buckets.count >= sweepsAtCount { sweepAll(log: log, axis: axis) }
         var record = BucketRecord(tat: start(of: named, log: log))
@@ -115,6 +116,15 @@ extension Tenure {
         return record
     }
 
+    /// A live key's bucket where no request names its terms. It has the record's rate, and no limit of its burst.
+    mutating func bucket(of id: BucketID, log: borrowing RangeState, axis: AxisTime) -> OwnedBucket? {
+        guard let record = record(of: id, log: log, axis: axis) else { return nil }
+        let tag: LimitTag = tags[record.tag]
+        let terms = BucketTerms(
+            emissionInterval: tag.emissionInterval, tolerance: Limit.maximumTolerance, unit: tag.unit, isExact: false)
+        return OwnedBucket(id: id, terms: terms, record: record, bound: log.bounds.bound(id))
+    }
+
     /// Where a key without a bound of its own starts: at or beyond everything that earlier tenures could hand out.
     private func start(of named: NamedBucket, log: borrowing RangeState) -> AxisTime {
         // Only legacy tenures write bounds under the holder's identity. Most tables have none, and need no look-up.
@@ -133,11 +143,6 @@ extension Tenure {
 
     // MARK: The budget
 
-    /// A limit may have this many keys for each place that is still free. So a flood ends at eight ninths of the
-    /// budget, a second one at eight ninths of the rest, and smaller limits always find room.
-    static let keysPerFreePlace = 8
-    /// The last 64th of the budget is only for rules.
-    private static let partOfRules = 64
     /// Below this number of records, only the ticks remove full buckets.
     static let fewBuckets = 1_024
 
@@ -146,17 +151,46 @@ extension Tenure {
         max(buckets.count + notedKeys(log: log), log.bounds.count + firstBounds.count)
     }
 
-    private func hasRoom(for tag: LimitTag, _ budget: Int, log: borrowing RangeState) -> Bool {
-        let free = budget - max(liveKeys(log: log), buckets.count + notedKeys(log: log) + unopenedKeys)
-        guard free < budget / 2 else { return free > 0 }
-        // Each key of a flood may bring other numbers. Rules must still find room.
-        guard !tag.isOfCaller || free > budget / Tenure.partOfRules else { return false }
-        let noted: Int = log.bounds.notes.epoch == epoch ? log.bounds.notes.tags.keys(of: tag) : 0
-        return max(tags.keys(of: tag) + noted, log.bounds.tags.keys(of: tag)) < Tenure.keysPerFreePlace * free
+    func memoryUse(log: borrowing RangeState) -> KeyBudget.Use {
+        let resting: Int = notedKeys(log: log) + unopenedKeys
+        // Keys of fast limits will have records again, and a table shrinks late.
+        let records: Int = max(buckets.count + min(resting, log.bounds.shortLivedCount), (buckets.size - 128) / 4)
+        return KeyBudget.Use(
+            keys: max(liveKeys(log: log), buckets.count + resting), records: records,
+            limits: max(tags.count, log.bounds.tags.count))
+    }
+
+    private func hasRoom(for tag: LimitTag, _ budget: KeyBudget, log: borrowing RangeState) -> Bool {
+        budget.hasRoom(among: memoryUse(log: log), isOfCaller: tag.isOfCaller) {
+            let noted: Int = log.bounds.notes.epoch == epoch ? log.bounds.notes.tags.keys(of: tag) : 0
+            let keys: Int = max(tags.keys(of: tag) + noted, log.bounds.tags.keys(of: tag))
+            let isFast: Bool = tag.emissionInterval <= ClusterParameters.quietTime
+            return KeyBudget.Use(keys: keys, records: isFast ? keys : tags.keys(of: tag))
+        }
+    }
+
+    /// Lets the records in the next `steps` cells give up what a note cannot say. They then wait for the log more
+    /// often, and fewer of their tokens may come back.
+    mutating func simplifyRecords(_ steps: Int, axis: AxisTime) {
+        var ids: [BucketID] = []
+        let awaited: Set<BucketID> = Set(waiting.compactMap { recordID(of: $0.bucket) })
+        buckets.forEach(inCells: sweptCells..<sweptCells + min(steps, buckets.size)) { id, record in
+            if record.tat - axis > ClusterParameters.quietTime, !awaited.contains(id) { ids.append(id) }
+        }
+        for id in ids where activities.find(id) == nil && hasRoomForBounds {
+            let at: Int = buckets.find(id)!
+            var record: BucketRecord = buckets[at]
+            record.lendingPause = 0
+            if record.hearsOfSpending { record.loans = .something }
+            if record.spentEnd != record.tat { (record.spentStart, record.spentEnd) = (.never, .never) }
+            // A record from an earlier tenure's bound is a margin beyond it.
+            if !(0...Tenure.negligibleLookAhead).contains(record.proposed - record.tat) { lowerBound(of: id, &record) }
+            buckets[at] = record
+        }
     }
 
     private mutating func makeRoom(
-        for tag: LimitTag, _ budget: Int, log: borrowing RangeState, axis: AxisTime
+        for tag: LimitTag, _ budget: KeyBudget, log: borrowing RangeState, axis: AxisTime
     ) -> Bool {
         if hasRoom(for: tag, budget, log: log) { return true }
         // A sweep takes some nanoseconds for each cell, and 64 ranges must not keep the node busy with that.

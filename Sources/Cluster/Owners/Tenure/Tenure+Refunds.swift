@@ -6,35 +6,21 @@ import LimiterCore
 // back"). So they leave no gaps, and survive changes of the rate and of the owner.
 
 extension Tenure {
-    /// What the next owner needs for refunds.
-    var handover: Handover { Handover(reservations: reserved.all, lentUntil: max(lentUntil, inheritsAt)) }
-
-    /// Takes what is known of earlier tenures. Only a crash raises the floor.
-    mutating func inherit(_ handover: Handover?, log: borrowing RangeState) {
-        crashedUntil = log.floor + parameters.grace + Loans.longestLife
-        // A release has waited for the allowances of all holders that run.
-        inheritsAt = max(crashedUntil, handover?.lentUntil ?? axis(at: since) + HeldSpan.longLife)
-        unopenedKeys = log.bounds.count
-        reserved = ReservedTokens(handover?.reservations ?? [])
-    }
-
     /// Notes that the tokens that were just admitted are reserved.
     mutating func reserve(_ time: Int64, of bucket: inout OwnedBucket, as id: UInt64, axis: AxisTime) {
         bucket.record.mayFall = true
-        reserved.add(id, time: time, of: bucket.id, usage: spentTime(of: bucket, axis: axis), axis: axis)
+        let usage: Int64 = spentTime(of: bucket, axis: axis) + inheritedTime(of: bucket.id, axis: axis)
+        reserved.add(id, time: time, of: bucket.id, usage: usage, axis: axis)
     }
 
     /// Takes back the unused tokens that have not drained. Returns their time, and the rate in which that is written.
     mutating func take(_ refund: Refund, log: borrowing RangeState, axis: AxisTime) -> (Int64, BucketTerms)? {
         guard refund.drainTime > 0 || refund.epoch <= epoch else { return nil }
-        guard let record = record(of: refund.key, log: log, axis: axis) else {
+        guard var bucket = bucket(of: refund.key, log: log, axis: axis) else {
             _ = reserved.end(refund.reservation, unused: 0, of: refund.key, axis: axis)
             return nil
         }
-        let tag: LimitTag = tags[record.tag]
-        let terms = BucketTerms(
-            emissionInterval: tag.emissionInterval, tolerance: Limit.maximumTolerance, unit: tag.unit, isExact: false)
-        var bucket = OwnedBucket(id: refund.key, terms: terms, record: record, bound: log.bounds.bound(refund.key))
+        let tag: LimitTag = tags[bucket.record.tag]
         func time(of tokens: Int64) -> Int64 { (Amount(tokens / tag.unit) * tag.emissionInterval).value }
         let unused: Int64 = time(of: refund.unused)
         let known: Int64? = reserved.end(refund.reservation, unused: unused, of: refund.key, axis: axis)
@@ -42,6 +28,7 @@ extension Tenure {
         let drainTime: Int64 = min(refund.drainTime, time(of: refund.cost))
         let left: Int64 = max(0, drainTime - max(0, axis - refund.takenAt))
         let due: Int64 = known ?? min(unused, Amount(time(of: refund.cost)).share(left, of: max(1, drainTime)))
+        settleInherited(for: due, of: &bucket, axis: axis)
         // An earlier tenure's allowance would move down, and may be spent after the axis has passed its new place.
         let own: Int64 = ownSpentTime(of: bucket, axis: axis)
         let freed: Int64 = free(min(due, max(own, due - max(0, inheritsAt - axis))), of: &bucket, axis: axis)
@@ -49,6 +36,6 @@ extension Tenure {
         if known == nil { reserved.advance(of: refund.key, by: freed) }
         keepSpent(of: bucket.id, in: &bucket.record, axis: axis)
         update(bucket, axis: axis)
-        return (freed, terms)
+        return (freed, bucket.terms)
     }
 }

@@ -49,12 +49,15 @@ extension Tenure {
         receipts.expire(at: axis)
         reserved.expire(at: axis)
         if axis >= inheritsAt { inherited = [:] }
+        if !inheritedSpans.isEmpty { inheritedSpans = inheritedSpans.filter { $0.value.contains { $0.end > axis } } }
     }
 
     /// Takes back unused tokens and returns the amount. The caller does not say which spans they came from. So the
     /// owner takes back only time that it knows is spent and that the axis has not passed.
     mutating func takeBack(_ time: Int64, to bucket: inout OwnedBucket, axis: AxisTime) -> Int64 {
         bucket.record.lendingPause = Tenure.lendingPause
+        bucket.record.mayFall = true
+        settleInherited(for: time, of: &bucket, axis: axis)
         let freed: Int64 = free(min(time, ownSpentTime(of: bucket, axis: axis)), of: &bucket, axis: axis)
         reserved.advance(of: bucket.id, by: freed)
         return freed

@@ -63,11 +63,15 @@ struct Tenure: ~Copyable {
     var reserved = ReservedTokens()
     /// Until this axis time, a key's usage may include what a crash has cost.
     var crashedUntil: AxisTime = .never
-    /// From this axis time on, nobody can spend an allowance of an earlier tenure.
+    /// From this axis time on, nobody can spend a span of an earlier tenure.
+    var inheritedUntil: AxisTime = .never
+    /// The spans that were with holders, as far as the last release has named them.
+    var inheritedSpans: [BucketID: [AxisSpan]] = [:]
+    /// From this axis time on, all other usage from earlier tenures counts as spent.
     var inheritsAt: AxisTime = .never
     /// Until then: where the usage from earlier tenures ends, for each live key that was asked for.
     var inherited: [BucketID: AxisTime] = [:]
-    /// From this axis time on, nobody can spend an allowance of this tenure.
+    /// From this axis time on, nobody can spend a span of this tenure.
     var lentUntil: AxisTime = .never
     var conversions: [(id: BucketID, rate: LimitTag)] = []
     /// When expired returned time and receipts are dropped next.

@@ -1,7 +1,7 @@
 /// The setting `key-memory`: how much memory a node may use for live keys.
 package enum KeyMemory {
     /// The smallest setting, in bytes. With less, a key range has too few places to keep some for each limit.
-    static let minimum: Int = 8 << 20
+    static let minimum: Int = 2 << 20
 
     /// The default for each of `nodes` nodes in this process, in bytes. Together they take half of what is available.
     package static func standard(nodes: Int = 1) -> Int { max(minimum, AvailableMemory.bytes / 2 / nodes) }

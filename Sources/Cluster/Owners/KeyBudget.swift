@@ -1,0 +1,69 @@
+package import ClusterState
+import LimiterCore
+
+/// One range's part of the memory for keys, and what keys take of it at their peak (decision 27).
+package struct KeyBudget: Sendable {
+    let bytes: Int
+    /// The most keys, however little they take.
+    let places: Int
+
+    /// The log counts the memory in units of this many bytes. Nodes before log format 12 keep one key in each.
+    package static let unit: Int = 512
+    /// The snapshot of more keys would be too large to be sent.
+    package static let maximumKeys: Int = 30_000_000
+
+    /// A bound in its page, with its part of a snapshot in the making.
+    private static let boundBytes: Int = 80
+    /// A record with the empty cells of its table, and what a bound takes more in a hash table.
+    private static let recordBytes: Int = 256
+    /// A live key cannot be refused, so there is always memory for the record of every fourth one.
+    package static let quietBytes: Int = boundBytes + recordBytes / 4
+    package static let busyBytes: Int = boundBytes + recordBytes
+    /// A limit in the lists of records, bounds and notes. Each key of a flood may bring another one.
+    private static let limitBytes: Int = 384
+    private static let freeLimits: Int = 16
+
+    /// A limit may take this many times what is still free. So a flood ends at eight ninths of the budget, a second one
+    /// at eight ninths of the rest, and smaller limits always find room.
+    private static let timesFree: Int = 8
+    /// The last 64th is only for rules.
+    private static let partOfRules: Int = 64
+
+    /// Some keys of a range.
+    struct Use {
+        var keys: Int
+        var records: Int
+        var limits: Int = 0
+
+        var bytes: Int {
+            max(keys * quietBytes, keys * boundBytes + records * recordBytes) + max(0, limits - freeLimits) * limitBytes
+        }
+    }
+
+    package init(_ state: borrowing ReplicatedState) {
+        let units: Int = state.maximumKeys / RangeID.count
+        (bytes, places) =
+            state.format >= .calls ? (units * KeyBudget.unit, KeyBudget.maximumKeys / RangeID.count) : (1 << 48, units)
+    }
+
+    /// How many quiet keys fit into all ranges.
+    package var quietKeys: Int { min(places, bytes / KeyBudget.quietBytes) * RangeID.count }
+
+    /// The part of the budget that is used; 1 is all of it.
+    func part(_ all: Use) -> Double {
+        max(Double(all.bytes) / Double(max(1, bytes)), Double(all.keys) / Double(max(1, places)))
+    }
+
+    /// Whether a limit with its `own` keys among `all` may have another one.
+    func hasRoom(among all: Use, isOfCaller: Bool, own: () -> Use) -> Bool {
+        func fits(_ used: Int, of whole: Int, own: @autoclosure () -> Int) -> Bool {
+            let free: Int = whole - used
+            return free > (isOfCaller ? whole / KeyBudget.partOfRules : 0)
+                && (free >= whole / 2 || own() < KeyBudget.timesFree * free)
+        }
+        return fits(all.bytes, of: bytes, own: own().bytes) && fits(all.keys, of: places, own: own().keys)
+    }
+
+    /// Whether so many keys have records that they take the room of other limits.
+    func isCrowded(by all: Use) -> Bool { 4 * all.records > all.keys && all.bytes > bytes - bytes / 16 }
+}

@@ -1,0 +1,95 @@
+import ClusterState
+import Holders
+import LimiterCore
+
+// A release says which parts of each key's usage are spent, free or still with a holder. So tokens come back to the
+// next owner as they would have to this one (docs/internals/proof.md, "Tokens that come back").
+
+extension Tenure {
+    func handover(at axis: AxisTime) -> Handover {
+        var handover = Handover(reservations: reserved.all, lentUntil: max(lentUntil, inheritedUntil, inheritsAt))
+        guard !isLegacy else { return handover }
+        var (withGaps, others): ([[Handover.Piece]], [[Handover.Piece]]) = ([], [])
+        buckets.forEach { id, record in
+            guard !record.isAllSpent(at: axis) else { return }
+            let pieces: [Handover.Piece] = pieces(of: id, record, axis: axis)
+            if pieces.contains(where: { $0.kind == .free }) { withGaps.append(pieces) } else { others.append(pieces) }
+        }
+        handover.hasAllPieces = axis >= inheritsAt
+        for pieces in withGaps + (handover.hasAllPieces ? others : []) {
+            let fits: Bool = handover.pieces.count + pieces.count <= Handover.maximumPieces
+            if fits { handover.pieces += pieces } else { handover.hasAllPieces = false }
+        }
+        return handover
+    }
+
+    private func pieces(of id: BucketID, _ record: BucketRecord, axis: AxisTime) -> [Handover.Piece] {
+        var (pieces, next): ([Handover.Piece], AxisTime) = ([], axis)
+        func add(_ kind: Handover.Piece.Kind?, upTo end: AxisTime) {
+            if let kind, next < end { pieces.append(Handover.Piece(key: id, kind: kind, start: next, end: end)) }
+            next = max(next, end)
+        }
+        var parts: [ReturnedSpans.Part] = returned.parts(of: id, at: axis)
+        if record.spentStart < record.spentEnd {
+            parts.append(ReturnedSpans.Part(start: record.spentStart, free: record.spentEnd, end: record.spentEnd))
+        }
+        let unknown: Handover.Piece.Kind = record.hasLent ? .lent : .held
+        for part in parts.sorted(by: { $0.start < $1.start }) {
+            add(unknown, upTo: part.start)
+            add(nil, upTo: part.free)
+            add(.free, upTo: part.end)
+        }
+        add(unknown, upTo: record.tat)
+        return pieces
+    }
+
+    /// Takes what is known of earlier tenures. Only a crash raises the floor.
+    mutating func inherit(_ handover: Handover?, log: borrowing RangeState) {
+        let axis: AxisTime = axis(at: since)
+        crashedUntil = log.floor + parameters.grace + Loans.longestLife
+        // A release has waited for the long allowances of all holders that run.
+        inheritedUntil = max(crashedUntil, handover?.lentUntil ?? axis + HeldSpan.longLife)
+        inheritsAt = handover?.hasAllPieces == true ? crashedUntil : inheritedUntil
+        unopenedKeys = log.bounds.count
+        reserved = ReservedTokens(handover?.reservations ?? [])
+        let byKey: [BucketID: [Handover.Piece]] = Dictionary(grouping: handover?.pieces ?? [], by: \.key)
+        for id in byKey.keys.sorted() { inherit(byKey[id]!, of: id, log: log, axis: axis) }
+    }
+
+    private mutating func inherit(
+        _ pieces: [Handover.Piece], of id: BucketID, log: borrowing RangeState, axis: AxisTime
+    ) {
+        guard var bucket = bucket(of: id, log: log, axis: axis) else { return }
+        for piece in pieces {
+            let (spent, start): (AxisTime, AxisTime) = (bucket.record.spentStart, max(piece.start, axis))
+            guard spent <= start, start < piece.end, piece.end <= bucket.tat else { continue }
+            bucket.record.spentStart = piece.end
+            if piece.kind == .free {
+                bucket.record.mayFall = true
+            } else {
+                inheritedSpans[id, default: []].append(AxisSpan(start: start, end: piece.end))
+            }
+            if piece.kind == .lent {
+                bucket.record.loans = .something
+                if start - axis < Tenure.uncertainty { bucket.record.isEstimate = true }
+            }
+            let part = ReturnedSpans.Part(start: spent, free: start, end: piece.kind == .free ? piece.end : start)
+            if part.start < part.end { returned.add(part, to: &bucket, at: axis) }
+        }
+        update(bucket, axis: axis)
+    }
+
+    /// How much of a key's usage was with holders at the last release.
+    func inheritedTime(of id: BucketID, axis: AxisTime) -> Int64 {
+        inheritedSpans[id]?.reduce(0) { $0 + max(0, $1.end - max($1.start, axis)) } ?? 0
+    }
+
+    /// Counts those spans as spent if `time` cannot come back without them, and if nobody can spend them any more.
+    /// Their holders settle nothing with a later tenure.
+    mutating func settleInherited(for time: Int64, of bucket: inout OwnedBucket, axis: AxisTime) {
+        guard axis >= inheritedUntil, spentTime(of: bucket, axis: axis) < time else { return }
+        for span in inheritedSpans.removeValue(forKey: bucket.id) ?? [] {
+            takeBack(SettledSpan(start: span.start, end: span.end, used: span.length), to: &bucket, axis: axis)
+        }
+    }
+}
