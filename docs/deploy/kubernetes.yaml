@@ -117,7 +117,7 @@ spec:
             failureThreshold: 6
           resources:
             requests: {cpu: 500m, memory: 256Mi}
-            # By default, half of this is for keys: room for two million. MILLRACE_KEY_MEMORY changes that.
+            # By default, half of this is for keys: room for seven million. MILLRACE_KEY_MEMORY changes that.
             limits: {memory: 2Gi}
           volumeMounts:
             - {name: data, mountPath: /data}

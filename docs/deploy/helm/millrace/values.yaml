@@ -80,7 +80,7 @@ serviceMonitor:
 
 resources:
   requests: {cpu: 500m, memory: 256Mi}
-  # By default, half of this is for keys: room for two million.
+  # By default, half of this is for keys: room for seven million.
   limits: {memory: 2Gi}
 
 podAnnotations: {}
