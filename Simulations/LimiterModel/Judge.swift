@@ -75,6 +75,11 @@ package struct Judge {
             for other in answers where other.blocked.count == answer.blocked.count {
                 answer.blocked = zip(answer.blocked, other.blocked).map { $0 || $1 }
             }
+            if case .acquire(let permits, _) = call.plain, permits.count == answer.blocked.count {
+                // Of several permits for one key, the one that is too many tells of the block.
+                let blocked: [Model.Name] = zip(permits, answer.blocked).filter(\.1).map(\.0.name)
+                answer.blocked = permits.map { blocked.contains($0.name) }
+            }
             let before: Model = model
             guard let expected = follow(call, answer, isAlone: isAlone && answers.count == 1) else {
                 addDoubts(after: call, before: before)
@@ -211,7 +216,7 @@ package struct Judge {
         return doubt
     }
 
-    private func names(of call: Model.Call) -> [Model.Name] { model.names(of: call) }
+    private func names(of call: Model.Call) -> [Model.Name] { Set(model.names(of: call)).sorted() }
 
     mutating func advance(to time: Double) {
         guard time > model.now else { return }

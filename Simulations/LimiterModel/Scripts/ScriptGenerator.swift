@@ -27,8 +27,20 @@ package struct ScriptGenerator {
         }
         let first: [ScriptStep] = ["r", "s"].map { .call(.put(rule($0))) }
         let looks: [ScriptStep] = ["r", "s"].map { .call(.key(rule: $0, key: "k", .look)) }
-        return first + (0..<steps).flatMap { _ in hasRaces && chance(12) ? [race()] + looks : [step(pick(kinds))] }
-            + looks
+        let middle: [ScriptStep] = (0..<steps).flatMap { _ in
+            if hasRaces { return chance(12) ? [race()] + looks : [step(pick(kinds))] }
+            return chance(15) && !isInRealTime ? echo(around: pick(kinds)) : [step(pick(kinds))]
+        }
+        return first + middle + looks
+    }
+
+    /// A call, another one, and the first again, without pauses. What its node has kept of the answer may be stale.
+    private mutating func echo(around kind: Kind) -> [ScriptStep] {
+        let (outer, inner) = (step(kind == .callersLimit ? kind : .acquire), step(kind))
+        guard case .call(let call, let node, _) = outer, case .call(let other, let otherNode, 1) = inner else {
+            return [outer, inner]
+        }
+        return [.hurriedCall(call, node: node), .hurriedCall(other, node: otherNode), outer]
     }
 
     private mutating func race() -> ScriptStep {
@@ -73,6 +85,10 @@ package struct ScriptGenerator {
         }
         switch kind {
         case .acquire: return call(.acquire([asked], isCritical: chance(20)))
+        case .permits where rules[asked.rule]?.isShadow == false && chance(35):
+            var again: Model.Permit = asked
+            again.cost = permit(asked.rule).cost
+            return call(.acquire([asked, again], isCritical: chance(20)))
         case .permits: return call(.acquire([permit("r"), permit("s")], isCritical: chance(20)))
         case .burst:
             return .call(

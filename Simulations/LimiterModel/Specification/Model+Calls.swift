@@ -28,7 +28,7 @@ extension Model {
     package enum Call: Hashable, Sendable {
         case put(Rule)
         case delete(rule: String)
-        /// Its permits are of different keys.
+        /// Permits of one key name the same plan, and no shadow rule.
         case acquire([Permit], isCritical: Bool = false)
         case reserve(id: Int, Permit, life: Double = 3_600)
         case commit(id: Int, actual: Int)

@@ -18,7 +18,7 @@ extension Model {
     /// Takes the tokens of all permits, or none.
     mutating func take(_ permits: [Permit], isCritical: Bool, reserving: (id: Int, life: Double)?) -> Answer {
         var all: [Waits] = []
-        for permit in permits {
+        for var permit in permits {
             guard let rule = rules[permit.rule], let limits = limits(of: permit.name, plan: permit.plan) else {
                 return Answer(.invalid)
             }
@@ -26,6 +26,10 @@ extension Model {
                 return Answer(.neverPasses)
             }
             let delay: Double = permits.count == 1 && reserving == nil ? rule.delay ?? 0 : 0
+            // Permits of one key add up.
+            if let at = all.firstIndex(where: { $0.permit.name == permit.name }) {
+                permit.cost += all.remove(at: at).permit.cost
+            }
             all.append(waits(of: permit, rule, limits, isCritical: isCritical, delay: delay))
         }
         all.removeAll { $0.permit.cost == 0 }

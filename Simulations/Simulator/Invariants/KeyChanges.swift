@@ -23,7 +23,6 @@ final class KeyChanges: Invariant {
 
     override func ended(_ cluster: SimulatedCluster) {
         for ledger in cluster.quotaCallers.ledgers {
-            if ledger.tariff.locksOut { judgeLockOut(ledger) }
             if let change = ledger.change { judge(change, ledger) }
         }
     }
@@ -59,19 +58,5 @@ final class KeyChanges: Invariant {
     private func judge(_ admitted: [QuotaLedger.Admission], _ when: String, _ ledger: QuotaLedger, extra: Int64 = 0) {
         guard admitted.tokens > ledger.tariff.windows[0].tokens + extra else { return }
         violated("\(ledger.key) admitted \(admitted.tokens) tokens \(when)", at: admitted.lastHeard)
-    }
-
-    /// A refusal by the quota blocks the key, unless its cost can never pass.
-    private func judgeLockOut(_ ledger: QuotaLedger) {
-        let refusals = ledger.requests.filter {
-            $0.cost > 0 && $0.decision?.outcome == .limited && $0.cost <= ledger.tariff.windows[0].tokens
-        }
-        guard let first = refusals.min(by: { $0.heard < $1.heard }) else { return }
-        if first.decision?.account?.blockedUntil == nil, first.decision?.hasNoRoom == false {
-            violated("a refusal has not blocked \(ledger.key)", at: first.heard)
-        }
-        guard let request = ledger.requests.first(where: { $0.isAdmitted && $0.asked > first.heard + Tariff.second })
-        else { return }
-        violated("\(ledger.key) was admitted during its lock-out", at: request.heard)
     }
 }

@@ -1,9 +1,9 @@
 import LimiterCore
 import NodeRuntime
 
-/// What a log that crawls costs keys (docs/internals/proof.md, "Slow commits").
+/// What a log that crawls costs keys (docs/internals/proof.md, "Known limits").
 ///
-/// Stamps arrive late, so an axis falls back at each handover. Owners that lag, or stop too slowly, lose their ranges
+/// Stamps arrive late, so an axis may fall back at a takeover. Owners that lag, or stop too slowly, lose their ranges
 /// without a release. This measures both, so that the ``Audit`` can still judge every other loss.
 struct SlowLog {
     private let cluster: SimulatedCluster

@@ -58,7 +58,7 @@ package final class ModelRun {
         return (["seed \(seed):"] + found.steps.map { "    \($0)" } + [found.reason]).joined(separator: "\n")
     }
 
-    /// Carries out a step and judges its answers. Afterwards, its keys are quiet again.
+    /// Carries out a step and judges its answers.
     @discardableResult
     package func perform(_ step: ScriptStep) -> [Model.Answer] {
         switch step {
@@ -67,13 +67,13 @@ package final class ModelRun {
             break
         case .race(let calls, let fault): race(calls, fault)
         case .call(let call, let node, let times):
-            while judge.isNearAnEnd(now) { wait(1) }
-            let time: Double = now
-            let answers: [Model.Answer] = answers(to: call, at: node, times: times)
-            disagreement = disagreement ?? judge.check(call, answers, at: time)
+            let answers: [Model.Answer] = judged(call, at: node, times: times)
             cluster.run(for: times > 1 ? 2 * ModelRun.second : 3 * ModelRun.second / 100)
             wait(1)
             return answers
+        case .hurriedCall(let call, let node):
+            defer { cluster.run(for: 3 * ModelRun.second / 100) }
+            return judged(call, at: node, times: 1)
         case .wait(let seconds): wait(seconds)
         case .restart(let nodes):
             cluster.stop(nodes)
@@ -93,6 +93,14 @@ package final class ModelRun {
             }
         }
         return []
+    }
+
+    private func judged(_ call: Model.Call, at node: Int, times: Int) -> [Model.Answer] {
+        while judge.isNearAnEnd(now) { wait(1) }
+        let time: Double = now
+        let answers: [Model.Answer] = answers(to: call, at: node, times: times)
+        disagreement = disagreement ?? judge.check(call, answers, at: time)
+        return answers
     }
 
     func wait(_ seconds: Double) {

@@ -105,7 +105,7 @@ extension Mutant {
                 "if case .plan = item.action { _ = reset(customer, by: limits) }", before: "updateBooks(of: customer)",
                 in: accountChanges)),
         Mutant(
-            "quotas.lock-out-forgotten",
+            "model.lock-out-forgotten",
             "A refusal says that the key is blocked, but the log does not store the block.",
             .remove(
                 "ruling.block = Block(until: clock.time + blockFor, limit: LimitNumber(request.limits))", in: ruling)),

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import ModelRuns
 import Mutants
 import Simulator
 
@@ -74,6 +75,11 @@ struct HuntCommand: AsyncParsableCommand {
             try attempt(ScheduleFile.read(path), named: file)
         }
         for number in 1...seeds {
+            if bug.hasPrefix("model.") {
+                say("script \(number)")
+                if ModelRun.report(seed: number, steps: 50, shrinks: false) != nil { throw ExitCode(1) }
+                continue
+            }
             let schedule = Hunt.schedule(try: number, of: bug)
             try attempt(schedule, named: "seed \(number), profile \(schedule.profile)")
         }

@@ -110,8 +110,8 @@ public struct Cover: Hashable, Sendable {
     public var stamp: AxisTime
     /// The axis time until which slack may be handed out.
     public var horizon: AxisTime
-    /// Buckets that may run further ahead, each up to its bound.
-    public var bounds: [Bound]
+    /// Buckets that may run further ahead, each up to its bound. The covers of a batch share one array.
+    public var bounds: ArraySlice<Bound>
     /// How many bounds the tenure has proposed before these. Bounds can fall, so they count only in this order, and
     /// once. Otherwise a late copy of a lowering could undo a raise, and tokens would pass twice.
     public var firstBound: UInt64
@@ -126,7 +126,14 @@ public struct Cover: Hashable, Sendable {
         self.epoch = epoch
         self.stamp = stamp
         self.horizon = horizon
-        self.bounds = bounds
+        self.bounds = bounds[...]
+    }
+}
+
+extension [Cover] {
+    /// Gives each cover its part of `bounds`, which ends where `ends` says.
+    package mutating func share(_ bounds: [Bound], ends: [Int]) {
+        for i in indices { self[i].bounds = bounds[(i == 0 ? 0 : ends[i - 1])..<ends[i]] }
     }
 }
 

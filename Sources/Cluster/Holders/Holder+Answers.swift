@@ -24,20 +24,28 @@ extension Holder {
             }
             // An answer has the order of its report, and may leave items out.
             while next < asked.count, asked[next].id != item.id { next += 1 }
-            install(item, terms: next < asked.count ? asked[next].terms : nil, bracket: bracket, store: store, now: now)
+            let isQuiet: Bool =
+                !role.isClient && next < asked.count && asked[next].used == 0 && asked[next].refused == 0
+            install(
+                item, terms: next < asked.count ? asked[next].terms : nil, isQuiet: isQuiet, bracket: bracket,
+                store: store, now: now)
         }
     }
 
     private mutating func install(
-        _ item: AnswerItem, terms: BucketTerms?, bracket: Bracket, store: some AllowanceStore, now: ClockTime
+        _ item: AnswerItem, terms: BucketTerms?, isQuiet: Bool, bracket: Bracket, store: some AllowanceStore,
+        now: ClockTime
     ) {
         let scaled = drift.longest(now.ns)
         let interval = terms?.emissionInterval ?? 0
         let tolerance = terms?.room(for: .normal) ?? 0
         let axis = bracket.base + scaled
-        // A record is needed only if there is something to spend, or if the next request will certainly be refused.
-        let isNeeded = item.allowance != nil || item.tat.ns + interval > axis + tolerance
-        guard isNeeded || item.mayFall else { return }
+        // A `tat` may change through any node. So a quiet key's requests go to the owner until they keep being refused.
+        let isEmpty: Bool = item.tat.ns + interval > axis + tolerance
+        let isExact: Bool = isQuiet && item.allowance == nil && keys.shortfall(item.id)?.persists(now: now) == false
+        // A record is needed only if there is something to spend, or if the next request will be refused.
+        let isNeeded: Bool = item.allowance != nil || isEmpty && !isExact
+        guard isNeeded || isEmpty || item.mayFall else { return }
         var loan = item.allowance.flatMap { self.loan(of: item.id, for: $0, axis: AxisTime(ns: axis), now: now) }
         var spent: [HeldSpan] = []
         let isInstalled = store.withTable(for: item.id) { table in
@@ -48,6 +56,7 @@ extension Holder {
                     item.id, span: item.allowance.map { ($0.start, $0.end) }, tat: item.tat, base: bracket.base,
                     tag: bracket.tag, scaled: scaled)
             if item.mayFall { table.expectReturns(of: item.id, tat: item.tat, scaled: scaled) }
+            if item.mayFall, isExact { table.doubtRefusals(of: item.id, scaled: scaled) }
             // Under the same lock, so that the new span is known before anybody spends from it.
             if loan != nil { spent = table.spentSpans(of: item.id, since: &loan!.spans) }
             return isInstalled

@@ -6,9 +6,17 @@ struct Shortfall {
     private var clients: UInt32 = 0
     private var clientsUntil = ClockTime(ns: .min)
     private var callersUntil = ClockTime(ns: .min)
+    private var wasRefusedBefore: Bool = false
 
     /// Records that a request of this process's own callers was refused.
-    mutating func noteRefusal(now: ClockTime) { callersUntil = now + Report.presenceLasts }
+    mutating func noteRefusal(now: ClockTime) {
+        (wasRefusedBefore, callersUntil) = (now < callersUntil, now + Report.presenceLasts)
+    }
+
+    /// Whether somebody keeps asking in vain.
+    func persists(now: ClockTime) -> Bool {
+        wasRefusedBefore && now < callersUntil || clients > 0 && now < clientsUntil
+    }
 
     /// Records the total weight of the unsatisfied clients.
     mutating func weigh(clients weight: UInt32, now: ClockTime) {

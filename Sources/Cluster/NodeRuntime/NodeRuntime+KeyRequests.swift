@@ -182,11 +182,10 @@ extension NodeRuntime {
         return KeyState(limits: rule.limitsRate ? [LimitStanding(rate: bucket, decision)] : [])
     }
 
-    /// Makes a committed change act at this node, and tells its clients of blocks that no account of theirs would show.
+    /// Makes a committed change act at this node, and tells its clients of blocks.
     mutating func changed(by request: KeyRequest, now: ClockTime) {
         holder.forget(after: request, store: store, now: now)
         followPlans(of: request, now: now)
-        guard let place = state.rules.place(ofRule: request.rule), !state.rules[place].rule.hasAccounts else { return }
         let blocks: [KeyRequest.Item] = request.items.filter {
             if case .block(.some) = $0.action { true } else { false }
         }

@@ -54,6 +54,8 @@ struct HolderTests {
         let bucket = test.bucket(try Limit(tokens: 1, per: Self.second, burst: 2))
         func hear(epoch: UInt64, axis: Int64, tat: Int64) throws -> Decision? {
             test.submit(bucket)
+            // Only a key that is short keeps its refusals.
+            test.holder.weigh(bucket.id, clients: 1, now: test.now)
             let tat = AxisTime(ns: tat * Self.second)
             let item = AnswerItem(range: bucket.range, id: bucket.id, tat: tat, mayFall: true, allowance: nil)
             test.answer(try #require(test.reports().first), axis: axis * Self.second, epoch: epoch, items: [item])

@@ -94,7 +94,7 @@ import Testing
                 item.refused = pick([0, 1, .max])
                 item.want = max(0, pick(ExtremeValueTests.numbers))
                 item.weight = pick([1, 100])
-                item.waiting = waiting
+                item.waiting = ShortList(waiting)
                 item.name = ItemName(rule: [], version: 0, key: Array(key.utf8))
                 return item
             }

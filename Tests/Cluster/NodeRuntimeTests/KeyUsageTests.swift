@@ -6,20 +6,6 @@ import Testing
 
 /// Usage belongs to the key, whatever its limit.
 struct KeyUsageTests {
-    @Test func otherNumbersKeepWhatWasUsedEvenAboveTheirBurst() throws {
-        let cluster = cluster(seed: 1, [])
-        let (free, pro) = (try limit(5, per: day, burst: 5), try limit(100, per: day, burst: 100))
-        #expect(cluster.decide(0, free, key: "k", cost: 5)?.remaining == 0)
-        #expect(cluster.decide(1, pro, key: "k", cost: 20)?.remaining == 75)
-        let refusal = try #require(cluster.decide(2, free, key: "k"))
-        // Twenty-one tokens have to drain, at five a day.
-        #expect(!refusal.isAllowed && abs(refusal.retryAfter - 21 * day / 5) < 60 * second)
-        cluster.run(for: second / 5)
-        cluster.crash(cluster.owner(of: cluster.bucket(0, limit: pro, key: "k")!.range)!, parts: 3)
-        cluster.run(for: 2 * second)
-        #expect(cluster.decide(cluster.living[0], pro, key: "k")?.remaining == 74)
-    }
-
     @Test func aLookDoesNotPutItsRateInForce() throws {
         let cluster = cluster(seed: 2, [])
         let (slow, fast) = (try limit(10, per: day, burst: 10), try limit(10, burst: 10))

@@ -30,9 +30,11 @@ struct MessageValidationTests {
         #expect(report(Array(repeating: bare, count: Report.maximumItems)).refusal == nil)
         #expect(report(Array(repeating: bare, count: Report.maximumItems + 1)).refusal != nil)
         #expect(
-            report([item { $0.waiting = Array(repeating: Self.group, count: Report.maximumGroups) }]).refusal == nil)
+            report([item { $0.waiting = ShortList(repeatElement(Self.group, count: Report.maximumGroups)) }]).refusal
+                == nil)
         #expect(
-            report([item { $0.waiting = Array(repeating: Self.group, count: Report.maximumGroups) }, item()]).refusal
+            report([item { $0.waiting = ShortList(repeatElement(Self.group, count: Report.maximumGroups)) }, item()])
+                .refusal
                 != nil)
         let right: [(inout ReportItem) -> Void] = [
             { $0.weight = Report.maximumWeight }, { $0.waiting[0].closed = 100_000 },

@@ -27,4 +27,20 @@ struct LongestWaitTests {
         #expect(run.call(.acquire([permit, permit])).status == .neverPasses)
         #expect(run.take(10).status == .ok)
     }
+
+    @Test(arguments: [[5, 1], [5, 4], [1, 5]])
+    func permitsOfOneKeyWaitForTheirSum(costs: [Int]) {
+        let run = ModelRun(Model.Rule("r", rate: .init(10, per: 10_000)))
+        run.take(8)
+        let answer = run.call(.acquire(costs.map { Model.Permit("r", "k", cost: $0) }))
+        #expect(Int((answer.retryAfter / 1_000).rounded()) == costs[0] + costs[1] - 2)
+    }
+
+    @Test func aNodeKeepsNoRefusalOfAQuietKey() {
+        let run = ModelRun(seed: 1, start: february20)
+        for (node, cost) in [(0, 3), (0, 1), (1, -1)] {
+            run.perform(.hurriedCall(.throttle(key: "k", daily(3), cost: cost), node: node))
+        }
+        #expect(run.call(.throttle(key: "k", daily(3), cost: 1)).status == .ok)
+    }
 }

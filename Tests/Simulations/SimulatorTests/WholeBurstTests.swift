@@ -82,4 +82,21 @@ struct WholeBurstTests {
             #expect(isBlocked(key), "six seconds later, the rule locks out again")
         }
     }
+
+    @Test func aBlockEndsAClientsAllowanceOfAQuota() throws {
+        var options = SimulatedCluster.Options()
+        options.rules = [try Tariff.ample.rule()]
+        let cluster = SimulatedCluster(seed: 1, options: options)
+        cluster.form()
+        cluster.addClient()
+        cluster.run(for: Self.second)
+        let key = cluster.newKey(.ample)
+        try ask(200, of: key, at: [3], in: cluster)
+        cluster.run(for: Self.second / 50)
+        #expect(cluster.ask(key, at: 3)?.decision?.isAllowed == true, "it has an allowance")
+        cluster.change(key, .block(Tariff.day), at: 0)
+        cluster.run(for: Self.second / 20)
+        try ask(1, of: key, at: [3], in: cluster)
+        #expect(isBlocked(key))
+    }
 }

@@ -5,15 +5,18 @@ import LimiterCore
 // of their first bounds, and then each bound's index among them, unless there is only one.
 
 extension ByteWriter {
-    mutating func write(_ bounds: [Bound], as format: Format) {
-        write(each: bounds) { writer, bound in
-            writer.write(bound.id)
-            writer.write(bound.time.ns)
+    mutating func write(_ bounds: [Bound], as format: Format) { write(bounds[...], as: format) }
+
+    mutating func write(_ bounds: ArraySlice<Bound>, as format: Format) {
+        write(UInt32(bounds.count))
+        for bound in bounds {
+            write(bound.id)
+            write(bound.time.ns)
         }
-        guard format >= .keys, !bounds.isEmpty else { return }
-        guard bounds.contains(where: { $0.tag != bounds[0].tag }) else {
+        guard format >= .keys, let first = bounds.first else { return }
+        guard bounds.contains(where: { $0.tag != first.tag }) else {
             write(UInt32(1))
-            return write(bounds[0].tag, as: format)
+            return write(first.tag, as: format)
         }
         var tags = LimitTags()
         let indexes = bounds.map { tags.add($0.tag) }
@@ -39,21 +42,26 @@ extension ByteWriter {
 
 extension ByteReader {
     mutating func readBounds(_ format: Format, limit: Int = .max) throws(DecodingFailure) -> [Bound] {
-        var bounds = try readEach(limit: limit, bytesEach: 24) {
-            (reader: inout ByteReader) throws(DecodingFailure) -> Bound in
-            Bound(id: try reader.readBucketID(), time: try reader.readPoint())
-        }
-        guard format >= .keys, !bounds.isEmpty else { return bounds }
-        let count: Int = try readCount(limit: bounds.count, bytesEach: 24)
+        var bounds: [Bound] = []
+        try readBounds(format, limit: limit, appendingTo: &bounds)
+        return bounds
+    }
+
+    mutating func readBounds(_ format: Format, limit: Int, appendingTo bounds: inout [Bound]) throws(DecodingFailure) {
+        let new: Range<Int> = try bounds.count..<bounds.count + readCount(limit: limit, bytesEach: 24)
+        bounds.reserveCapacity(new.upperBound)
+        for _ in new { bounds.append(Bound(id: try readBucketID(), time: try readPoint())) }
+        guard format >= .keys, !new.isEmpty else { return }
+        let count: Int = try readCount(limit: new.count, bytesEach: 24)
         if count == 1 {
             let tag: LimitTag = try readTag(format)
-            for i in bounds.indices { bounds[i].tag = tag }
-            return bounds
+            for i in new { bounds[i].tag = tag }
+            return
         }
         var tags: [LimitTag] = []
         for _ in 0..<count { tags.append(try readTag(format)) }
         var used = 0
-        for i in bounds.indices {
+        for i in new {
             let index = Int(try read(UInt32.self))
             guard index < tags.count, index <= used else {
                 throw DecodingFailure("a bound names the wrong limit, at offset \(consumed)")
@@ -64,7 +72,6 @@ extension ByteReader {
         guard used == tags.count, Set(tags).count == used else {
             throw DecodingFailure("a limit is listed that no bound needs, before offset \(consumed)")
         }
-        return bounds
     }
 
     private mutating func readTag(_ format: Format) throws(DecodingFailure) -> LimitTag {

@@ -282,18 +282,24 @@ extension ByteReader {
     }
 
     mutating func readCovers(_ format: Format) throws(DecodingFailure) -> [Cover] {
-        let covers = try readEach(limit: RangeID.count, bytesEach: 29) {
+        var (bounds, ends): ([Bound], [Int]) = ([], [])
+        bounds.reserveCapacity(min(Command.maximumBounds, remaining / 24))
+        ends.reserveCapacity(RangeID.count)
+        var covers = try readEach(limit: RangeID.count, bytesEach: 29) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Cover in
             var cover = Cover(
                 range: try reader.readRange(), epoch: try reader.read(), stamp: try reader.readPoint(),
-                horizon: try reader.readPoint(), bounds: try reader.readBounds(format, limit: Command.maximumBounds))
+                horizon: try reader.readPoint(), bounds: [])
+            try reader.readBounds(format, limit: Command.maximumBounds, appendingTo: &bounds)
+            ends.append(bounds.count)
             if format >= .keys { (cover.firstBound, cover.axisLag) = (try reader.read(), try reader.readAxisLag()) }
             return cover
         }
-        let bounds = covers.reduce(0) { $0 + $1.bounds.count }
-        guard bounds <= Command.maximumBounds else {
-            throw DecodingFailure("\(bounds) bounds in one batch of covers; the maximum is \(Command.maximumBounds)")
+        guard bounds.count <= Command.maximumBounds else {
+            throw DecodingFailure(
+                "\(bounds.count) bounds in one batch of covers; the maximum is \(Command.maximumBounds)")
         }
+        covers.share(bounds, ends: ends)
         return covers
     }
 

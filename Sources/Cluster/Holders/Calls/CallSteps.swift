@@ -139,7 +139,8 @@ struct CallSteps {
             guard judged.isAllowed, look.resetAfter < refusal.resetAfter - 2 * (time - askedAt) else { return }
         }
         // A rate that has admitted the request was not over its limit.
-        (permits[i].rate, permits[i].isDoubtful) = (permits[i].rate?.isAllowed == true ? look : judged, isDoubtful)
+        let hasAdmitted: Bool = sharingKey(with: i).allSatisfy { permits[$0].rate?.isAllowed == true }
+        (permits[i].rate, permits[i].isDoubtful) = (hasAdmitted ? look : judged, isDoubtful)
     }
 
     // MARK: Actions
@@ -187,6 +188,12 @@ struct CallSteps {
         }
     }
 
+    /// A permit, and the others that must fit together with it.
+    private func sharingKey(with i: Int) -> [Int] {
+        guard permits[i].need == .required else { return [i] }
+        return all { $0.need == .required && $0.request.bucket.id == permits[i].request.bucket.id }
+    }
+
     private func all(where matches: (PermitProgress) -> Bool) -> [Int] {
         permits.indices.filter { matches(permits[$0]) }
     }
@@ -216,7 +223,9 @@ struct CallSteps {
     private mutating func refuse() -> [Action] {
         phase = .looks
         guard verdict == nil, permits.allSatisfy({ $0.alone == nil }) else { return returns + finish() }
-        return returns + all { $0.bucket != nil && $0.rate?.outcome != .limited }.map(Action.look)
+        return returns
+            + all { $0.bucket != nil && ($0.rate?.outcome != .limited || $0.totalCost > $0.request.cost) }.map(
+                Action.look)
     }
 
     /// Notes that the call no longer has a permit's tokens.
@@ -265,7 +274,7 @@ struct CallSteps {
                 isValid || account.view.neverAdmits(permit.totalCost)
             {
                 permits[i].account!.tokens = permit.request.cost
-                actions.append(.drain(i))
+                if sharingKey(with: i).last == i { actions.append(.drain(i)) }
             } else if permits[i].isBlocking {
                 actions.append(.block(i))
             }

@@ -110,6 +110,7 @@ extension Holder {
             call.steps.gaveBack(i)
         case .drain(let i):
             var drain: Waiting = waiting(call.steps.permits[i].request, sink: call.waiting.sink, now: now)
+            drain.request.cost = call.steps.permits[i].totalCost
             drain.step = OpenCalls.Step(.count, of: nil, now: now)
             submitToAccount(drain, now: now)
         case .block(let i):

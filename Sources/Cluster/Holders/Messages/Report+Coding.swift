@@ -272,11 +272,10 @@ extension ReportItem {
         return predecessors
     }
 
-    private static func decodeGroups(from reader: inout ByteReader) throws(DecodingFailure) -> [WaitingGroup] {
+    private static func decodeGroups(from reader: inout ByteReader) throws(DecodingFailure) -> ShortList<WaitingGroup> {
         let count = Int(try reader.read(UInt16.self, otherThan: 0))
         try reader.check(count, limit: Report.maximumGroups, bytesEach: groupBytes)
-        var groups: [WaitingGroup] = []
-        groups.reserveCapacity(count)
+        var groups = ShortList<WaitingGroup>()
         for _ in 0..<count {
             let (ticket, count) = (try reader.read(UInt64.self), try reader.read(UInt32.self))
             var group = WaitingGroup(

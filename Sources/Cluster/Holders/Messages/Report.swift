@@ -33,7 +33,7 @@ public struct WaitingGroup: Hashable, Sendable, BitwiseCopyable {
     }
 }
 
-extension [WaitingGroup] {
+extension Collection<WaitingGroup> {
     /// Updates `known`, the virtual time of a typical request, with the groups of one report. The estimate leans
     /// towards larger requests.
     package func typicalRequest(after known: Int64) -> Int64 {
@@ -108,7 +108,7 @@ public struct ReportItem: Hashable, Sendable {
     /// The holder's weight when it competes for the bucket. For a client it is configured. For a node it is the total
     /// weight of its unsatisfied clients and callers.
     public var weight: UInt32 = 1
-    public var waiting: [WaitingGroup]
+    public var waiting: ShortList<WaitingGroup>
     /// Reservations that have ended; nil if there are none.
     public var settlement: Settlement?
     /// They concern any keys of its range. From nodes only, and from log format 12 on.
@@ -124,7 +124,7 @@ public struct ReportItem: Hashable, Sendable {
         self.terms = terms
         self.used = used
         self.want = want
-        self.waiting = waiting
+        self.waiting = ShortList(waiting)
     }
 }
 

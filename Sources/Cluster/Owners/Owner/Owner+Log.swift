@@ -95,6 +95,9 @@ extension Owner {
         var covers: [Cover] = []
         covers.reserveCapacity(dirtyRanges.nonzeroBitCount)
         var room = maximumBounds
+        var (bounds, ends): ([Bound], [Int]) = ([], [])
+        bounds.reserveCapacity(min(room, RangeMask(dirtyRanges).reduce(0) { $0 + tenures[$1].pendingBounds.count }))
+        ends.reserveCapacity(dirtyRanges.nonzeroBitCount)
         // If there is no room for all, the ranges take turns.
         for range in RangeMask(dirtyRanges, from: nextRange) {
             let epoch = tenures[range].epoch
@@ -112,18 +115,21 @@ extension Owner {
             covers.append(
                 Cover(
                     range: range, epoch: epoch, stamp: axis, horizon: axis + parameters.horizon,
-                    bounds: Array(tenures[range].pendingBounds.prefix(taken)),
+                    bounds: [],
                     firstBound: tenures[range].isLegacy
                         ? 0 : tenures[range].proposedBounds - UInt64(tenures[range].pendingBounds.count)))
             if !tenures[range].isCovered {
                 covers[covers.count - 1].axisLag = brackets.axisLag(of: range, axis: axis, now: now, drift: drift)
             }
+            bounds += tenures[range].pendingBounds.prefix(taken)
+            ends.append(bounds.count)
             tenures[range].pendingBounds.removeFirst(taken)
             count { $0.boundsProposed += UInt64(taken) }
             room -= taken
             if tenures[range].pendingBounds.isEmpty { dirtyRanges &= ~range.bit }
         }
         guard !covers.isEmpty else { return }
+        covers.share(bounds, ends: ends)
         propose(covers, now: now)
     }
 

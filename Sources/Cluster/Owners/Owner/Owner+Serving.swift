@@ -20,6 +20,7 @@ extension Owner {
         }
         count { $0.reports += 1 }
         var readings: [AxisReading] = []
+        readings.reserveCapacity(min(report.items.count, RangeID.count))
         var seenRanges: UInt64 = 0
         var items: [AnswerItem] = []
         items.reserveCapacity(report.items.count)
@@ -307,17 +308,19 @@ extension Owner {
     /// Serves the requests that waited for the log, after a cover was applied.
     mutating func serveWaiting(_ range: RangeID, state: borrowing ReplicatedState, now: ClockTime) {
         guard !tenures[range].waiting.isEmpty else { return }
-        var waiting = tenures[range].waiting.takeAll()
+        var waiting: [Tenure.Waiter] = spareWaiters.takeAll()
+        swap(&waiting, &tenures[range].waiting)
         // Those behind the first one that cannot pass yet keep their order.
         let applied: UInt64 = state[range].appliedBounds
         let due: Int = waiting.firstIndex { $0.neededBounds > applied } ?? waiting.count
-        let later: [Tenure.Waiter] = due < waiting.count ? Array(waiting[due...]) : []
-        waiting.removeLast(later.count)
-        defer { tenures[range].waiting += later }
-        waitingCount -= waiting.count
+        waitingCount -= due
         // Those that have a bound come first. The others would change their keys' rates, and make the bounds useless.
-        for waiter in waiting where waiter.hasAsked { decideAgain(waiter, in: range, state: state, now: now) }
-        for waiter in waiting where !waiter.hasAsked { decideAgain(waiter, in: range, state: state, now: now) }
+        for waiter in waiting[..<due] where waiter.hasAsked { decideAgain(waiter, in: range, state: state, now: now) }
+        for waiter in waiting[..<due] where !waiter.hasAsked { decideAgain(waiter, in: range, state: state, now: now) }
+        tenures[range].waiting += waiting[due...]
+        // One burst must not keep its memory for ever.
+        waiting.removeAll(keepingCapacity: waiting.capacity <= 64)
+        spareWaiters = waiting
     }
 
     /// Serves the requests to give tokens back that were waiting for holders to report those tokens as spent.

@@ -35,6 +35,8 @@ public struct Owner: ~Copyable {
     /// How long a commit takes, in nanoseconds: a slowly falling maximum.
     var commitTime: Int64 = 2_000_000
     var waitingCount = 0
+    /// An empty list whose memory takes the place of the waiters that are being served.
+    var spareWaiters: [Tenure.Waiter] = []
     /// When records were last swept.
     var sweptAt = ClockTime(ns: 0)
     /// Requests that give back more than is known to be spent. They wait for the holders' next reports.

@@ -221,6 +221,7 @@ extension Tenure {
             if isFull(record, of: id, log: log, axis: axis) {
                 full.append(id)
             } else if takesNotes, let note = note(for: record, of: id, log: log, axis: axis) {
+                if notes.isEmpty { notes.reserveCapacity(min(cells, buckets.count)) }
                 notes.append((id, note))
             }
         }

@@ -126,7 +126,7 @@ extension SplitMix64 {
         item.refused = number()
         item.want = number()
         item.weight = chance(oneIn: 2) ? 1 : number()
-        item.waiting = list(upTo: 3) { $0.group() }
+        item.waiting = ShortList(list(upTo: 3) { $0.group() })
         item.name =
             chance(oneIn: 2)
             ? nil : ItemName(rule: bytes(upTo: Rule.maximumNameLength), version: number(), key: bytes(upTo: 60))
