@@ -72,7 +72,7 @@ extension Holder {
 
     /// Whether owners have heard of all loans and reservations that have ended, and no allowance is on its way here.
     package var hasReturnedAll: Bool {
-        loans.isEmpty && !hasAccountLoans && !accounts.asked.values.contains(where: \.concernsLoan)
+        loans.isEmpty && !hasAccountLoans && accounts.asked.keys(where: \.concernsLoan).isEmpty
             && conversations.allSatisfy { conversation in
                 conversation.settled.isEmpty
                     && conversation.outstanding?.items.contains { $0.settlement != nil || $0.want > 0 } != true

@@ -22,12 +22,12 @@ extension Holder {
         }
         // Resend the former owner's requests to the new one. If the old one admitted them, those tokens are lost, which
         // is safe. A former owner may still answer until there is a new one, since returns cannot be repeated.
-        let stranded = tickets.filter { _, waiting in
+        let stranded = tickets.keys { waiting in
             let range = waiting.request.bucket.range
             return moved & range.bit != 0 && waiting.askedOf != owners[range.index]
                 && (role.isClient || owners[range.index] != nil)
         }
-        for ticket in stranded.keys.sorted() {
+        for ticket in stranded.sorted() {
             unrouted.append(takeTicket(ticket)!.repeated)
         }
         for i in conversations.indices {

@@ -85,7 +85,7 @@ extension Holder {
             nextTicket += 1
             waiting.askedOf = conversations[i].processID
             waiting.sent = now
-            tickets[ticket] = waiting
+            tickets.insert(waiting, as: ticket)
             conversations[i].waiting += 1
             deadlines.insert(ticket, at: waiting.deadline)
             let place = place(of: waiting.request, in: &items, now: now)

@@ -177,7 +177,7 @@ extension Holder.Waiting {
     /// back twice is not, so that kind of request becomes read-only.
     var repeated: Self {
         var waiting = self
-        step?.refund?.drainTime = 0
+        waiting.step?.refund?.drainTime = 0
         if request.purpose == .giveBack {
             waiting.request.purpose = .take
             waiting.request.cost = 0

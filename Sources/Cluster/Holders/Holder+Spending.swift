@@ -21,7 +21,7 @@ extension Holder {
                 kept += 1
                 continue
             }
-            let waiting: Waiting = conversations[i].queue[k]
+            var waiting: Waiting = conversations[i].queue[k]
             let bracket: Bracket = brackets[waiting.request.bucket.range.index]
             waiting.step?.axis = AxisTime(ns: bracket.base + scaled) - bracket.width
             store.spent(waiting.request.cost, of: waiting.request.bucket, at: now)

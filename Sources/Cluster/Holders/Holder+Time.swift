@@ -26,8 +26,7 @@ extension Holder {
     private mutating func dropDecidedDeadlines() {
         guard deadlines.count > 4 * tickets.count + 64 else { return }
         var open = Deadlines()
-        // The heap's answers do not depend on the order of insertion.
-        for (ticket, waiting) in tickets { open.insert(ticket, at: waiting.deadline) }
+        for ticket in tickets.keys() { open.insert(ticket, at: tickets[known: ticket].deadline) }
         deadlines = open
     }
 
@@ -51,7 +50,7 @@ extension Holder {
     public mutating func distrustClock(store: some AllowanceStore) {
         store.withEachTable { $0.discardAll() }
         generation &+= 1
-        for at in accounts.asked.values.indices { accounts.asked.values[at].mayLend = false }
+        for number in accounts.asked.keys() { accounts.asked[known: number].mayLend = false }
         for i in brackets.indices { brackets[i] = Bracket(epoch: 0, base: 0, tag: brackets[i].tag &+ 1) }
         // Their answers would be bracketed by a clock reading from before the jump.
         for i in conversations.indices where conversations[i].outstanding != nil { abandon(i) }

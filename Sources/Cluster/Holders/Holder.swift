@@ -110,7 +110,7 @@ public struct Holder: ~Copyable {
     var probesNode: Bool = false
     var conversations: [Conversation] = []
     /// Requests that have been sent and wait for a verdict, by ticket.
-    var tickets: [UInt64: Waiting] = [:]
+    var tickets = WorkTable<UInt64, Waiting>()
     var nextTicket: UInt64 = 1
     /// The deadlines of tickets. Those of decided requests stay until there are many of them.
     var deadlines = Deadlines()

@@ -162,8 +162,9 @@ extension NodeRuntime {
     /// Passes the holder's operations to the batcher. Returns whether there were any.
     private mutating func submitOwnOperations(now: ClockTime) -> Bool {
         guard let own = holder.takeAccountOperations() else { return false }
-        for (number, operation) in zip(own.first..., own.operations) {
-            submit(operation, for: .holder(number), now: now)
+        for i in own.operations.indices {
+            if i + 2 < own.operations.count { state.accounts.prefetch(own.operations[i + 2], toStore: false) }
+            submit(own.operations[i], for: .holder(own.first + UInt64(i)), now: now)
         }
         return true
     }
@@ -173,6 +174,7 @@ extension NodeRuntime {
         let callers: [AccountBatcher.Caller] =
             batch.proposer == owner.processID
             ? accountBatcher.applied(batch.number, outcomes: outcomes, clock: state.accounts.clock, now: now) : []
+        holder.expectDecisions(callers.count)
         for (i, outcome) in outcomes.enumerated() {
             if case .change(let request, _) = batch.operations[i], case .changed(.done) = outcome {
                 changed(by: request, now: now)

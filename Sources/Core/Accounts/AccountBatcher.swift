@@ -64,7 +64,7 @@ package struct AccountBatcher: Sendable {
     private var inFlight: [Batch] = []
     private var nextBatch: UInt64 = 1
     /// The number of pending operations of each account. A later one must not overtake them.
-    private var pendingByAccount: [BucketID: Int] = [:]
+    private var pendingByAccount = WorkTable<BucketID, Int>()
     private var pendingNewKeys: Int = 0
     /// Whether a batch is due even without operations: to overtake one that was given up, or to move the clock.
     package var needsBatch: Bool = false
@@ -141,7 +141,7 @@ package struct AccountBatcher: Sendable {
         guard queue.count < Self.maximumQueued * (isReturn ? 2 : 1) else {
             return Self.failure(.overloaded, of: operation)
         }
-        if let account = operation.account { pendingByAccount[account, default: 0] += 1 }
+        if let account = operation.account { pendingByAccount.add(1, to: account) }
         pendingNewKeys += pending.places
         queue.append(pending)
         return nil
@@ -183,8 +183,9 @@ package struct AccountBatcher: Sendable {
             // The operations of a call stay together.
             let call: UInt32 = count < queue.count ? queue[count].operation.call : 0
             while call != 0, count > 1, queue[count - 1].operation.call == call { count -= 1 }
-            inFlight.append(Batch(number: nextBatch, pending: Array(queue.prefix(count)), since: now))
-            queue.removeFirst(count)
+            let taken: [Pending] = count == queue.count ? queue.takeBatch() : Array(queue.prefix(count))
+            if !queue.isEmpty { queue.removeFirst(count) }
+            inFlight.append(Batch(number: nextBatch, pending: taken, since: now))
             nextBatch += 1
         }
         func isDue(_ batch: Batch) -> Bool {
@@ -271,8 +272,7 @@ package struct AccountBatcher: Sendable {
 
     private mutating func end(_ pending: Pending) {
         pendingNewKeys -= pending.places
-        guard let account = pending.operation.account, let count = pendingByAccount[account] else { return }
-        pendingByAccount[account] = count > 1 ? count - 1 : nil
+        if let account = pending.operation.account { pendingByAccount.add(-1, to: account) }
     }
 
     private mutating func counted(_ outcome: AccountOutcome, of operation: AccountOperation) -> AccountOutcome {

@@ -29,13 +29,13 @@ package struct AccountTable: ~Copyable {
     /// The most recent one comes last.
     var proposers: [Proposer] = []
     /// The rules in force, by their hashes.
-    private(set) var policies: [UInt64: AccountPolicy] = [:]
+    private(set) var policies = WorkTable<UInt64, AccountPolicy>()
     private(set) var hash = KeyedHash(secret: (0, 0))
     /// The number of counters and blocks of each limit.
-    private var keysByLimit: [LimitNumber: Int] = [:]
+    private var keysByLimit = WorkTable<LimitNumber, Int>()
     /// The number of each rule's counters whose keys have no name.
-    private(set) var unnamedByLimit: [LimitNumber: Int] = [:]
-    private(set) var keysByPlan: [StoredPlan: Int] = [:]
+    private(set) var unnamedByLimit = WorkTable<LimitNumber, Int>()
+    private(set) var keysByPlan = WorkTable<StoredPlan, Int>()
 
     /// The maximum number of nodes whose last batch is remembered.
     static let maximumProposers: Int = 256
@@ -45,8 +45,9 @@ package struct AccountTable: ~Copyable {
     /// Takes the rules in force.
     package mutating func follow(_ rules: [VersionedRule], hash: KeyedHash) {
         self.hash = hash
-        policies = Dictionary(rules.map { (self.hash(ofRule: $0.rule.name), AccountPolicy($0.rule)) }) { first, _ in
-            first
+        policies = WorkTable()
+        for rule in rules.map(\.rule) where policies[self.hash(ofRule: rule.name)] == nil {
+            policies.insert(AccountPolicy(rule), as: self.hash(ofRule: rule.name))
         }
     }
 
@@ -92,6 +93,9 @@ package struct AccountTable: ~Copyable {
         while outcomes.count < batch.operations.count {
             // Each operation has a time of its own, so a time tells whether tokens were counted before a reset.
             clock.time += 1
+            if outcomes.count + 2 < batch.operations.count {
+                prefetch(batch.operations[outcomes.count + 2], toStore: true)
+            }
             let call: UInt32 = batch.operations[outcomes.count].call
             if call == 0 {
                 outcomes.append(apply(batch.operations[outcomes.count], at: index, drift: drift))
@@ -182,6 +186,18 @@ package struct AccountTable: ~Copyable {
 
     // MARK: The tables
 
+    /// Makes a request faster that comes a moment later. With many keys, their cells are in no cache.
+    package func prefetch(_ operation: AccountOperation, toStore: Bool) {
+        guard case .request(let request) = operation else { return }
+        guard let rule = request.limits.rule else { return counters.prefetch(request.account) }
+        guard let period = policies[rule]?.periods.first else { return }
+        let id: BucketID = CounterTerms.id(of: period, in: request.account)
+        counters.prefetch(id)
+        guard toStore else { return }
+        books.bills.prefetch(id)
+        books.names.prefetch(request.account)
+    }
+
     func counter(_ id: BucketID, at clock: ClusterClock) -> Counter? {
         counters[id].flatMap { $0.isOver(at: clock) ? nil : $0 }
     }
@@ -255,16 +271,16 @@ package struct AccountTable: ~Copyable {
     package func hasRoom(for limits: AccountLimits, pending: Int, budget: Int) -> Bool {
         let (limit, free) = (LimitNumber(limits), free(of: budget) - pending)
         guard free < budget / 2 else { return free > 0 }
-        return keysByLimit[limit, default: 0] * limit.placesPerKey < 8 * free
+        return (keysByLimit[limit] ?? 0) * limit.placesPerKey < 8 * free
             && (!limit.isOfCaller || free > budget / 64)
     }
 }
 
-extension Dictionary where Value == Int {
+extension WorkTable where Value == Int {
     /// Counts one thing under another key.
     fileprivate mutating func move(from old: Key?, to new: Key?) {
         guard old != new else { return }
-        if let new { self[new, default: 0] += 1 }
+        if let new { add(1, to: new) }
         if let old { add(-1, to: old) }
     }
 }

@@ -39,16 +39,19 @@ struct Block: Hashable, Sendable, BitwiseCopyable {
 }
 
 /// The plan that is stored for a key.
-struct StoredPlan: Hashable, Sendable, BitwiseCopyable {
+struct StoredPlan: Hashable, UnchosenKey, Sendable, BitwiseCopyable {
     var plan: PlanID
     /// The hash of its rule; 0 if it was stored before log format 12.
     var rule: UInt64
+
+    var bits: UInt64 { plan.rawValue ^ rule }
 }
 
 /// The limit whose part of the memory a key uses: a rule, or one of 4,096 groups of the numbers that callers bring.
-struct LimitNumber: Hashable, Sendable, BitwiseCopyable {
+struct LimitNumber: Hashable, UnchosenKey, Sendable, BitwiseCopyable {
     var rawValue: UInt32
 
+    var bits: UInt64 { UInt64(rawValue) }
     var isOfCaller: Bool { rawValue >> 31 == 0 }
     /// Its counter, and under a rule its bill and its name.
     var placesPerKey: Int { isOfCaller ? 1 : 3 }

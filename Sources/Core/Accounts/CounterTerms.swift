@@ -14,11 +14,15 @@ struct CounterTerms {
     /// Nil if the key has no terms of its own; 0 unless its credits are spent once this quota is used up.
     var credits: Int64?
 
+    /// The account's identity is a keyed hash, so this one is as good.
+    static func id(of period: Period, in account: BucketID) -> BucketID {
+        let kind: UInt64 = period.counter &* 0x9e37_79b9_7f4a_7c15
+        return BucketID(high: account.high ^ kind, low: account.low ^ kind << 6)
+    }
+
     /// The counter of a rule's period.
     init(_ period: Period, quota: Quota?, of account: BucketID, limit: LimitNumber) {
-        // The account's identity is a keyed hash, so this one is as good.
-        let kind: UInt64 = period.counter &* 0x9e37_79b9_7f4a_7c15
-        id = BucketID(high: account.high ^ kind, low: account.low ^ kind << 6)
+        id = CounterTerms.id(of: period, in: account)
         (self.period, tokens, self.limit) = (period, quota?.tokens, limit)
         if quota?.countsRefused == true { options = .countsRefused }
     }

@@ -8,11 +8,16 @@ struct ShardedTable<Value: Sendable>: Sendable {
     private var hand: Int = 0
     /// The values that sweeps were asked to look at and have not. They wait until that is worth a few pages.
     private var owedSteps: Int = 0
+    /// Whether the last sweep has removed nothing. Then the next one looks at fewer values.
+    private var isClean: Bool = false
 
     private static func shard(of id: BucketID) -> Int { Int(id.high >> 58) }
     private static var stepsPerShard: Int { 256 }
 
     subscript(id: BucketID) -> Value? { count > 0 ? shards[Self.shard(of: id)][id] : nil }
+
+    /// Makes a later look-up faster.
+    func prefetch(_ id: BucketID) { if count > 4_096 { shards[Self.shard(of: id)].prefetch(id) } }
 
     /// Makes room for this many values.
     mutating func reserve(_ count: Int) { for i in shards.indices { shards[i].reserve(count / shards.count) } }
@@ -28,11 +33,12 @@ struct ShardedTable<Value: Sendable>: Sendable {
     /// Looks at about `steps` values. It removes those for which `isRemoved` is true, and passes each to `removed`.
     mutating func sweep(_ steps: Int, where isRemoved: (Value) -> Bool, removed: (Value) -> Void) {
         guard count > 0 else { return }
-        owedSteps = min(owedSteps + steps, count)
+        owedSteps = min(owedSteps + (isClean ? 1 + steps / 8 : steps), count)
         while owedSteps > 0, owedSteps >= min(Self.stepsPerShard, shards[hand].count), count > 0 {
             let before: Int = shards[hand].count
             shards[hand].sweep(Self.stepsPerShard, where: isRemoved, removed: removed)
             count -= before - shards[hand].count
+            if before > 0 { isClean = before == shards[hand].count }
             owedSteps -= min(Self.stepsPerShard, before)
             hand = (hand + 1) % shards.count
         }

@@ -172,11 +172,10 @@ extension Session {
         var awaited: AwaitedDecision = undecided.add(bucket, key: key, cost: cost, form: form)
         awaited.version = output.version
         let place = replies.append(.waiting(awaited))
-        // The runtime keeps the key of an account as an array.
-        let key: KeyBytes = bucket.isAccount ? KeyBytes(Array(key)) : KeyBytes(copying: key)
-        requests.append(
-            Call(taking: cost, from: bucket, key: key, number: UInt64(number) << 32 | UInt64(place)).idempotent(by: id)
-                .request)
+        let call = Call(
+            taking: cost, from: bucket, key: KeyBytes(copying: key), number: UInt64(number) << 32 | UInt64(place))
+        requests.append(call.idempotent(by: id).request)
+        requests[requests.count - 1].isBrief = !bucket.isWatched && (form == .throttle || form == .increment)
     }
 
     mutating func count(_ decision: Decision) {

@@ -12,7 +12,7 @@ extension Holder {
 
     func hasRoomForLoan(of id: BucketID, _ bucket: RequestedBucket) -> Bool {
         borrows && bucket.isAccount
-            && (accounts.loanCount < OpenAccounts.maximumLoans || accounts.open[id]?.loan != nil)
+            && (accounts.loanCount < OpenAccounts.maximumLoans || accounts.hasLoan(of: id))
     }
 
     /// Puts an answer into the table if its account is busy, in place of the last one.
@@ -22,15 +22,19 @@ extension Holder {
         let (id, answer) = (view.account.id, view.answer)
         // The log has counted from a moment after this process asked.
         let until: ClockTime = asked.since + answer.life
-        let isTake: Bool = asked.requests.first.map { $0.request.cost > 0 && $0.request.purpose != .giveBack } ?? true
-        guard isTake, now < until, asked.mayLend, accounts.open[id]!.operations == 0,
-            accounts.open[id]!.demand.isBusy, hasRoomForLoan(of: id, view.account)
+        let isTake: Bool =
+            asked.requests.isEmpty
+            || asked.requests[0].request.cost > 0 && asked.requests[0].request.purpose != .giveBack
+        guard isTake, now < until, asked.mayLend, accounts.open[known: id].operations == 0,
+            accounts.open[known: id].demand.isBusy, hasRoomForLoan(of: id, view.account)
         else {
             endLoan(of: id, store: store, now: now)
-            return sendReturned([(view, answer.lent)], now: now)
+            if answer.lent > 0 { sendReturned([(view, answer.lent)], now: now) }
+            return
         }
         // The answer counts all of the last allowance as used, although its rest is only now on its way back.
-        let isSameWindow: Bool = accounts.open[id]!.loan?.view.answer.windows.map(\.end) == answer.windows.map(\.end)
+        let isSameWindow: Bool =
+            accounts.open[known: id].loan?.view.answer.windows.map(\.end) == answer.windows.map(\.end)
         let old: AccountAllowances.Allowance? = store.withTable(for: id) { table in
             let rest: Int64 = isSameWindow ? table.accounts.byAccount[id]?.tokens ?? 0 : 0
             var new = AccountAllowances.Allowance(
@@ -38,15 +42,16 @@ extension Holder {
             if answer.lent == 0, asked.requests.isEmpty { new.rateFullAt = table.accounts.byAccount[id]?.rateFullAt }
             return table.accounts.byAccount.updateValue(new, forKey: id)
         }
-        let usedAt: ClockTime = asked.requests.isEmpty ? accounts.open[id]!.loan?.usedAt ?? now : now
+        let usedAt: ClockTime = asked.requests.isEmpty ? accounts.open[known: id].loan?.usedAt ?? now : now
         if let old { settle(old, now: now) }
-        accounts.open[id]!.loan = OpenAccounts.Loan(view: view, renewAt: asked.since + answer.life / 2, usedAt: usedAt)
+        accounts.open[known: id].loan = OpenAccounts.Loan(
+            view: view, renewAt: asked.since + answer.life / 2, usedAt: usedAt)
         accounts.loanCount += 1
     }
 
     /// Takes an account's allowance out of the table, and returns its rest.
     mutating func endLoan(of id: BucketID, store: some AllowanceStore, now: ClockTime) {
-        guard accounts.open[id]?.loan != nil,
+        guard accounts.hasLoan(of: id),
             let old = store.withTable(for: id, { $0.accounts.byAccount.removeValue(forKey: id) })
         else { return }
         settle(old, now: now)
@@ -54,7 +59,7 @@ extension Holder {
 
     private mutating func settle(_ allowance: AccountAllowances.Allowance, now: ClockTime) {
         note(allowance, now: now)
-        accounts.open[allowance.view.account.id]!.loan = nil
+        accounts.open[known: allowance.view.account.id].loan = nil
         accounts.loanCount -= 1
         sendReturned([(allowance.view, allowance.tokens)], now: now)
     }
@@ -62,9 +67,10 @@ extension Holder {
     /// Counts what an allowance has decided since the last look.
     private mutating func note(_ allowance: AccountAllowances.Allowance, now: ClockTime) {
         let (id, admitted, refused) = (allowance.view.account.id, allowance.admitted, allowance.refused)
-        accounts.open[id]!.demand.add(requests: (Amount(admitted) + refused).value, tokens: admitted, now: now)
-        if admitted > 0 || refused > 0 { accounts.open[id]!.loan?.usedAt = now }
-        noteTraffic(of: allowance.view, key: accounts.open[id]!.key, admitted: admitted, refused: refused, now: now)
+        accounts.open[known: id].demand.add(requests: (Amount(admitted) + refused).value, tokens: admitted, now: now)
+        if admitted > 0 || refused > 0 { accounts.open[known: id].loan?.usedAt = now }
+        noteTraffic(
+            of: allowance.view, key: accounts.open[known: id].key, admitted: admitted, refused: refused, now: now)
     }
 
     /// Sends tokens back to the log.
@@ -102,20 +108,19 @@ extension Holder {
         guard !accounts.open.isEmpty || !accounts.asked.isEmpty, now >= accounts.nextReview else { return }
         accounts.nextReview = now + Holder.reviewInterval
         expireAsked(store: store, now: now)
-        let active: [BucketID] = accounts.open.compactMap { id, account in
+        let active: [BucketID] = accounts.open.keys { account in
             account.loan != nil || !account.repeated.isEmpty || account.queue.first?.deadline ?? now + 1 <= now
-                ? id : nil
         }
         for id in active.sorted() {
-            if accounts.open[id]!.operations == 0 {
-                let repeated: [Waiting] = accounts.open[id]!.repeated.takeAll()
-                accounts.open[id]!.queue.insert(contentsOf: repeated, at: 0)
+            if accounts.open[known: id].operations == 0 {
+                let repeated: [Waiting] = accounts.open[known: id].repeated.takeAll()
+                accounts.open[known: id].queue = ShortList(repeated) + accounts.open[known: id].queue
             }
-            for late in accounts.open[id]!.takeLate(now: now) {
+            for late in accounts.open[known: id].takeLate(now: now) {
                 accounts.waitingCount -= 1
                 decideAlone(late, cause: .timeout, now: now)
             }
-            if accounts.open[id]!.loan != nil { reviewLoan(of: id, store: store, now: now) }
+            if accounts.open[known: id].loan != nil { reviewLoan(of: id, store: store, now: now) }
             accounts.due.append(id)
         }
     }
@@ -129,9 +134,9 @@ extension Holder {
             return table.accounts.byAccount.values[at]
         }
         note(allowance, now: now)
-        let loan: OpenAccounts.Loan = accounts.open[id]!.loan!
+        let loan: OpenAccounts.Loan = accounts.open[known: id].loan!
         if !borrows { return endLoan(of: id, store: store, now: now) }
-        guard accounts.open[id]!.operations == 0 else { return }
+        guard accounts.open[known: id].operations == 0 else { return }
         if now >= allowance.until || now - loan.usedAt > Holder.idleTime {
             return endLoan(of: id, store: store, now: now)
         }
@@ -142,19 +147,19 @@ extension Holder {
     /// Tells the callers whose requests have had no answer in time. A client also gives up operations that its node
     /// has lost.
     private mutating func expireAsked(store: some AllowanceStore, now: ClockTime) {
-        let late: [UInt64] = accounts.asked.compactMap { number, asked in
-            asked.requests.dropFirst(asked.timedOut).first?.deadline ?? now + 1 <= now ? number : nil
+        let late: [UInt64] = accounts.asked.keys { asked in
+            asked.timedOut < asked.requests.count && asked.requests[asked.timedOut].deadline <= now
         }
         for number in late.sorted() {
-            let asked: OpenAccounts.Asked = accounts.asked[number]!
+            let asked: OpenAccounts.Asked = accounts.asked[known: number]
             for waiting in asked.requests.dropFirst(asked.timedOut).prefix(while: { $0.deadline <= now }) {
-                accounts.asked[number]!.timedOut += 1
+                accounts.asked[known: number].timedOut += 1
                 accounts.waitingCount -= 1
                 decideAlone(waiting, cause: .timeout, now: now)
             }
         }
         guard role.isClient, now - (accounts.unansweredSince ?? now) > 2 * requestTimeout else { return }
-        for number in accounts.sentNumbers where now - accounts.asked[number]!.since > 2 * requestTimeout {
+        for number in accounts.sentNumbers where now - accounts.asked[known: number].since > 2 * requestTimeout {
             receive(AccountAnswer(.timeout), to: number, store: store, now: now)
         }
     }
@@ -164,7 +169,7 @@ extension OpenAccounts.Account {
     fileprivate mutating func takeLate(now: ClockTime) -> [Holder.Waiting] {
         let late: [Holder.Waiting] = (repeated + queue).filter { $0.deadline <= now }
         repeated.removeAll { $0.deadline <= now }
-        queue.removeAll { $0.deadline <= now }
+        if !late.isEmpty { queue = ShortList(queue.filter { $0.deadline > now }) }
         return late
     }
 }

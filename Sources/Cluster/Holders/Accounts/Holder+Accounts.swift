@@ -8,7 +8,7 @@ extension Holder {
     /// Puts a request into its account's queue.
     mutating func submitToAccount(_ waiting: Waiting, now: ClockTime) {
         guard let id = openAccount(for: waiting, now: now) else { return }
-        accounts.open[id]!.queue.append(waiting)
+        accounts.open[known: id].queue.append(waiting)
         if accounts.due.last != id { accounts.due.append(id) }
     }
 
@@ -16,9 +16,9 @@ extension Holder {
     mutating func openAccount(for waiting: Waiting, now: ClockTime) -> BucketID? {
         let request: PendingRequest = waiting.request
         if let id = directory?.account(of: request.bucket, key: request.key).id, reachesLog(now: now) {
-            accounts.begin(id, key: request.key, now: now)
+            accounts.begin(id, key: request.keyBytes, now: now)
             if waiting.step?.kind ?? .read == .read, !waiting.hasID {
-                accounts.open[id]!.demand.add(requests: 1, tokens: 0, now: now)
+                accounts.open[known: id].demand.add(requests: 1, tokens: 0, now: now)
             }
             accounts.waitingCount += 1
             return id
@@ -35,9 +35,9 @@ extension Holder {
     /// Does what has become due for calls and accounts. Then ``takeAccountOperations()`` may have new operations.
     package mutating func serveAccounts(store: some AllowanceStore, now: ClockTime) {
         while hasAccountWork {
-            for call in calls.ready.takeAll() { advance(call, store: store, now: now) }
+            for call in calls.ready.takeBatch() { advance(call, store: store, now: now) }
             sendUnused(store: store, now: now)
-            for id in accounts.due.takeAll() {
+            for id in accounts.due.takeBatch() {
                 serve(id, store: store, now: now)
                 accounts.closeIfIdle(id)
             }
@@ -49,34 +49,29 @@ extension Holder {
         guard !accounts.unsent.isEmpty else { return nil }
         let first: UInt64 = accounts.nextNumber - UInt64(accounts.unsent.count)
         if role.isClient { accounts.refreshUnsent(first: first) }
-        return (first, accounts.unsent.takeAll())
+        return (first, accounts.unsent.takeBatch())
     }
 
     private mutating func serve(_ id: BucketID, store: some AllowanceStore, now: ClockTime) {
-        guard accounts.open[id]?.operationsWithRequests == 0, accounts.open[id]!.repeated.isEmpty else { return }
-        var queue: ArraySlice<Waiting> = accounts.open[id]!.queue.takeAll()[...]
-        while accounts.open[id]!.loan != nil, let first = queue.first, serve(first, from: store, now: now) {
-            queue.removeFirst()
-            accounts.waitingCount -= 1
-        }
-        guard accounts.open[id]!.operations == 0 else {
-            accounts.open[id]!.queue = Array(queue)
+        guard let at = accounts.open.place(of: id), !accounts.open[at: at].queue.isEmpty,
+            accounts.open[at: at].operationsWithRequests == 0, accounts.open[at: at].repeated.isEmpty
+        else { return }
+        let queue: ShortList<Waiting> = accounts.open[at: at].queue.takeAll()
+        var next: Int = 0
+        while accounts.hasLoan(of: id), next < queue.count, serve(queue[next], from: store, now: now) { next += 1 }
+        accounts.waitingCount -= next
+        guard next < queue.count else { return }
+        guard accounts.open[at: at].operations == 0 else {
+            accounts.open[at: at].queue = next == 0 ? queue : ShortList(queue[next...])
             return
         }
-        guard !queue.isEmpty else { return }
         returnAll(of: id, store: store, now: now)
-        while let first = queue.first {
-            let isGrouped: Bool =
-                first.request.purpose == .take && first.request.cost > 0 && !first.request.bucket.saturates
-                && !first.hasID
-            let count: Int =
-                isGrouped
-                ? queue.prefix {
-                    $0.isRead == first.isRead && $0.needsLog == first.needsLog && !$0.hasID
-                        && $0.request.isLike(first.request)
-                }.count : 1
-            ask(id, about: first.request.bucket, Array(queue.prefix(count)), borrows: count == queue.count, now: now)
-            queue.removeFirst(count)
+        while next < queue.count {
+            var end: Int = next + 1
+            while end < queue.count, queue[next].isLike(queue[end]) { end += 1 }
+            let group: ShortList<Waiting> = end - next == queue.count ? queue : ShortList(queue[next..<end])
+            ask(id, about: queue[next].request.bucket, group, borrows: end == queue.count, now: now)
+            next = end
         }
     }
 
@@ -102,7 +97,7 @@ extension Holder {
         case .refused(let view, let spent):
             take(AccountResult(view: view, spent: spent, isRefused: true, isLent: true), for: waiting, now: now)
         case .short(let view, let spent) where waiting.isRead && view.remaining(after: spent) >= request.cost:
-            accounts.open[request.bucket.id]!.loan?.usedAt = now
+            accounts.open[known: request.bucket.id].loan?.usedAt = now
             take(AccountResult(view: view, spent: spent), for: waiting, now: now)
         case .short, .unknown: return false
         }
@@ -111,25 +106,26 @@ extension Holder {
 
     /// Sends a group of equal requests to the log; with none, it only renews the allowance.
     mutating func ask(
-        _ id: BucketID, about bucket: RequestedBucket, _ requests: [Waiting], borrows: Bool, call: UInt32 = 0,
+        _ id: BucketID, about bucket: RequestedBucket, _ requests: ShortList<Waiting>, borrows: Bool, call: UInt32 = 0,
         now: ClockTime
     ) {
-        let limits: AccountLimits = limits(of: bucket, key: accounts.open[id]!.key)
-        let first: PendingRequest? = requests.first?.request
+        let at: Int = accounts.open.place(of: id)!
+        let key: KeyBytes = accounts.open[at: at].key
         var request = AccountRequest(
-            account: id, limits: limits, purpose: first?.purpose ?? .take, cost: first?.cost ?? 0,
-            count: UInt32(requests.count))
-        (request.mayDrain, request.call) = (first?.isDemand ?? true, call)
-        (request.id, request.needsLog) = (requests.first?.id, requests.first?.needsLog ?? false)
-        if limits.rule != nil { request.key = first?.keyBytes ?? KeyBytes(accounts.open[id]!.key) }
-        if requests.first?.isRead == true { (request.purpose, request.cost) = (.take, 0) }
-        // A look has numbers of its own, and a reset must leave the key unused.
-        let mayBorrow: Bool = first.map { $0.cost > 0 && $0.purpose != .giveBack } ?? true
-        if borrows, mayBorrow, request.id == nil, hasRoomForLoan(of: id, bucket) {
-            request.want = accounts.open[id]!.demand.want
+            account: id, limits: limits(of: bucket, key: key), cost: 0, count: UInt32(requests.count))
+        request.call = call
+        if bucket.ruleHash != 0 { request.key = key }
+        var mayBorrow: Bool = borrows && hasRoomForLoan(of: id, bucket)
+        if !requests.isEmpty {
+            let first: Waiting = requests[0]
+            if !first.isRead { (request.purpose, request.cost) = (first.request.purpose, first.request.cost) }
+            (request.mayDrain, request.id, request.needsLog) = (first.request.isDemand, first.id, first.needsLog)
+            // A look has numbers of its own, and a reset must leave the key unused.
+            mayBorrow = mayBorrow && first.request.cost > 0 && first.request.purpose != .giveBack && request.id == nil
+            accounts.open[at: at].operationsWithRequests += 1
         }
-        accounts.open[id]!.operations += 1
-        if !requests.isEmpty { accounts.open[id]!.operationsWithRequests += 1 }
+        if mayBorrow { request.want = accounts.open[at: at].demand.want }
+        accounts.open[at: at].operations += 1
         accounts.send(
             .request(request),
             OpenAccounts.Asked(
@@ -138,10 +134,10 @@ extension Holder {
     }
 
     /// The limits that a request asks for, with the plan of its address.
-    func limits(of bucket: RequestedBucket, key: [UInt8]) -> AccountLimits {
+    func limits(of bucket: RequestedBucket, key: KeyBytes) -> AccountLimits {
         let limits: AccountLimits = bucket.accountLimits
         guard case .rule(let rule, .none) = limits, let policy = directory?.policy(of: bucket) else { return limits }
-        return .rule(rule, plan: policy.plan(ofAddress: key))
+        return .rule(rule, plan: policy.plan(ofAddress: key.array))
     }
 
     /// Takes the answer to an operation. Those to operations that were given up are ignored, which only loses tokens.
@@ -155,32 +151,34 @@ extension Holder {
             for waiting in asked.requests.dropFirst(asked.timedOut) { takeWord(answer, for: waiting, now: now) }
             return
         }
-        let key: [UInt8] = asked.requests.first?.request.key ?? accounts.open[bucket.id]!.key
-        let account: RequestedBucket = directory.account(of: bucket, key: key)
-        accounts.open[account.id]!.operations -= 1
-        if !asked.requests.isEmpty { accounts.open[account.id]!.operationsWithRequests -= 1 }
+        let account: RequestedBucket = directory.account(of: bucket, key: asked.requests[0].request.key)
+        let at: Int = accounts.open.place(of: account.id)!
+        accounts.open[at: at].operations -= 1
+        if !asked.requests.isEmpty { accounts.open[at: at].operationsWithRequests -= 1 }
         accounts.due.append(account.id)
-        let waiting: ArraySlice<Waiting> = asked.requests.dropFirst(asked.timedOut)
+        var waiting: Slice<ShortList<Waiting>> { asked.requests.dropFirst(asked.timedOut) }
         guard answer.refusal != .notYet else {
-            accounts.open[account.id]!.repeated += waiting
+            accounts.open[known: account.id].repeated += waiting
             return
         }
         guard answer.refusal != .withheld else {
             for request in waiting { takeWord(answer, for: request, now: now) }
             return
         }
-        accounts.waitingCount -= waiting.count
+        accounts.waitingCount -= asked.requests.count - asked.timedOut
         let policy: AccountPolicy? = directory.policy(of: account)
         if let cause = answer.refusal.failure ?? (policy == nil && !account.isOfCaller ? .starting : nil) {
             for request in waiting { fail(request, cause, now: now) }
             return
         }
-        let view = AccountView(
-            of: account, rate: directory.rate(of: bucket, key: key, plan: answer.plan),
+        let rate: RequestedBucket? = directory.rate(of: bucket, key: accounts.open[at: at].key, plan: answer.plan)
+        let view: AccountView = accounts.spareViews.view(
+            of: account, rate: rate,
             tier: policy.flatMap { policy in policy.index(of: answer.plan).map { policy.tiers[$0] } },
             answer: answer, heardAt: now)
         decide(asked, by: view, now: now)
         if bucket.isAccount { beginLoan(view, asked, store: store, now: now) }
+        accounts.spareViews.add(view)
     }
 
     /// Takes an answer that describes no account: about a reservation, or that a count was withheld.
@@ -201,7 +199,8 @@ extension Holder {
 
     private mutating func decide(_ asked: OpenAccounts.Asked, by view: AccountView, now: ClockTime) {
         var spent: Int64 = 0
-        for (k, waiting) in asked.requests.enumerated() {
+        for k in asked.requests.indices {
+            let waiting: Waiting = asked.requests[k]
             let request: PendingRequest = waiting.request
             let tokens: Int64 =
                 asked.requests.count == 1 ? view.answer.counted : min(request.cost, view.answer.counted - spent)
@@ -248,10 +247,12 @@ extension RequestedBucket {
     }
 }
 
-extension PendingRequest {
+extension Holder.Waiting {
     /// Whether the log can decide both as one group.
-    fileprivate func isLike(_ other: PendingRequest) -> Bool {
-        purpose == other.purpose && cost == other.cost && isDemand == other.isDemand
-            && bucket.id == other.bucket.id && bucket.hasSameAccountLimits(as: other.bucket)
+    fileprivate func isLike(_ other: Self) -> Bool {
+        let (a, b) = (request, other.request)
+        return a.purpose == .take && b.purpose == .take && a.cost > 0 && a.cost == b.cost && a.isDemand == b.isDemand
+            && a.bucket.id == b.bucket.id && a.bucket.hasSameAccountLimits(as: b.bucket) && !a.bucket.saturates
+            && isRead == other.isRead && needsLog == other.needsLog && !hasID && !other.hasID
     }
 }

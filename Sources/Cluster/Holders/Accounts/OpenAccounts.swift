@@ -7,9 +7,9 @@ import LimiterCore
 /// and an allowance that comes with the answers can serve them.
 struct OpenAccounts {
     struct Account {
-        let key: [UInt8]
+        let key: KeyBytes
         var demand: AccountDemand
-        var queue: [Holder.Waiting] = []
+        var queue = ShortList<Holder.Waiting>()
         /// Requests that the log could not decide yet. They go before the ``queue``.
         var repeated: [Holder.Waiting] = []
         /// The number of operations in flight, and how many of them have requests.
@@ -31,7 +31,7 @@ struct OpenAccounts {
     struct Asked {
         /// The account with the limits that were asked for; nil if no account waits for the answer.
         var account: RequestedBucket?
-        var requests: [Holder.Waiting] = []
+        var requests = ShortList<Holder.Waiting>()
         /// How many of the first requests have timed out. Their tokens go back.
         var timedOut: Int = 0
         /// Whether the holder has or gets tokens that must go back before it leaves.
@@ -41,10 +41,11 @@ struct OpenAccounts {
         var mayLend: Bool = true
     }
 
-    var open: [BucketID: Account] = [:]
+    var open = WorkTable<BucketID, Account>()
     /// Accounts that may have something to do. Some are listed twice.
     var due: [BucketID] = []
-    var asked: [UInt64: Asked] = [:]
+    var asked = WorkTable<UInt64, Asked>()
+    var spareViews = AccountView.Spares()
     /// The operations that have not left yet. Their numbers end just before ``nextNumber``.
     var unsent: [AccountOperation] = []
     var nextNumber: UInt64 = 1
@@ -64,32 +65,37 @@ struct OpenAccounts {
     static let maximumLoans: Int = 8_192
     private static let recentCount: Int = 8_192
 
+    func hasLoan(of id: BucketID) -> Bool {
+        loanCount > 0 && open.place(of: id).map { open[at: $0].loan != nil } == true
+    }
+
     /// Opens an account, unless it is open.
-    mutating func begin(_ id: BucketID, key: [UInt8], now: ClockTime) {
-        guard open.index(forKey: id) == nil else { return }
+    mutating func begin(_ id: BucketID, key: KeyBytes, now: ClockTime) {
+        guard open.place(of: id) == nil else { return }
         if recent.isEmpty { recent = Array(repeating: nil, count: OpenAccounts.recentCount) }
         let known: AccountDemand? = recent[OpenAccounts.place(of: id)].flatMap { $0.id == id ? $0.demand : nil }
-        open[id] = Account(key: key, demand: known ?? AccountDemand(now: now))
+        open.insert(Account(key: key, demand: known ?? AccountDemand(now: now)), as: id)
     }
 
     /// Closes an account that has nothing left to do.
     mutating func closeIfIdle(_ id: BucketID) {
-        guard let at = open.index(forKey: id), open.values[at].isIdle else { return }
-        recent[OpenAccounts.place(of: id)] = (id, open.remove(at: at).value.demand)
+        guard let at = open.place(of: id), open[at: at].isIdle else { return }
+        recent[OpenAccounts.place(of: id)] = (id, open[at: at].demand)
+        open.removeValue(forKey: id)
     }
 
     /// Counts tokens that a request was admitted with, although no allowance had them.
     mutating func noteAdmitted(_ tokens: Int64, of id: BucketID, now: ClockTime) {
-        if let at = open.index(forKey: id) {
-            open.values[at].demand.add(requests: 0, tokens: tokens, now: now)
+        if let at = open.place(of: id) {
+            open[at: at].demand.add(requests: 0, tokens: tokens, now: now)
         } else if recent[OpenAccounts.place(of: id)]?.id == id {
             recent[OpenAccounts.place(of: id)]!.demand.add(requests: 0, tokens: tokens, now: now)
         }
     }
 
-    mutating func send(_ operation: AccountOperation, _ waiting: Asked) {
+    mutating func send(_ operation: consuming AccountOperation, _ waiting: consuming Asked) {
         unsent.append(operation)
-        asked[nextNumber] = waiting
+        asked.insert(waiting, as: nextNumber)
         nextNumber += 1
     }
 
@@ -103,23 +109,23 @@ struct OpenAccounts {
             }
             (request.count, request.want) = (request.count - UInt32(late), 0)
             unsent[i] = .request(request)
-            asked[number]!.requests.removeFirst(late)
-            asked[number]!.timedOut = 0
-            guard asked[number]!.requests.isEmpty else { continue }
-            open[request.account]!.operationsWithRequests -= 1
+            asked[known: number].requests = ShortList(asked[known: number].requests.dropFirst(late))
+            asked[known: number].timedOut = 0
+            guard asked[known: number].requests.isEmpty else { continue }
+            open[known: request.account].operationsWithRequests -= 1
         }
     }
 
     mutating func takeAsked(_ number: UInt64) -> Asked? {
-        defer { while oldestNumber < nextNumber, asked.index(forKey: oldestNumber) == nil { oldestNumber += 1 } }
+        defer { while oldestNumber < nextNumber, asked.place(of: oldestNumber) == nil { oldestNumber += 1 } }
         return asked.removeValue(forKey: number)
     }
 
     /// The numbers of the operations that have left and have no answer, in ascending order.
-    var sentNumbers: [UInt64] { asked.keys.filter { $0 < nextNumber - UInt64(unsent.count) }.sorted() }
+    var sentNumbers: [UInt64] { asked.keys().filter { $0 < nextNumber - UInt64(unsent.count) }.sorted() }
 
     /// Since when an operation has had no answer; nil if all have one.
-    var unansweredSince: ClockTime? { asked.isEmpty ? nil : asked[oldestNumber]?.since }
+    var unansweredSince: ClockTime? { asked.isEmpty ? nil : asked[known: oldestNumber].since }
 
     private static func place(of id: BucketID) -> Int { Int(truncatingIfNeeded: id.high) & (recentCount - 1) }
 }

@@ -12,8 +12,12 @@ struct AccountResult {
     var isLent: Bool = false
 
     /// The decision about a request for `cost` tokens, together with its rate's.
-    func decision(about cost: Int64, rate: Decision?, now: ClockTime) -> Decision {
+    func decision(about cost: Int64, rate: Decision?, isBrief: Bool, now: ClockTime) -> Decision {
         guard !isRefused else { return view.refusal(of: cost, after: spent, counted: tokens, rate: rate, now: now) }
-        return view.decision(after: (Amount(spent) + tokens).value, tokens: tokens, rate: rate, now: now)
+        // Plain commands may have taken a counter below 0.
+        let isWhole: Bool =
+            isBrief && tokens == cost && cost > 0 && view.answer.windows.allSatisfy { $0.previousUsed >= 0 }
+        return view.decision(
+            after: (Amount(spent) + tokens).value, tokens: tokens, rate: rate, listsLimits: !isWhole, now: now)
     }
 }

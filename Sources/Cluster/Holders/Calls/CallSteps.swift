@@ -17,7 +17,7 @@ struct CallSteps {
         /// Looks at the rate.
         case look(Int)
         /// The accounts of `remembers` have nothing to count, and only keep the idempotency key.
-        case count([Int], remembers: [Int] = [], reserves: Bool)
+        case count(ShortList<Int>, remembers: ShortList<Int> = [], reserves: Bool)
         /// Waits until the log has decided all earlier calls, and asks it whether one had the same idempotency key.
         case recall(Int)
         /// Returns all that a permit has got. Like the next two, it has no answer.
@@ -37,7 +37,7 @@ struct CallSteps {
     }
 
     private var phase: Phase = .start
-    private(set) var permits: [PermitProgress]
+    private(set) var permits: ShortList<PermitProgress>
     /// Whether the log has yet to keep its reservation.
     private var needsReservation: Bool
     /// What was decided about the call as a whole: by the log about its reservation, or after too many attempts.
@@ -57,25 +57,25 @@ struct CallSteps {
     /// A call that keeps finding its tokens held by others is refused, and told to retry at once.
     private static let maximumAttempts: Int = 4
 
-    init(_ permits: [PermitProgress], reserves: Bool, hasID: Bool = false) {
+    init(_ permits: ShortList<PermitProgress>, reserves: Bool, hasID: Bool = false) {
         (self.permits, needsReservation, self.hasID, needsID) = (permits, reserves, hasID, hasID)
     }
 
     /// A call for one permit that its account has decided already.
-    init(_ permits: [PermitProgress], counted result: AccountResult) {
+    init(_ permits: ShortList<PermitProgress>, counted result: AccountResult) {
         self.init(permits, reserves: false)
         counted(0, result)
         phase = .reads
     }
 
     /// The permits that keep the call from passing.
-    var refusing: [Int] {
-        let hasAlternative: Bool = permits.contains { $0.need == .alternative && $0.outcome != .limited }
-        return permits.indices.filter { i in
-            switch permits[i].outcome {
+    var refusing: ShortList<Int> {
+        var hasAlternative: Bool { permits.contains { $0.need == .alternative && $0.outcome != .limited } }
+        return all { permit in
+            switch permit.outcome {
             case .allowed: false
             case .unavailable: true
-            case .limited: permits[i].need == .required || permits[i].need == .alternative && !hasAlternative
+            case .limited: permit.need == .required || permit.need == .alternative && !hasAlternative
             }
         }
     }
@@ -146,16 +146,16 @@ struct CallSteps {
     // MARK: Actions
 
     /// What to do next. `isKnownShort` says whether the holder has heard that a bucket lacks so many tokens.
-    mutating func next(isKnownShort: (RequestedBucket, Int64) -> Bool, now: ClockTime) -> [Action] {
+    mutating func next(isKnownShort: (RequestedBucket, Int64) -> Bool, now: ClockTime) -> ShortList<Action> {
         if earlier != nil, phase != .replay {
             phase = .replay
-            return returns + all { $0.bucket != nil }.map(Action.look)
+            return returns + all { $0.bucket != nil }.mapped(Action.look)
         }
         switch phase {
         case .replay: return [.finish]
         case .start:
             (phase, attempts) = (.reads, attempts + 1)
-            return all(where: \.hasAccount).map(Action.read)
+            return all(where: \.hasAccount).mapped(Action.read)
         case .reads:
             askedAt = now
             // A flood on one permit must not keep the tokens of the others held.
@@ -166,7 +166,7 @@ struct CallSteps {
                 }
             guard refusing.isEmpty, !isShort else { return refuse() }
             phase = .rates
-            return all { $0.bucket != nil && $0.outcome == .allowed }.map(Action.take)
+            return all { $0.bucket != nil && $0.outcome == .allowed }.mapped(Action.take)
         case .rates, .counts, .pauseBeforeCount:
             return refusing.isEmpty && verdict?.isAllowed != false ? count() : refuse()
         // Other calls may hold the tokens. They need a moment to reach the log, and another one to return them.
@@ -175,36 +175,38 @@ struct CallSteps {
             return [.pause]
         case .looks where hasID, .pauseBeforeRecall:
             (phase, isNew) = (.recall, true)
-            return all(where: \.hasAccount).map(Action.recall)
+            return all(where: \.hasAccount).mapped(Action.recall)
         case .looks where !suspects.isEmpty, .recall where !suspects.isEmpty:
             phase = .pauseBeforeCheck
             return [.pause]
         case .pauseBeforeCheck:
             phase = .check
             // Those calls may also have used up a quota meanwhile.
-            return suspects.map(Action.look)
-                + all { $0.account?.view.hasQuotas == true && !$0.account!.isRefused }.map(Action.read)
+            return suspects.mapped(Action.look)
+                + all { $0.account?.view.hasQuotas == true && !$0.account!.isRefused }.mapped(Action.read)
         case .looks, .recall, .check: return refusing.isEmpty ? tryAgain() : finish()
         }
     }
 
     /// A permit, and the others that must fit together with it.
-    private func sharingKey(with i: Int) -> [Int] {
+    private func sharingKey(with i: Int) -> ShortList<Int> {
         guard permits[i].need == .required else { return [i] }
         return all { $0.need == .required && $0.request.bucket.id == permits[i].request.bucket.id }
     }
 
-    private func all(where matches: (PermitProgress) -> Bool) -> [Int] {
-        permits.indices.filter { matches(permits[$0]) }
+    private func all(where matches: (PermitProgress) -> Bool) -> ShortList<Int> {
+        var found = ShortList<Int>()
+        for i in permits.indices where matches(permits[i]) { found.append(i) }
+        return found
     }
 
-    private mutating func count() -> [Action] {
-        let due: [Int] = all(where: \.needsCount)
+    private mutating func count() -> ShortList<Action> {
+        let due: ShortList<Int> = all(where: \.needsCount)
         // The call may pass without these, so each counts by itself.
-        let apart: [Int] = due.filter { permits[$0].need != .required }
-        if permits.contains(where: { $0.alone != nil }) { needsReservation = false }
+        let apart: ShortList<Int> = all { $0.need != .required && $0.needsCount }
+        if needsReservation, permits.contains(where: { $0.alone != nil }) { needsReservation = false }
         guard !due.isEmpty || needsReservation || needsID else {
-            return all { $0.outcome != .allowed && $0.taken != nil }.map(Action.giveBack) + finish()
+            return all { $0.outcome != .allowed && $0.taken != nil }.mapped(Action.giveBack) + finish()
         }
         // The log has withheld them all, because a window cannot open yet.
         if hasCountedRequired, phase == .counts {
@@ -212,19 +214,19 @@ struct CallSteps {
             return [.pause]
         }
         (phase, hasCountedRequired) = (.counts, apart.isEmpty)
-        guard apart.isEmpty else { return apart.map { .count([$0], reserves: false) } }
+        guard apart.isEmpty else { return apart.mapped { .count([$0], reserves: false) } }
         return [.count(due, remembers: needsID ? all { !$0.needsCount } : [], reserves: needsReservation)]
     }
 
-    private var returns: [Action] { all { $0.taken != nil || $0.isCounted }.map(Action.giveBack) }
+    private var returns: ShortList<Action> { all { $0.taken != nil || $0.isCounted }.mapped(Action.giveBack) }
 
     /// Returns what the call holds, and looks at its rates: for their waits, and so that the tokens are back before its
     /// caller can ask again.
-    private mutating func refuse() -> [Action] {
+    private mutating func refuse() -> ShortList<Action> {
         phase = .looks
         guard verdict == nil, permits.allSatisfy({ $0.alone == nil }) else { return returns + finish() }
         return returns
-            + all { $0.bucket != nil && ($0.rate?.outcome != .limited || $0.totalCost > $0.request.cost) }.map(
+            + all { $0.bucket != nil && ($0.rate?.outcome != .limited || $0.totalCost > $0.request.cost) }.mapped(
                 Action.look)
     }
 
@@ -235,7 +237,7 @@ struct CallSteps {
     }
 
     /// Refusals that would block a key, lengthen the wait or hit a copy, and that other calls may have caused.
-    private var suspects: [Int] {
+    private var suspects: ShortList<Int> {
         guard !isShadowed else { return [] }
         // The number of such calls that the quotas have room for. Further ones hold their rates in vain.
         let room: Int64? = permits.compactMap { permit in
@@ -249,23 +251,23 @@ struct CallSteps {
         }
     }
 
-    private mutating func tryAgain() -> [Action] {
+    private mutating func tryAgain() -> ShortList<Action> {
         guard attempts < CallSteps.maximumAttempts else {
             var refusal: Decision = permits[0].decision(now: askedAt)
             (refusal.outcome, refusal.retryAfter) = (.limited, OpenCalls.pause)
             verdict = refusal
             return [.finish]
         }
-        permits = permits.map {
+        permits = permits.mapped {
             PermitProgress(request: $0.request, need: $0.need, blockFor: $0.blockFor, totalCost: $0.totalCost)
         }
         (phase, hasCountedRequired, needsID, isNew) = (.start, false, hasID, false)
         return []
     }
 
-    private mutating func finish() -> [Action] {
-        guard !isInDoubt else { return [.finish] }
-        var actions: [Action] = []
+    private mutating func finish() -> ShortList<Action> {
+        guard !isInDoubt, !all(where: { $0.outcome != .allowed }).isEmpty else { return [.finish] }
+        var actions: ShortList<Action> = []
         let isValid: Bool = !permits.contains { $0.need == .required && $0.neverPasses }
         for (i, permit) in permits.enumerated() {
             permits[i].isBlocking = isValid && permit.deservesBlock

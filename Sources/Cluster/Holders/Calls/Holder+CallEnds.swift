@@ -34,7 +34,7 @@ extension Holder {
             let tells: Bool = isAdmitted ? call.reservation == nil : refusing == [i]
             return note(failure ?? permits[i].decision(now: now), about: permits[i].request, tells: tells, arrived: now)
         }
-        let joint = JointAnswer(decisions, refusing: refusing)
+        let joint = JointAnswer(decisions, refusing: Array(refusing))
         var decision: Decision = decisions[joint.deciding]
         if isAdmitted, failure == nil { decision.outcome = .allowed }
         // Only this node may know the reservation, and its caller must end it here.
@@ -94,6 +94,7 @@ extension Holder {
     private mutating func noteAccount(of permit: PermitProgress, store: some AllowanceStore, now: ClockTime) {
         guard let account = permit.account else { return }
         noteTraffic(of: account, permit.request, now: now)
+        accounts.spareViews.add(account.view)
         // The table knows no block of a rule without accounts, so it must not answer by the rate alone.
         if case let bucket = permit.request.bucket, !bucket.isAccount, account.view.answer.blockedUntil > 0 {
             store.withTable(for: bucket.id) { [drift] in $0.doubtRefusals(of: bucket.id, scaled: drift.longest(now.ns))
@@ -109,18 +110,20 @@ extension Holder {
     /// Counts a decision of the log, for the size of allowances and for the list of busy keys.
     mutating func noteTraffic(of result: AccountResult, _ request: PendingRequest, now: ClockTime) {
         guard !result.isLent else { return }
-        if result.isRefused { return noteTraffic(of: result.view, key: request.key, admitted: 0, refused: 1, now: now) }
+        if result.isRefused {
+            return noteTraffic(of: result.view, key: request.keyBytes, admitted: 0, refused: 1, now: now)
+        }
         guard request.purpose != .giveBack, result.tokens > 0 else { return }
         if request.isDemand { accounts.noteAdmitted(result.tokens, of: result.view.account.id, now: now) }
-        noteTraffic(of: result.view, key: request.key, admitted: result.tokens, refused: 0, now: now)
+        noteTraffic(of: result.view, key: request.keyBytes, admitted: result.tokens, refused: 0, now: now)
     }
 
     /// A rate's bucket counts its own admissions.
-    mutating func noteTraffic(of view: AccountView, key: [UInt8], admitted: Int64, refused: Int64, now: ClockTime) {
+    mutating func noteTraffic(of view: AccountView, key: KeyBytes, admitted: Int64, refused: Int64, now: ClockTime) {
         let admitted: Int64 = view.rate == nil ? admitted : 0
         guard admitted > 0 || refused > 0 else { return }
         let bucket: RequestedBucket = view.rate ?? view.account
-        keys.ask(bucket, key: KeyBytes(key), asked: 0, now: now)
+        keys.ask(bucket, key: key, asked: 0, now: now)
         keys.update(bucket.id) { $0.traffic.count(admitted: admitted, refused: refused) }
     }
 }

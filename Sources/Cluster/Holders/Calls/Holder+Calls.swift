@@ -36,7 +36,7 @@ extension Holder {
         answer(call, failure, JointAnswer(decisions: decisions))
     }
 
-    private func permits(of request: PendingRequest) -> [PermitProgress] {
+    private func permits(of request: PendingRequest) -> ShortList<PermitProgress> {
         let hasID: Bool = request.idempotencyKey != nil
         func progress(_ request: PendingRequest, _ need: JointCall.Need) -> PermitProgress {
             var request: PendingRequest = request
@@ -46,7 +46,7 @@ extension Holder {
                 request: request, need: need, blockFor: directory?.policy(of: request.bucket)?.blockFor,
                 totalCost: request.cost)
         }
-        guard let joint = request.joint else { return [progress(request, .required)] }
+        guard let joint = request.joint else { return ShortList(one: progress(request, .required)) }
         var permits: [PermitProgress] = joint.permits.map { permit in
             let cost: Int64 = min(max(0, permit.cost), Quota.maximumTokens)
             var own = PendingRequest(bucket: permit.bucket, key: permit.key, cost: cost, number: 0)
@@ -62,7 +62,7 @@ extension Holder {
             }
             permits[i].totalCost = min(Quota.maximumTokens, permits[i].totalCost + (earlier?.totalCost ?? 0))
         }
-        return permits
+        return ShortList(permits)
     }
 
     /// Lets paused calls go on, and ends the reservations that have expired here.
@@ -81,7 +81,7 @@ extension Holder {
         // An answer that comes at once must not make the call ready.
         call.awaited += 1
         while call.awaited == 1 {
-            let actions: [CallSteps.Action] = call.steps.next(
+            let actions: ShortList<CallSteps.Action> = call.steps.next(
                 isKnownShort: { [drift] in store.knownRefusal(of: $1, by: $0, drift: drift, now: now) != nil }, now: now
             )
             for action in actions { carryOut(action, for: call, store: store, now: now) }
@@ -99,9 +99,9 @@ extension Holder {
         case .look(let i): askRate(.look, i, of: call, now: now)
         case .recall(let i): submitToAccount(step(.recall, i, of: call, now: now), now: now)
         case .count(let permits, let others, let reserves):
-            let steps: [Waiting] =
-                permits.map { step(.count, $0, of: call, now: now) }
-                + others.map { step(.remember, $0, of: call, now: now) }
+            let steps: ShortList<Waiting> =
+                permits.mapped { step(.count, $0, of: call, now: now) }
+                + others.mapped { step(.remember, $0, of: call, now: now) }
             count(steps, reserves: reserves, of: call, store: store, now: now)
         case .giveBack(let i):
             settle(
@@ -152,7 +152,7 @@ extension Holder {
     }
 
     private mutating func count(
-        _ steps: [Waiting], reserves: Bool, of call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime
+        _ steps: ShortList<Waiting>, reserves: Bool, of call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime
     ) {
         if now >= call.waiting.deadline, !steps.isEmpty {
             for waiting in steps { decideAlone(waiting, cause: .timeout, now: now) }
@@ -194,13 +194,17 @@ extension Holder {
                 return calls.ready.append(call)
             }
             noteTraffic(of: result, waiting.request, now: now)
-            return decide(waiting, result.decision(about: waiting.request.cost, rate: nil, now: now))
+            return decide(
+                waiting,
+                result.decision(about: waiting.request.cost, rate: nil, isBrief: waiting.request.isBrief, now: now))
         }
         switch step.kind {
         case _ where result.view.answer.isRepeat: step.call?.steps.found(step.permit, result.view)
         case .read: step.call?.steps.read(step.permit, result)
         case .remember: step.call?.steps.remembered()
-        case .count: step.call?.steps.counted(step.permit, result)
+        case .count:
+            if let read = step.call?.steps.permits[step.permit].account?.view { accounts.spareViews.add(read) }
+            step.call?.steps.counted(step.permit, result)
         case .recall, .take, .look, .reservation, .refund: break
         }
         calls.answered(step)

@@ -19,7 +19,7 @@ extension Holder {
         var part = Reserved.Part(
             account: directory?.account(of: bucket, key: key).id ?? bucket.id, rule: bucket.ruleHash, cost: cost)
         if let view = permit.account?.view, view.hasQuotas {
-            (part.limits, part.time) = (limits(of: bucket, key: key), permit.isCounted ? view.answer.time : 0)
+            (part.limits, part.time) = (limits(of: bucket, key: KeyBytes(key)), permit.isCounted ? view.answer.time : 0)
             if permit.isCounted, let spent = permit.account?.spent {
                 part.credits = view.credits(after: spent) - view.credits(after: spent + cost)
             }
@@ -137,7 +137,7 @@ extension Holder {
     /// Keeps a call's tokens here. If too many reservations are open, it returns them, and false.
     mutating func keepReservation(of call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime) -> Bool {
         let (id, life, caller) = call.reservation!
-        let local = LocalReservation(id: id, permits: call.steps.permits, since: call.steps.askedAt)
+        let local = LocalReservation(id: id, permits: Array(call.steps.permits), since: call.steps.askedAt)
         let entry = ReservationTable.Entry(
             local, keys: local.permits.map(\.request.bucket.id), rule: local.permits[0].request.bucket.ruleHash,
             address: caller, deadline: (Amount(now.ns) + life).value)

@@ -7,9 +7,9 @@ struct OpenCalls {
     final class Call {
         /// The call as its caller has made it.
         let waiting: Holder.Waiting
-        var steps: CallSteps
+        @exclusivity(unchecked) var steps: CallSteps
         /// The number of steps without an answer.
-        var awaited: Int = 0
+        @exclusivity(unchecked) var awaited: Int = 0
         let id: CallID?
         /// How the reservation has ended, if that is what the call asks for.
         var end: JointAnswer.End?
@@ -26,7 +26,7 @@ struct OpenCalls {
     }
 
     /// What a request to an owner or to the log is for.
-    final class Step {
+    struct Step {
         enum Kind { case read, take, look, count, recall, remember, reservation, refund }
 
         let kind: Kind
@@ -36,7 +36,12 @@ struct OpenCalls {
         let since: ClockTime
         /// The id under which the owner keeps the tokens; 0 for none.
         var reservation: UInt64 = 0
-        var refund: Refund?
+        var refund: Refund? {
+            get { refunds?[0] }
+            set { refunds = newValue.map { [$0] } }
+        }
+        /// It is rare, and would make all requests larger.
+        private var refunds: [Refund]?
         /// A reading that the axis had reached at the decision.
         var axis: AxisTime = .never
         var admission: AdmissionID?

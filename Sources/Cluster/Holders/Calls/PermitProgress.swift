@@ -107,7 +107,9 @@ struct PermitProgress {
         var shown: Decision? = rate
         if account?.isRefused == true { shown?.outcome = .allowed }
         var decision: Decision =
-            account?.decision(about: account!.isRefused && !isCounted ? totalCost : request.cost, rate: shown, now: now)
+            account?.decision(
+                about: account!.isRefused && !isCounted ? totalCost : request.cost, rate: shown,
+                isBrief: request.isBrief, now: now)
             ?? rate
             ?? Decision(outcome: .allowed, limit: request.bucket.burst)
         if let rate, rate.outcome == .limited { decision.wait(atLeast: rate.retryAfter) }

@@ -42,7 +42,7 @@ extension AccountTable {
     /// The number of keys for which a plan is stored. Those of earlier releases count for each rule with such a plan.
     package func keyCount(onPlan name: String, ofRule rule: String) -> Int {
         [hash(ofRule: rule), 0].reduce(0) {
-            $0 + keysByPlan[StoredPlan(plan: PlanID(name: name), rule: $1), default: 0]
+            $0 + (keysByPlan[StoredPlan(plan: PlanID(name: name), rule: $1)] ?? 0)
         }
     }
 

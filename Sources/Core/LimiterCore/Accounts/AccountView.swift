@@ -1,19 +1,42 @@
 /// An account as a holder has last heard of it. It turns the log's answer into decisions.
-package final class AccountView: Sendable {
+///
+/// It is `Sendable` because only ``Spares`` changes one, while nobody else has it.
+package final class AccountView: @unchecked Sendable {
     /// The account, with the limits that were asked for.
-    package let account: RequestedBucket
+    @exclusivity(unchecked) package private(set) var account: RequestedBucket
     /// The token bucket that a request must pass too; nil if the key's plan has no rate.
-    package let rate: RequestedBucket?
-    package let answer: AccountAnswer
+    @exclusivity(unchecked) package private(set) var rate: RequestedBucket?
+    @exclusivity(unchecked) package private(set) var answer: AccountAnswer
     /// The key's plan; nil for a window that a caller has brought.
-    private let tier: AccountPolicy.Tier?
-    private let heardAt: ClockTime
+    @exclusivity(unchecked) private var tier: AccountPolicy.Tier?
+    @exclusivity(unchecked) private var heardAt: ClockTime
 
     package init(
         of account: RequestedBucket, rate: RequestedBucket?, tier: AccountPolicy.Tier?, answer: AccountAnswer,
         heardAt: ClockTime
     ) {
         (self.account, self.rate, self.tier, self.answer, self.heardAt) = (account, rate, tier, answer, heardAt)
+    }
+
+    /// Views that have done their work. Each answer needs one, and most need it only for a moment.
+    package struct Spares {
+        private var views: [AccountView] = []
+
+        package init() {}
+
+        package mutating func add(_ view: AccountView) { if views.count < 2_048 { views.append(view) } }
+
+        package mutating func view(
+            of account: RequestedBucket, rate: RequestedBucket?, tier: AccountPolicy.Tier?, answer: AccountAnswer,
+            heardAt: ClockTime
+        ) -> AccountView {
+            while var view = views.popLast() {
+                guard isKnownUniquelyReferenced(&view) else { continue }
+                (view.account, view.rate, view.tier, view.answer, view.heardAt) = (account, rate, tier, answer, heardAt)
+                return view
+            }
+            return AccountView(of: account, rate: rate, tier: tier, answer: answer, heardAt: heardAt)
+        }
     }
 
     /// Whether its requests take tokens from any quota.

@@ -82,8 +82,8 @@ package final class AccountPolicy: Sendable {
     }
 
     /// The plan of a key that is an address in one of the plans' ranges.
-    package func plan(ofAddress key: [UInt8]) -> PlanID {
-        guard !addresses.isEmpty, let address = AddressRange(key) else { return .none }
+    package func plan(ofAddress key: @autoclosure () -> [UInt8]) -> PlanID {
+        guard !addresses.isEmpty, let address = AddressRange(key()) else { return .none }
         return addresses.first { $0.range.contains(address) }?.plan ?? .none
     }
 }

@@ -23,7 +23,7 @@ package struct KeyBytes: Hashable, Sendable {
         }
     }
 
-    package var count: Int { withBytes(\.count) }
+    package var count: Int { stored?.count ?? Int(words.5.littleEndian >> 56) }
     /// The memory that it takes beside its own, in bytes.
     package var allocatedBytes: Int { stored.map { 48 + $0.count } ?? 0 }
 

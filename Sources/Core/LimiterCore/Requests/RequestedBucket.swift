@@ -13,8 +13,7 @@ public struct RequestedBucket: Sendable {
     public var isShadow = false
     /// Whether its decisions are reported to watchers: see ``WatchedRequest``.
     public var isWatched = false
-    /// Whether an account's admission must have its ``Decision/account``, which costs an allocation. All other
-    /// decisions of accounts have it anyway.
+    /// Whether an admission from an account's allowance must have its ``Decision/account``, which costs an allocation.
     public var listsLimits: Bool = false
     @usableFromInline var kind: Kind = .tokenBucket
     var windowOptions: CallerWindow.Options = []

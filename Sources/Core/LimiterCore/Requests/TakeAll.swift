@@ -9,4 +9,13 @@ extension Array {
         swap(&taken, &self)
         return taken
     }
+
+    /// The same for a list that will soon be as long again. It would grow there in many steps.
+    @inlinable
+    package mutating func takeBatch() -> [Element] {
+        guard !isEmpty else { return [] }
+        let taken: [Element] = takeAll()
+        if taken.count > 2 { reserveCapacity(Swift.min(taken.count, 256)) }
+        return taken
+    }
 }

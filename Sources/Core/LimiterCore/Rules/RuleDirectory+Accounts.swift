@@ -22,10 +22,10 @@ extension RuleDirectory {
     }
 
     /// The account of a bucket's key. If its rule has no accounts, only a block can be in it.
-    package func account(of bucket: RequestedBucket, key: [UInt8]) -> RequestedBucket {
+    package func account(of bucket: RequestedBucket, key: @autoclosure () -> [UInt8]) -> RequestedBucket {
         guard !bucket.isAccount else { return bucket }
         var account = RequestedBucket(
-            account: identity(of: bucket, key: key.span.bytes).id, range: bucket.range, limit: bucket.burst,
+            account: identity(of: bucket, key: KeyBytes(key())).id, range: bucket.range, limit: bucket.burst,
             maximumCost: Quota.maximumTokens)
         account.takeSettings(of: bucket)
         return account
@@ -34,14 +34,18 @@ extension RuleDirectory {
     /// The token bucket that a request must pass behind its account, under a plan; nil if there is no rate, or no such
     /// rule. Requests are shadowed and watched at the account, so not here.
     package func rate(of asked: RequestedBucket, key: [UInt8], plan: PlanID) -> RequestedBucket? {
+        rate(of: asked, key: KeyBytes(key), plan: plan)
+    }
+
+    package func rate(of asked: RequestedBucket, key: KeyBytes, plan: PlanID) -> RequestedBucket? {
         if asked.replacesRule, !asked.isAccount {
             var rate: RequestedBucket = asked
             rate.isWatched = false
             return rate
         }
-        guard let index = place(of: asked) else { return nil }
+        guard let index = place(of: asked), policies[index].hasRates else { return nil }
         let tier: Int = policies[index].index(of: plan) ?? 0
-        let location: Location = locate(rateOfRule: index, tier: tier, key: key)
+        let location: Location = key.withBytes { locate(rateOfRule: index, tier: tier, key: $0.bytes) }
         let isOverridden: Bool = location.template != template(ofRule: index, tier: tier)
         guard !policies[index].tiers[tier].isUnlimited, policies[index].tiers[tier].limit != nil || isOverridden else {
             return nil
@@ -67,7 +71,7 @@ extension RuleDirectory {
     }
 
     package func rate(ofRule index: Int, tier: Int, key: [UInt8]) -> RequestedBucket {
-        rate(at: locate(rateOfRule: index, tier: tier, key: key), ofRule: index, tier: tier)
+        rate(at: locate(rateOfRule: index, tier: tier, key: key.span.bytes), ofRule: index, tier: tier)
     }
 
     /// The second word of the identity of a plan's bucket. It is never 0, which clients of earlier releases use.
@@ -77,11 +81,11 @@ extension RuleDirectory {
         compiled[index].account < 0 ? index : Int(compiled[index].account) + 1 + tier
     }
 
-    private func locate(rateOfRule index: Int, tier: Int, key: [UInt8]) -> Location {
+    private func locate(rateOfRule index: Int, tier: Int, key: RawSpan) -> Location {
         let variant: UInt64 =
             compiled[index].account < 0 ? 0 : RuleDirectory.variant(of: policies[index].tiers[tier].id)
         return locate(
-            ruleIndex: index, key: key.span.bytes, template: template(ofRule: index, tier: tier), variant: variant)
+            ruleIndex: index, key: key, template: template(ofRule: index, tier: tier), variant: variant)
     }
 
     private func rate(at location: Location, ofRule index: Int, tier: Int) -> RequestedBucket {

@@ -3,28 +3,51 @@ public struct ShortList<Element>: RandomAccessCollection, MutableCollection, Exp
     @usableFromInline var head: Element?
     /// Nil is cheaper to copy than an empty array.
     @usableFromInline var tail: [Element]?
+    @usableFromInline var used: Int = 0
 
     @inlinable public init() {}
-    @inlinable public init(one element: Element) { head = element }
+    @inlinable public init(one element: Element) { (head, used) = (element, 1) }
     @inlinable public init(_ elements: some Sequence<Element>) { for element in elements { append(element) } }
-    @inlinable public init(arrayLiteral elements: Element...) { self.init(elements) }
+    @inlinable @inline(__always) public init(arrayLiteral elements: Element...) {
+        for i in 0..<elements.count { append(elements[i]) }
+    }
 
     @inlinable public var startIndex: Int { 0 }
     @inlinable public var endIndex: Int { count }
-    @inlinable public var count: Int { head == nil ? 0 : 1 + (tail?.count ?? 0) }
+    @inlinable public var count: Int { used }
 
     @inlinable public subscript(index: Int) -> Element {
-        @inline(__always) get { index == 0 ? head! : tail![index - 1] }
+        @inline(__always) _read { if index == 0 { yield head! } else { yield tail![index - 1] } }
         @inline(__always) _modify { if index == 0 { yield &head! } else { yield &tail![index - 1] } }
     }
 
     @inlinable public mutating func append(_ element: consuming Element) {
-        if head == nil {
+        used += 1
+        if used == 1 {
             head = consume element
         } else {
             if tail == nil { tail = [] }
             tail!.append(element)
         }
+    }
+
+    /// Returns all elements and leaves the list empty.
+    @inlinable public mutating func takeAll() -> ShortList {
+        var taken = ShortList()
+        swap(&taken, &self)
+        return taken
+    }
+
+    @inlinable public func mapped<Result>(_ transform: (Element) -> Result) -> ShortList<Result> {
+        var results = ShortList<Result>()
+        for i in 0..<used { results.append(transform(self[i])) }
+        return results
+    }
+
+    @inlinable public static func + (first: ShortList, second: ShortList) -> ShortList {
+        var both: ShortList = first
+        for element in second { both.append(element) }
+        return both
     }
 }
 
