@@ -16,7 +16,7 @@ extension Bench {
 
         /// The loads.
         enum Row: String, CaseIterable, ExpressibleByArgument {
-            case hot, quiet, small, slow, counters
+            case hot, quiet, small, slow, counters, quota, both
         }
 
         /// The nodes that get the load.
@@ -41,6 +41,10 @@ extension Bench {
 
         @Option(help: "Rounds, of which the median counts.")
         var rounds: Int = 3
+
+        @Option(
+            help: ArgumentHelp("Count the nodes' allocations, and fail if a request takes more.", valueName: "most"))
+        var allocations: Double?
 
         @Flag(help: "Compare with one Redis without replicas or disk.")
         var lone: Bool = false
@@ -73,15 +77,24 @@ extension Bench {
         func run() async throws {
             try await withExitCodes {
                 let folder: URL = try RedisPeer.folder(of: redis)
+                var most: Double = 0
                 for row in rows {
                     for (driven, depth) in driven.flatMap({ driven in depths.map { (driven, $0) } }) {
                         let title: String = "\(row.title), \(driven == .one ? "one node" : "spread"), \(depth) deep"
-                        try await BenchProcesses.with { processes in
+                        let measured: [Contender] = try await BenchProcesses.with { processes in
                             var contenders: [Contender] = try await start(row, driven, redis: folder, in: processes)
                             measure(&contenders, keys: row.keys, depth: depth, redis: folder, title: title)
-                            say(Increx.table(title, contenders))
+                            return contenders
+                        }
+                        say(Increx.table(title, measured))
+                        most = measured.reduce(most) {
+                            max($0, $1.failure == nil ? median($1.samples.map(\.allocations)) : .infinity)
                         }
                     }
+                }
+                if let allocations, most > allocations {
+                    throw StartFailure(
+                        .failed, "a load has failed, or takes more than \(allocations) allocations a request")
                 }
             }
         }
@@ -92,28 +105,34 @@ extension Bench.Increx {
     /// Starts the servers. The first contender is the one to compare with.
     private func start(_ row: Row, _ driven: Driven, redis: URL, in owner: BenchProcesses) async throws -> [Contender] {
         let millrace: URL = program.map { URL(filePath: $0) } ?? CommandLineSupport.program("millrace")
+        let counter: AllocationCounter? = allocations == nil ? nil : try AllocationCounter(in: owner.folder)
+        let rules: URL = owner.folder.appending(path: "rules.yaml")
+        try row.rule.map { "rules: [{name: bench, \($0)}]" }?.write(to: rules, atomically: false, encoding: .utf8)
         func cluster(_ name: String, of program: URL) async throws -> Contender {
-            let nodes = try NodeProcesses(program, in: owner)
+            let nodes = try NodeProcesses(
+                program, in: owner, options: row.rule == nil ? [] : ["--rules", rules.path],
+                environment: counter?.environment ?? [:])
             try await nodes.settled()
             let ports: [Int] = (1...3).map { nodes.respPort(of: driven == .one ? 1 : $0) }
-            return Contender(name, servers: Array(nodes.processes.values), ports: ports, command: row.throttle)
+            return Contender(
+                name, servers: Array(nodes.processes.values), ports: ports, command: row.throttle, counter: counter)
         }
-        let ours: Contender = try await cluster("CL.THROTTLE", of: millrace)
+        let ours: Contender = try await cluster(row.throttle[0], of: millrace)
         if let baseline { return [try await cluster("baseline", of: URL(filePath: baseline)), ours] }
         if row == .counters {
             // The fixed window of the library `limits`.
             let script: [String] = ["EVALSHA", "628bd136a573a06b346879695681af12ccef300f", "1", "60", "1"]
             return [("INCREX", row.increx), ("INCR", ["INCR"]), ("a known script", script)].map {
-                Contender($0, servers: ours.servers, ports: ours.ports, command: $1)
+                Contender($0, servers: ours.servers, ports: ours.ports, command: $1, counter: counter)
             }
         }
-        let durability: RedisPeer.Durability = lone ? .none : row == .slow ? .always : .everySecond
+        let durability: RedisPeer.Durability = lone ? .none : row == .slow || row.rule != nil ? .always : .everySecond
         let peer: RedisPeer = try await RedisPeer.start(from: redis, durability, in: owner)
         let contenders: [Contender] = [
             Contender(
                 "Redis, INCREX", servers: peer.processes, ports: ours.ports.map { _ in peer.port }, command: row.increx),
             ours,
-            Contender("INCREX", servers: ours.servers, ports: ours.ports, command: row.increx),
+            Contender("INCREX", servers: ours.servers, ports: ours.ports, command: row.increx, counter: counter),
         ]
         return row == .hot || row == .slow ? contenders : contenders.dropLast()
     }
@@ -146,6 +165,8 @@ extension Bench.Increx {
             return name + column("%7.1fk/s") { $0.perSecond / 1e3 }
                 + column("    processor %6.1f us") { $0.processorTime }
                 + column("    p99 %6.2f ms") { $0.p99 }
+                + (contender.counter == nil
+                    ? "" : String(format: "    allocations %5.2f", median(contender.samples.map(\.allocations))))
         }
         return (["  " + title] + lines).joined(separator: "\n")
     }
@@ -158,7 +179,7 @@ extension Bench.Increx.Row {
         case .hot: (1, 1_000_000, 1)
         case .quiet, .counters: (100_000, 100, 60)
         case .small: (100_000, 16, 32)
-        case .slow: (1_000_000, 5, 900)
+        case .slow, .quota, .both: (1_000_000, 5, 900)
         }
     }
 
@@ -169,14 +190,20 @@ extension Bench.Increx.Row {
         case .counters: "100,000 keys, libraries' counters beside our INCREX"
         case .small: "100,000 keys, 16 in 32 s"
         case .slow: "1,000,000 keys, 5 in 15 minutes"
+        case .quota: "1,000,000 keys of a rule with a quota"
+        case .both: "1,000,000 keys of a rule with a rate and a quota"
         }
     }
 
     fileprivate static var legend: String { allCases.map { "\($0): \($0.title)" }.joined(separator: "; ") }
 
+    fileprivate var rule: String? {
+        self == .quota ? "quota: 10000/month" : self == .both ? "rate: 10/s, quota: 10000/month" : nil
+    }
     fileprivate var keys: Int { shape.keys }
     fileprivate var throttle: [String] {
-        ["CL.THROTTLE", "\(shape.tokens - 1)", "\(shape.tokens)", "\(shape.seconds)"]
+        rule != nil
+            ? ["MR.ACQUIRE", "bench"] : ["CL.THROTTLE", "\(shape.tokens - 1)", "\(shape.tokens)", "\(shape.seconds)"]
     }
     fileprivate var increx: [String] { ["INCREX", "UBOUND", "\(shape.tokens)", "EX", "\(shape.seconds)", "ENX"] }
 }

@@ -10,14 +10,17 @@ struct Contender {
         let processorTime: Double
         /// The highest p99 of the three processes, in milliseconds.
         let p99: Double
+        /// Those of all servers for one request; 0 if nobody counts them.
+        let allocations: Double
     }
 
     let name: String
     let servers: [Process]
     /// The port for each process of the load.
     let ports: [Int]
-    /// The command without its key, which follows its name, or a script's number of keys.
+    /// The command without its key, which follows its name, its rule, or a script's number of keys.
     let command: [String]
+    let counter: AllocationCounter?
     private(set) var samples: [Sample] = []
     /// Why a run has failed. Then it gets no further ones.
     private(set) var failure: String?
@@ -28,7 +31,8 @@ struct Contender {
     /// The connections of each process of the load.
     static let connections: Int = 16
 
-    init(_ name: String, servers: [Process], ports: [Int], command: [String]) {
+    init(_ name: String, servers: [Process], ports: [Int], command: [String], counter: AllocationCounter? = nil) {
+        self.counter = counter
         (self.name, self.servers, self.ports, self.command) = (name, servers, ports, command)
     }
 
@@ -39,12 +43,13 @@ struct Contender {
         let requests: Int = max(Contender.connections * depth, Int(rate * seconds) / ports.count)
         // Commands that share their servers must not share keys.
         let key: String = "\(command[0].suffix(1))\(runs):__rand_int__"
-        let keyPlace: Int = command[0] == "EVALSHA" ? 3 : 1
+        let keyPlace: Int = command[0] == "EVALSHA" ? 3 : command[0] == "MR.ACQUIRE" ? 2 : 1
         let arguments: [String] =
             ["--csv", "-c", "\(Contender.connections)", "-P", "\(depth)", "-r", "\(keys)", "-n", "\(requests)"]
             + command.prefix(keyPlace) + [key] + command.dropFirst(keyPlace)
         do {
             let before: Double = try processorTime()
+            let allocated: Int = try counter?.read() ?? 0
             let loads: [() throws -> String] = try ports.map {
                 try benchmark.start(["-p", "\($0)"] + arguments, against: servers)
             }
@@ -53,7 +58,12 @@ struct Contender {
             // All have sent the same number of requests, so the slowest says how long the run took.
             rate = figures.map(\.perSecond).min()! * Double(ports.count)
             let each: Double = used * 1e6 / Double(requests * ports.count)
-            if counts { samples.append(Sample(perSecond: rate, processorTime: each, p99: figures.map(\.p99).max()!)) }
+            let allocations = Double(try (counter?.read() ?? 0) - allocated) / Double(requests * ports.count)
+            if counts {
+                samples.append(
+                    Sample(
+                        perSecond: rate, processorTime: each, p99: figures.map(\.p99).max()!, allocations: allocations))
+            }
         } catch {
             failure = "\(error)"
         }

@@ -18,10 +18,11 @@ final class BenchProcesses: Sendable {
     }
 
     /// Starts a server. Its output is dropped.
-    func start(_ program: URL, _ arguments: [String]) throws -> Process {
+    func start(_ program: URL, _ arguments: [String], environment: [String: String] = [:]) throws -> Process {
         let process = Process()
         (process.executableURL, process.arguments) = (program, arguments)
         (process.standardOutput, process.standardError) = (FileHandle.nullDevice, FileHandle.nullDevice)
+        process.environment = ProcessInfo.processInfo.environment.merging(environment) { $1 }
         try Leftovers.start(process)
         running.withLock { $0.append(process) }
         return process

@@ -6,6 +6,8 @@ import MillraceServer
 final class NodeProcesses {
     private let program: URL
     private let owner: BenchProcesses
+    private let options: [String]
+    private let environment: [String: String]
     private let ports: [(peer: Int, resp: Int, http: Int)]
     /// The ports at which the other nodes reach each one. They differ from its own if something lies in between.
     private let announced: [Int]
@@ -14,8 +16,11 @@ final class NodeProcesses {
 
     /// Starts the nodes with this `millrace` program. `route` takes a node's port for its peers, and returns the one
     /// that they should use.
-    init(_ program: URL, in owner: BenchProcesses, route: (Int) throws -> Int = { $0 }) throws {
-        (self.program, self.owner) = (program, owner)
+    init(
+        _ program: URL, in owner: BenchProcesses, options: [String] = [], environment: [String: String] = [:],
+        route: (Int) throws -> Int = { $0 }
+    ) throws {
+        (self.program, self.owner, self.options, self.environment) = (program, owner, options, environment)
         ports = try (1...3).map { _ in (try owner.freePort(), try owner.freePort(), try owner.freePort()) }
         announced = try ports.map { try route($0.peer) }
         for node in 1...3 { try start(node) }
@@ -40,7 +45,7 @@ final class NodeProcesses {
                 "serve", "--node", "\(node)", "--cluster", members, "--data",
                 data(of: node).path, "--resp", "127.0.0.1:\(respPort(of: node))", "--http",
                 "127.0.0.1:\(ports[node - 1].http)",
-            ] + listen)
+            ] + listen + options, environment: environment)
     }
 
     /// Ends a node at once, and deletes its data.
