@@ -8,7 +8,9 @@ extension SystemTests {
     struct GuideTests {
         @Test(
             "The guide does what it says",
-            arguments: ["http", "redis-py", "gubernator", "ai-gateway", "envoy", "ratelimit", "proxies", "plans"])
+            arguments: [
+                "http", "redis-py", "gubernator", "ai-gateway", "envoy", "ratelimit", "proxies", "plans", "billing",
+            ])
         func guide(name: String) throws {
             let page = Repository.file("docs/guides/\(name).md")
             let guide = Guide(try String(contentsOf: page, encoding: .utf8))

@@ -100,11 +100,12 @@ extension SystemTests {
                 if node.id == 2 { disk = try FreezableDisk(at: node.dataFolder, in: folder) }
             }) { cluster, prometheus, client in
                 defer { disk = nil }
-                // Only `promtool` tests these. They need a full disk, a certificate, a rules file, another release or a
-                // wrong clock.
+                // Only `promtool` tests these. They need a full disk, a certificate, a rules file, another release, a
+                // wrong clock or a flood of ids.
                 let expected = try Self.alerts().subtracting([
                     "MillraceDiskNearlyFull", "MillraceCertificateExpiresSoon", "MillraceRulesFileNotInForce",
                     "MillraceMixedVersions", "MillraceClusterClockAhead", "MillraceClusterClockOff",
+                    "MillraceNoRoomForIds",
                 ])
                 var fired: Set<String> = []
                 func wait(for alerts: Set<String>, _ provoke: () throws -> Void) throws {

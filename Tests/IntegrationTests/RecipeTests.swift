@@ -67,6 +67,27 @@ extension SystemTests {
             #expect(answers[3].headers["access-control-expose-headers"] == "*", "\(proxy)")
         }
 
+        @Test("The shop of the billing guide counts a call once if a node is down and another loses its answer")
+        func repeats() throws {
+            try ClusterHarness.run(nodes: 1) { cluster in
+                try cluster.apply(#"{"rules":[{"name":"api","quota":"100/720h"}]}"#)
+                let guide: String = try Repository.text(of: "docs/guides/billing.md")
+                let code: Substring = try #require(guide.firstMatch(of: #/(?s)(import http.*)if __name__/#)).1
+                let (lost, alive) = (try FreePorts.take(1)[0], cluster.nodes[0].httpPort)
+                let script = String(code.replacing(#/808[123]/#) { "\($0.0 == "8081" ? lost : alive)" })
+                let calls: String = """
+                    load = json.load
+                    def lose(response: object) -> None:
+                        json.load = load
+                        raise ConnectionResetError
+                    json.load = lose
+                    serve("ann", "7")
+                    """
+                let result = try Binary.run(program: Tool.path("python3"), ["-c", script + calls])
+                #expect(result.output == "served, 93 left\n", "\(result)")
+            }
+        }
+
         @Test("The service of the HTTP guide asks the next node if one is lost")
         func failover() throws {
             try ClusterHarness.run(nodes: 1) { cluster in

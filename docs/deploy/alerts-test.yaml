@@ -127,6 +127,23 @@ tests:
               runbook: runbook.md#millracenoroomforkeys
   - interval: 15s
     input_series:
+      - {series: 'millrace_idempotency_keys_shortened_life_seconds{instance="a"}', values: '0 0 600x20'}
+      - {series: 'millrace_idempotency_keys_no_room_total{instance="b"}', values: '0 0 1x20'}
+    alert_rule_test:
+      - {eval_time: 15s, alertname: MillraceNoRoomForIds, exp_alerts: []}
+      - eval_time: 1m
+        alertname: MillraceNoRoomForIds
+        exp_alerts:
+          - exp_labels: {instance: a, severity: warning}
+            exp_annotations:
+              summary: "a forgets idempotency keys early, or refuses new ones"
+              runbook: runbook.md#millracenoroomforids
+          - exp_labels: {instance: b, severity: warning}
+            exp_annotations:
+              summary: "b forgets idempotency keys early, or refuses new ones"
+              runbook: runbook.md#millracenoroomforids
+  - interval: 15s
+    input_series:
       - {series: 'millrace_cluster_clock_ahead_seconds{instance="a"}', values: '90x40'}
     alert_rule_test:
       - eval_time: 6m

@@ -102,6 +102,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses new keys for lack of room"
           runbook: runbook.md#millracenoroomforkeys
+      - alert: MillraceNoRoomForIds
+        expr: >-
+          millrace_idempotency_keys_shortened_life_seconds > 0
+          or increase(millrace_idempotency_keys_no_room_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} forgets idempotency keys early, or refuses new ones"
+          runbook: runbook.md#millracenoroomforids
       - alert: MillraceWideClocks
         expr: millrace_clock_bracket_seconds > 0.1
         for: 5m

@@ -21,6 +21,9 @@ extension MillraceClient {
     /// _ = try await client.charge("model-tokens", key: tenant, cost: answer.tokens)
     /// ```
     ///
+    /// Under a rule with quotas or plans and `onIsolation: deny`, the client repeats a charge that gets no answer. It
+    /// counts once.
+    ///
     /// Throws as ``tryAcquire(_:key:cost:priority:)`` does.
     public func charge(_ rule: String, key: String, cost: Int) async throws -> ChargeResult {
         try await charge(rule, key: key, plan: nil, cost: cost)
@@ -28,10 +31,22 @@ extension MillraceClient {
 
     /// Does the same as ``charge(_:key:cost:)``, by the limits of a plan.
     public func charge(_ rule: String, key: String, plan: String?, cost: Int) async throws -> ChargeResult {
+        try await charge(rule, key: key, plan: plan, cost: cost, id: nil)
+    }
+
+    func charge(_ rule: String, key: String, plan: String?, cost: Int, id: IdempotencyKey?) async throws -> ChargeResult
+    {
         let permit = try await permit(rule, key: key, plan: plan, cost: 0, priority: .critical)
         if cost < 0 { throw MillraceClientError.invalidCost(Int64(cost)) }
         if cost == 0 { return .charged(debt: .zero) }
-        let decision = try await submit(Call(charging: Int64(cost), to: permit.bucket, key: permit.key)).decision
+        // A call with an id waits for the cluster, which other rules do not want.
+        let makesID: Bool = permit.bucket.isAccount && permit.bucket.onIsolation == .deny
+        let call = Call(charging: Int64(cost), to: permit.bucket, key: permit.key)
+        let decision: LimiterCore.Decision = try await once(by: id, makesID: makesID) { id in
+            let decision: LimiterCore.Decision = try await submit(call.idempotent(by: id)).decision
+            guard decision.outcome == .unavailable else { return .answered(decision) }
+            return [.notUpgraded, .overloaded].contains(decision.cause) ? .notTaken(decision) : .unknown(decision)
+        }
         guard decision.isAllowed else { return .refused(Decision(rule: rule, core: decision)) }
         return .charged(debt: .nanoseconds(decision.debt))
     }

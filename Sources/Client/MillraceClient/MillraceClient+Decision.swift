@@ -28,7 +28,7 @@ extension MillraceClient {
             case isolated
             /// No answer came in time. The tokens may have been spent.
             case timeout
-            /// Too many requests are waiting, in this process or at the node.
+            /// Too many requests are waiting, in this process or at the node, or an idempotency key finds no room.
             case overloaded
         }
 
@@ -84,6 +84,8 @@ extension MillraceClient {
         /// Whether the key was refused because it is new, and its limit has used up its part of the cluster's memory
         /// for keys. The outcome is then ``Outcome/limited``, unless the rule has `shadow: true`.
         public var hasNoRoom: Bool { core.hasNoRoom }
+        /// Whether an earlier call with the same idempotency key has passed, so that this one has counted nothing.
+        public var isReplayed: Bool { core.isReplayed }
         /// The plan that has decided; nil for the rule's own limits.
         public var plan: String? { account?.plan }
         /// Whether the key is blocked, by its rule's `blockFor` or by an operator.

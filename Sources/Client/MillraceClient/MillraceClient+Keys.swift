@@ -14,11 +14,14 @@ extension MillraceClient {
         public let remaining: Int?
         /// The rate, then the quotas. An unlimited plan has none.
         public let limits: [LimitState]
+        /// The credits that are left.
+        public let credits: Int
 
         init(_ core: LimiterCore.KeyState, wall: Int64) {
             (plan, isPlanStored) = (core.plan, core.isPlanStored)
             blockedFor = core.blockedUntil.map { .nanoseconds(max($0, wall) - wall) }
             remaining = core.remaining.map { Int($0) }
+            credits = Int(core.terms.credits)
             limits = core.limits.map(LimitState.init)
         }
     }
@@ -33,7 +36,7 @@ extension MillraceClient {
         return KeyState(state, wall: SystemClock.wall())
     }
 
-    /// Forgets a key's usage and what was granted to it, and ends its block. Its stored plan stays.
+    /// Forgets a key's usage and what was granted to it, and ends its block. Its plan, terms and credits stay.
     ///
     /// ```swift
     /// guard try await client.tryAcquire("login", key: name).isAllowed else { throw LockedOut() }
@@ -64,16 +67,17 @@ extension MillraceClient {
 
     /// Adds tokens to the current window of each of a key's quotas. See ``reset(_:key:)``.
     ///
-    /// `plan` is the plan that the key's requests name, if they name one. Each call adds tokens. So after an unknown
-    /// outcome, look at ``keyState(_:key:plan:)`` before you try again.
+    /// `plan` is the plan that the key's requests name, if they name one. Each call adds tokens once, although the
+    /// client repeats it if no answer comes. To repeat it yourself, use
+    /// ``grant(_:key:plan:tokens:lasting:idempotencyKey:)``.
     public func grant(_ rule: String, key: String, plan: String? = nil, tokens: Int) async throws {
         try await send(.grant(Int64(tokens)), rule, key: key, plan: plan)
     }
 
     /// Returns the key's state afterwards, if the node could read it.
     @discardableResult
-    private func send(
-        _ action: KeyRequest.Action, _ rule: String, key: String, plan: String? = nil
+    func send(
+        _ action: KeyRequest.Action, _ rule: String, key: String, plan: String? = nil, id: IdempotencyKey? = nil
     ) async throws -> LimiterCore.KeyState? {
         if lookup.directory == nil { try await waitUntilReady() }
         try validate(rule, key: key, plan: plan)
@@ -82,10 +86,25 @@ extension MillraceClient {
         if let fault: String = request.fault { throw MillraceClientError(.refused, fault) }
         let span = ClientSpan(request)
         let state: LimiterCore.KeyState? = try await span.endingIfThrown {
-            try self.state(in: try await submit(request), to: request)
+            try self.state(in: try await submit(request, id: id), to: request)
         }
         span.end()
         return state
+    }
+
+    private func submit(_ request: KeyRequest, id: IdempotencyKey?) async throws -> KeyAnswer {
+        let isGrant: Bool =
+            switch request.items[0].action {
+            case .grant, .credit: true
+            default: false
+            }
+        var request: KeyRequest = request
+        return try await once(by: id, makesID: isGrant) { id in
+            request.idempotencyKey = id
+            let answer: KeyAnswer = try await submit(request)
+            if case .unavailable = answer { return .notTaken(answer) }
+            return answer == .unknown ? .unknown(answer) : .answered(answer)
+        }
     }
 
     private func submit(_ request: KeyRequest) async throws -> KeyAnswer {
@@ -103,7 +122,9 @@ extension MillraceClient {
         -> LimiterCore.KeyState?
     {
         switch answer {
-        case .done(let state): return state
+        case .done(let state), .replayed(let state): return state
+        case .conflict: throw .reusedKey
+        case .listed: return nil
         case .noSuchRule:
             let others: [String] = lookup.directory?.rules.map(\.rule.name).filter { $0 != request.rule } ?? []
             throw .unknownRule(request.rule, known: others)

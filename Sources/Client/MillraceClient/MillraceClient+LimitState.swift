@@ -28,7 +28,9 @@ extension MillraceClient {
         public var limit: Int { Int(core.limit) }
         /// The tokens that are used. Charges, and a limit that was lowered, can take this above the limit.
         public var used: Int { Int(core.used) }
-        /// The tokens that are left.
+        /// The part of ``used`` that credits have paid for.
+        public var fromCredits: Int { Int(core.fromCredits) }
+        /// The tokens that are left, with the key's credits if this quota spends them.
         public var remaining: Int { Int(core.remaining) }
         /// The tokens that were used in the window before; 0 for a rate.
         public var previousUsed: Int { Int(core.previousUsed) }

@@ -41,6 +41,10 @@ extension MillraceClient {
     /// All permits have the same priority, and there may be ``maximumPermits`` of them. Throws as
     /// ``tryAcquire(_:key:cost:priority:)`` does. If the task is cancelled, the tokens may have been spent.
     public func acquireAll(_ permits: [Permit], priority: Priority = .normal) async throws -> Decision {
+        try await acquireAll(permits, priority: priority, id: nil)
+    }
+
+    func acquireAll(_ permits: [Permit], priority: Priority, id: IdempotencyKey?) async throws -> Decision {
         guard (1...Self.maximumPermits).contains(permits.count) else {
             throw MillraceClientError(
                 .tooManyPermits, "\(permits.count) permits at once: ask for 1 to \(Self.maximumPermits) at a time")
@@ -52,7 +56,8 @@ extension MillraceClient {
                 try await self.permit(
                     permit.rule, key: permit.key, plan: permit.plan, cost: Int64(permit.cost), priority: priority))
         }
-        let answer: Call.Answer = try await submit(Call(taking: wanted))
+        let answer: Call.Answer = try await submit(Call(taking: wanted).idempotent(by: id))
+        try validate(answer.decision, about: wanted[answer.deciding], of: permits[answer.deciding].rule)
         return Decision(rule: permits[answer.deciding].rule, core: answer.decision)
     }
 }

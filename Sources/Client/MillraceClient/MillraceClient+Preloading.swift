@@ -19,11 +19,12 @@ extension MillraceClient {
         else { return false }
         var answer = AccountAnswer()
         (answer.plan, answer.lent) = (tier.id, Quota.maximumTokens)
-        answer.windows = tier.quotas.map { quota in
+        let windows: [AccountAnswer.Window] = tier.quotas.map { quota in
             AccountAnswer.Window(
                 limit: quota.tokens, used: 0, previousUsed: 0, end: quota.period.length, length: quota.period.length,
                 unit: quota.period.unit)
         }
+        answer.windows = ShortList(windows)
         let rate: RequestedBucket? = directory.rate(of: account, key: key, plan: tier.id)
         let view = AccountView(
             of: account, rate: rate, tier: tier, answer: answer, heardAt: path.clock())

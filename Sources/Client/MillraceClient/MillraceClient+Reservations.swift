@@ -102,6 +102,13 @@ extension MillraceClient {
     public func reserve(
         _ rule: String, key: String, plan: String?, cost: Int, priority: Priority = .normal, for time: Duration
     ) async throws -> ReserveResult {
+        try await reserve(rule, key: key, plan: plan, cost: cost, priority: priority, for: time, once: nil)
+    }
+
+    func reserve(
+        _ rule: String, key: String, plan: String?, cost: Int, priority: Priority, for time: Duration,
+        once: IdempotencyKey?
+    ) async throws -> ReserveResult {
         guard openReservations.add(1, ordering: .relaxed).newValue <= configuration.maximumReservations else {
             openReservations.subtract(1, ordering: .relaxed)
             throw MillraceClientError(
@@ -119,10 +126,12 @@ extension MillraceClient {
         // The upper limit is more than a lifetime, and keeps sums of times from overflowing.
         let life: Int64 = min(max(1, time.nanoseconds), 1 << 61)
         let (id, deadline) = (UInt64.random(in: 1 ... .max), path.clock() + life)
-        let answer: Call.Answer = try await submit(Call(reserving: [permit], id: id, life: life))
+        let answer: Call.Answer = try await submit(Call(reserving: [permit], id: id, life: life).idempotent(by: once))
+        try validate(answer.decision, about: permit, of: rule)
         let decision = Decision(rule: rule, core: answer.decision)
         guard decision.isAllowed else { return .refused(decision) }
         isMade = true
-        return .reserved(Reservation(id, of: permit, until: deadline, decision, client: self))
+        return .reserved(
+            Reservation(answer.joint?.reservation ?? id, of: permit, until: deadline, decision, client: self))
     }
 }

@@ -264,13 +264,15 @@ public final class MillraceClient: Service {
 
     /// Asks the cluster for a decision. `maximumWait` replaces that of the rule.
     func ask(
-        _ rule: String, key: String, plan: String?, cost: Int64, priority: Priority = .normal, maximumWait: Int64?
+        _ rule: String, key: String, plan: String?, cost: Int64, priority: Priority = .normal, maximumWait: Int64?,
+        id: IdempotencyKey? = nil
     ) async throws -> Decision {
         try Task.checkCancellation()
         let permit = try await permit(rule, key: key, plan: plan, cost: cost, priority: priority)
         // The caller has tried the table already.
         let call = Call(taking: cost, from: permit.bucket, key: permit.key, within: maximumWait)
-        let decision = try await ask(call.request).decision
+        let decision = try await ask(call.idempotent(by: id).request).decision
+        try validate(decision, about: permit, of: rule)
         if maximumWait == nil, decision.isAllowed, decision.dueIn > 0 {
             // The rule says `onLimit: delay`, so the caller waits for its turn.
             try await Task.sleep(for: .nanoseconds(decision.dueIn))
@@ -292,6 +294,7 @@ public final class MillraceClient: Service {
         let span = ClientSpan(request, rule: lookup.directory?.ruleName(of: request.bucket))
         let answer = try await span.endingIfThrown { try await submit(request) }
         span.end(answer.decision)
+        if answer.decision.isConflict { throw MillraceClientError.reusedKey }
         return answer
     }
 
@@ -331,6 +334,16 @@ public final class MillraceClient: Service {
         try validate(key)
         if cost < 0 { throw .invalidCost(cost) }
         if bucket.time(of: cost) == nil { throw .costAboveBurst(cost, bucket, rule: rule) }
+    }
+
+    /// Throws if a cost is above the quotas of all plans. Only the decision knows whether credits make up for that.
+    func validate(_ decision: LimiterCore.Decision, about permit: JointCall.Permit, of rule: String)
+        throws(MillraceClientError)
+    {
+        guard decision.outcome == .limited, decision.retryAfter < 0, permit.cost > permit.bucket.burst,
+            lookup.directory?.rule(of: permit.bucket)?.quotas.contains(where: \.countsRefused) != true
+        else { return }
+        throw .costAboveBurst(permit.cost, permit.bucket, rule: rule)
     }
 
     private func validate(_ key: String) throws(MillraceClientError) {

@@ -11,7 +11,7 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
             case invalidConfiguration, notRunning, notConnected, stopped, unknownRule, invalidKey, invalidCost,
                 costAboveBurst
             case tooManyPermits, alreadySettled, reservationExpired, actualAboveReserved, tooManyReservations, queueFull
-            case noFreeSlot, slotLost, notAvailable, unknownPlan, refused, outcomeUnknown
+            case noFreeSlot, slotLost, notAvailable, unknownPlan, refused, outcomeUnknown, idempotencyKeyReused
         }
 
         private let kind: Kind
@@ -28,7 +28,8 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
         public static let unknownRule = Code(kind: .unknownRule)
         /// The rule has no plan of this name.
         public static let unknownPlan = Code(kind: .unknownPlan)
-        /// A key must have 1 to 4,096 bytes of UTF-8, and the name of a slot's client at most 256.
+        /// A key must have 1 to 4,096 bytes of UTF-8, an idempotency key 1 to 255, and the name of a slot's client at
+        /// most 256.
         public static let invalidKey = Code(kind: .invalidKey)
         /// A cost must not be negative.
         public static let invalidCost = Code(kind: .invalidCost)
@@ -58,6 +59,8 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
         public static let refused = Code(kind: .refused)
         /// No answer came to a change of a key. It may still take effect.
         public static let outcomeUnknown = Code(kind: .outcomeUnknown)
+        /// Another call or cost has succeeded under this idempotency key. Nothing was counted now.
+        public static let idempotencyKeyReused = Code(kind: .idempotencyKeyReused)
 
         public var description: String { kind.rawValue }
     }
@@ -118,6 +121,9 @@ extension MillraceClientError {
         MillraceClientError(
             .invalidCost, "the cost is \(cost), but must be 0 or more: tokens cannot be put back this way")
     }
+
+    static let reusedKey = MillraceClientError(
+        .idempotencyKeyReused, "a different call has succeeded with this idempotency key: give each new call a new one")
 
     static let notRunning = MillraceClientError(
         .notRunning, "the client is not running: add it to a ServiceGroup, or call run() in a separate task")

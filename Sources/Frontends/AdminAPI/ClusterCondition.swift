@@ -116,6 +116,11 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
                 "\(subject(full, "has", "have")) a nearly full disk, and a node that cannot write exits. Enlarge the "
                     + "volume, but delete nothing in the data folder.")
         }
+        if let minutes = status.idsKeptForMinutes {
+            problems.append(
+                "Idempotency keys are forgotten after only \(minutes) minutes, so a later repeat counts again. "
+                    + "Give the nodes more memory for keys, or lower 'rememberIdsFor'.")
+        }
         return problems + (memoryProblem(of: status.members).map { [$0] } ?? [])
     }
 

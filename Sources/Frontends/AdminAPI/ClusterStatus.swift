@@ -57,6 +57,8 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
     public var version: String
     /// `ok`, or why the node that answers cannot decide for every key.
     public var health: String
+    /// How long idempotency keys last, while a lack of memory makes them go early; otherwise nil.
+    public var idsKeptForMinutes: Int64?
     /// The health of the whole cluster. Nodes of version 0.1 do not say.
     public var condition: ClusterCondition?
 

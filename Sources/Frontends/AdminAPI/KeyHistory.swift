@@ -15,11 +15,20 @@ package struct KeyHistory: Codable, Equatable, Sendable {
         package var rule: String
         /// `\xff` stands for one byte.
         package var key: String
-        /// `reset`, `block`, `unblock`, `plan`, `removePlan` or `grant`. Later versions may add more.
+        /// `reset`, `block`, `unblock`, `plan`, `removePlan`, `grant`, `credit`, `startDay`, `timeZone`, `quota` or
+        /// `used`. Later versions may add more.
         package var action: String = ""
         package var blockFor: String?
         package var plan: String?
         package var tokens: Int64?
+        /// The new terms. They are nil if the action has removed them.
+        package var startDay: Int?
+        package var timeZone: String?
+        package var quota: [String]?
+        /// The period whose usage was set, if the request named one.
+        package var per: String?
+        /// The usage that a reset has forgotten, by period.
+        package var forgotten: [String: Int64]?
         /// How many more changes the same request made.
         package var others: Int
 

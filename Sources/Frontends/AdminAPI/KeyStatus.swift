@@ -1,5 +1,7 @@
 /// The answer to `GET /v1/rules/{rule}/keys/{key}`: where a key stands. Times have the form of RFC 3339, in UTC.
 package struct KeyStatus: Codable, Equatable, Sendable {
+    /// Only in a list. `\xff` stands for one byte.
+    package var key: String?
     /// Nil for the rule's own limits.
     @Nullable package var plan: String?
     /// Whether that plan is stored for the key.
@@ -11,10 +13,17 @@ package struct KeyStatus: Codable, Equatable, Sendable {
     package var limits: [Limit]
     /// If the key is an address: the key under which a reverse proxy's visitors from there count, if that differs.
     package var visitorKey: String?
+    /// Nil from nodes of version 0.2.
+    package var credits: Int64?
+    /// The key's own terms, if it has any.
+    package var startDay: Int?
+    package var timeZone: String?
+    package var quota: [String]?
 
-    /// Whether it has no usage, stored plan or block, like a key that was mistyped.
+    /// Whether it has no usage, stored plan, block or terms, like a key that was mistyped.
     package var isBlank: Bool {
         !planStored && blockedUntil == nil && limits.allSatisfy { $0.used == 0 && ($0.previousUsed ?? 0) == 0 }
+            && (credits ?? 0) == 0 && startDay == nil && timeZone == nil && quota == nil
     }
 
     package init(limits: [Limit]) {
@@ -38,6 +47,9 @@ package struct KeyStatus: Codable, Equatable, Sendable {
         package var resetAfterMs: Int64
         /// What was used in a quota's window before this one.
         package var previousUsed: Int64?
+        /// The part of `used` that credits have paid for, and the part of `remaining` that is credits. Nil for none.
+        package var fromCredits: Int64?
+        package var credits: Int64?
 
         package init(kind: Kind, limit: Int64, used: Int64, remaining: Int64, resetAfterMs: Int64) {
             (self.kind, self.limit, self.used, self.remaining) = (kind, limit, used, remaining)

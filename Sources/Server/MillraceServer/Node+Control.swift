@@ -30,14 +30,22 @@ extension Node: NodeControl {
 
     public func keyChanges() async -> [PastKeyChange] { await driver.keyChanges() }
 
+    public func keyCount(onPlan plan: String, ofRule rule: String) async -> Int? {
+        try? await driver.withRuntime { runtime, _ in runtime.keyCount(onPlan: plan, ofRule: rule) }
+    }
+
     public func clusterStatus() async -> ClusterStatus {
-        guard let (view, offset) = try? await driver.withRuntime({ runtime, _ in (runtime.view, runtime.clockOffset) }),
+        guard
+            let (view, offset, idsKeptFor) = try? await driver.withRuntime({ runtime, _ in
+                (runtime.view, runtime.clockOffset, runtime.accountFigures.idsKeptFor)
+            }),
             let (connected, history, now) = try? await driver.withObserver({ ($1.connectedPeers, $0.history, $2) })
         else { return stoppedStatus }
         var status = ClusterStatus(
             node: Int(options.node), incarnation: incarnation, version: Node.version, health: notReadyReason ?? "ok")
         status.leader = view.raft.leader.map { Int($0.rawValue) }
         status.term = view.raft.term
+        status.idsKeptForMinutes = idsKeptFor.map { $0 / 60_000_000_000 }
         var abstaining: [Int] = []
         for member in memberList(view, connected: Set(connected)).members {
             let id = NodeID(UInt32(member.id))

@@ -16,6 +16,7 @@ struct Millrace: AsyncParsableCommand {
             Record its traffic: millrace record FILE
             Change its rules:   millrace rules apply -f rules.yaml
             Look at one key:    millrace key show RULE KEY
+            Export the usage:   millrace usage RULE
             Replace a machine:  millrace member replace 2 4 HOST:7104
 
             Exit codes: 0 done; 1 the command failed; 64 wrong usage; 70 a bug in Millrace; 74 the disk failed; \
@@ -24,7 +25,7 @@ struct Millrace: AsyncParsableCommand {
         version: Node.version,
         subcommands: [
             Dev.self, Serve.self, StatusCommand.self, TopCommand.self, RecordCommand.self, RulesCommand.self,
-            KeyCommand.self, MemberCommand.self, ClockCommand.self,
+            KeyCommand.self, UsageCommand.self, MemberCommand.self, ClockCommand.self,
             BackupCommand.self,
             RestoreCommand.self, LogCommand.self,
             Check.self,

@@ -76,6 +76,7 @@ import Wire
             let error = await #expect(throws: MillraceClientError.self) { try await client.reset("api", key: "k") }
             #expect(error?.code == .notAvailable && error?.message.contains("upgrade all nodes") == true)
         }
+        #expect(await code { try await client.grant("api", key: "k", tokens: 1, lasting: true) } == .notAvailable)
         running.cancel()
         _ = await running.result
         try await node.close()

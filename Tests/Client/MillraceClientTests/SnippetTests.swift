@@ -166,4 +166,12 @@ private func keys(_ client: MillraceClient, name: String, password: String, user
     try await client.unblock("api", key: user)
     try await client.setPlan("api", key: user, to: "pro")
     try await client.grant("api", key: user, tokens: 500)
+    try await client.grant("api", key: user, tokens: 500, lasting: true, idempotencyKey: "payment-7")
+}
+
+private func repeatable(_ client: MillraceClient, customer: some Identifiable<String>, job: some Identifiable<String>)
+    async throws
+{
+    let decision = try await client.tryAcquire("api", key: customer.id, idempotencyKey: job.id)
+    _ = decision
 }

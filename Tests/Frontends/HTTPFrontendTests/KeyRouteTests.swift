@@ -1,5 +1,6 @@
 import AccessTokens
 import AdminAPI
+import Basics
 import Foundation
 import LimiterCore
 import Synchronization
@@ -29,7 +30,8 @@ import Testing
                 $0.keyAnswer = .done(KeyState(plan: "pro", isPlanStored: true, limits: limits))
             }
             #expect(
-                try await bench.call("GET", "/v1/rules/api/keys/ann").body == #"{"blockedUntil":null,"limits":["#
+                try await bench.call("GET", "/v1/rules/api/keys/ann").body
+                    == #"{"blockedUntil":null,"credits":0,"limits":["#
                     + #"{"kind":"rate","limit":200,"remaining":200,"resetAfterMs":0,"resetsAt":null,"used":0},"#
                     + #"{"kind":"quota","limit":100,"per":"month","previousUsed":7,"remaining":97,"#
                     + #""resetAfterMs":3600000,"resetsAt":"2027-01-01T00:00:00Z","used":3},"#
@@ -50,7 +52,19 @@ import Testing
                 ("GET", "", "", [.show]), ("POST", "/reset", "", [.reset]),
                 ("POST", "/grant", #"{"tokens":500}"#, [.grant(500)]),
                 ("PUT", "", #"{"plan":"pro", "blockFor":"1h"}"#, [.plan("pro"), .block(Self.hour)]),
-                ("PUT", "", #"{"blockFor":null,"plan":null}"#, [.block(nil), .plan(nil)]),
+                ("PUT", "", #"{"blockFor":null,"plan":null}"#, [.plan(nil), .block(nil)]),
+                ("POST", "/grant", #"{"lasting":true,"tokens":5}"#, [.credit(5)]),
+                (
+                    "PUT", "", #"{"used":{"day":3},"quota":"0/day","timeZone":"UTC","startDay":17}"#,
+                    [
+                        .startDay(17), .timeZone(.utc), .quotas([try Quota(tokens: 0, per: .calendar(.day))]),
+                        .used(3, per: .calendar(.day)),
+                    ]
+                ),
+                (
+                    "PUT", "", #"{"used":0,"quota":null,"timeZone":null,"startDay":null}"#,
+                    [.startDay(nil), .timeZone(nil), .quotas([]), .used(0, per: nil)]
+                ),
             ] {
                 let answer: Answer = try await bench.call(
                     method, path + suffix + "?plan=free", body, headers: ["Millrace-User: eve"])
@@ -69,7 +83,14 @@ import Testing
     @Test func badInputChangesNothing() async throws {
         try await Bench.run { (bench) async throws in
             for (method, path, body, status, text): (String, String, String, Int, String) in [
-                ("PUT", "/k", "{}", 400, "'plan' or 'blockFor' is missing"),
+                ("PUT", "/k", "{}", 400, "or 'blockFor' is missing"),
+                ("PUT", "/k", #"{"used":-1}"#, 400, "negative"), ("PUT", "/k", #"{"used":{}}"#, 400, "name a period"),
+                ("PUT", "/k", #"{"startDay":32}"#, 422, "day 1 to 31"),
+                ("PUT", "/k", #"{"quota":5}"#, 400, "50000/month"),
+                ("PUT", "/k", #"{"timeZone":"Tokio"}"#, 400, "did you mean 'Asia/Tokyo'"),
+                ("POST", "/k/grant", #"{"lasting":true}"#, 400, "'tokens' is missing"),
+                ("GET", "?after=" + String(repeating: "0", count: 40), "", 400, "unchanged"),
+                ("GET", "?top=10001", "", 400, "1 to 10000"), ("GET", "?blocked=yes", "", 400, "true or false"),
                 ("PUT", "/k", #"{"tier":"a"}"#, 400, "unknown field 'tier'"),
                 ("PUT", "/k", #"{"plan":"a","plan":null}"#, 400, "given twice"),
                 ("PUT", "/k", #"{"plan":"a"} x"#, 400, "after the object"),
@@ -112,6 +133,23 @@ import Testing
         }
     }
 
+    @Test func aShortPageIsFilledWithinLimits() async throws {
+        try await Bench.run { (bench) async throws in
+            var page = KeyPage()
+            page.keys = [KeyPage.Entry(key: [0xFF], state: KeyState(limits: []))]
+            (page.next, page.isIncomplete) = (KeyQuery.Cursor(after: BucketID(high: 1 << 63, low: 1)), true)
+            bench.control.state.withLock { $0.keyAnswer = .listed(page) }
+            for (top, count) in [(3, 3), (100, KeyRoutes.maximumSearches)] {
+                let answer: Answer = try await bench.call("GET", "/v1/rules/api/keys?plan=&prefix=&top=\(top)")
+                let list: KeyList = try JSONDecoder().decode(KeyList.self, from: Data(answer.body.utf8))
+                #expect(list.keys?.map(\.key) == Array(repeating: #"\xff"#, count: count))
+                #expect(list.next == page.next?.description && list.incomplete == true)
+                #expect(answer.headers["millrace-progress"] == "0.5" && answer.headers["millrace-incomplete"] == "true")
+            }
+            #expect(requests(bench).prefix(3).map(\.query?.after) == [nil, page.next, page.next])
+        }
+    }
+
     @Test func theLargestRequestFitsIntoABody() throws {
         let around: Int = #""":{"plan":""},"#.utf8.count + Rule.maximumNameLength
         #expect(6 * KeyRequest.maximumKeyBytes + KeyRequest.maximumItems * around + 16 <= KeyBody.maximumBytes)
@@ -139,6 +177,10 @@ import Testing
                 ("read", 200), ("decide", 200), ("keys:ap", 200), ("keys:slow", 403), ("rules:", 403),
             ] {
                 #expect(try await get("/v1/rules/api/keys/k", token).status == status, "\(token)")
+                for list in ["keys", "usage", "plans"] {
+                    let isRefused: Bool = try await get("/v1/rules/api/" + list, token).status == 403
+                    #expect(isRefused == (status == 403 || token == "decide"), "\(list), \(token)")
+                }
             }
             let origin = ChangeOrigin(author: "eve", wallTimeMs: 9)
             bench.control.state.withLock {

@@ -51,7 +51,9 @@ import Testing
     @Test("All references lead somewhere, and everything under the components is used")
     func references() throws {
         let components = try #require(try description()["components"] as? [String: Object])
-        let defined = ["schemas", "responses"].flatMap { kind in components[kind]!.keys.map { "\(kind)/\($0)" } }
+        let defined = ["schemas", "responses", "parameters"].flatMap { kind in
+            components[kind]!.keys.map { "\(kind)/\($0)" }
+        }
         let used = Set(OpenAPI.text.matches(of: #/"#\/components\/([^"]+)"/#).map { String($0.1) })
         #expect(defined.sorted() == used.sorted())
     }

@@ -178,6 +178,8 @@ final class ScriptedControl: NodeControl {
         reply(answer)
     }
 
+    func keyCount(onPlan plan: String, ofRule rule: String) async -> Int? { nil }
+
     func keyChanges() async -> [PastKeyChange] { state.withLock { $0.keyChanges } }
 
     func withdraw(_ slot: SlotID) { slots.withdraw(slot) }

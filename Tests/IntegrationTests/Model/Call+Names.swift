@@ -5,9 +5,12 @@ extension Model.Call {
         switch self {
         case .acquire(let permits, _): permits
         case .reserve(_, let permit, _), .charge(let permit): [permit]
-        case .put, .delete, .commit, .key, .throttle, .count: []
+        case .once(_, let call): call.permits
+        case .put, .delete, .commit, .key, .throttle, .count, .usage: []
         }
     }
+
+    var idempotencyKey: String? { if case .once(let id, _) = self { id } else { nil } }
 
     /// The same call with names that only the script of this seed uses. Its rules are those of a domain of Envoy.
     func renamed(for seed: UInt64) -> Model.Call {
@@ -26,6 +29,8 @@ extension Model.Call {
         case .commit(let id, let actual): return .commit(id: own(id), actual: actual)
         case .charge(let permit): return .charge(own(permit))
         case .key(let rule, let key, let plan, let change): return .key(rule: own(rule), key: key, plan: plan, change)
+        case .usage(let rule, let key): return .usage(rule: own(rule), key: key)
+        case .once(let id, let call): return .once(id: id, call.renamed(for: seed))
         case .throttle(let key, let rate, let cost): return .throttle(key: own(key), rate, cost: cost)
         case .count(let key, let tokens, let seconds, let cost):
             return .count(key: own(key), tokens: tokens, seconds: seconds, cost: cost)

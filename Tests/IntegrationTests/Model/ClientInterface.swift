@@ -23,6 +23,9 @@ final class ClientInterface: ModelInterface {
 
     func canMake(_ call: Model.Call) -> Bool {
         switch call {
+        case .key(_, _, _, .startDay), .key(_, _, _, .timeZone), .key(_, _, _, .quota), .key(_, _, _, .used): false
+        // Its other results do not say whether they are replays.
+        case .once(_, .acquire(_, isCritical: false)), .key(_, _, _, .credit): true
         case .acquire, .reserve, .charge, .key(_, _, nil, _), .key(_, _, _, .look), .key(_, _, _, .grant): true
         case .commit(let id, _): reservations.withLock { $0[id] != nil }
         default: false
@@ -34,7 +37,7 @@ final class ClientInterface: ModelInterface {
         Task { do { result.set(.success(try await make(call))) } catch { result.set(.failure(error)) } }
         do { return try result.get() } catch let error as MillraceClientError {
             switch error.code {
-            case .costAboveBurst, .actualAboveReserved: return Model.Answer(.neverPasses)
+            case .costAboveBurst, .idempotencyKeyReused, .actualAboveReserved: return Model.Answer(.neverPasses)
             case .unknownRule, .unknownPlan, .refused, .alreadySettled, .reservationExpired:
                 return Model.Answer(.invalid)
             default: throw error
@@ -50,6 +53,17 @@ final class ClientInterface: ModelInterface {
             let all: [MillraceClient.Permit] = permits.map { .init($0.rule, key: $0.key, plan: $0.plan, cost: $0.cost) }
             var answer = Model.Answer(try await client.acquireAll(all, priority: priority))
             answer.blocked = []
+            return answer
+        case .once(let id, let call):
+            let all: [MillraceClient.Permit] = call.permits.map {
+                .init($0.rule, key: $0.key, plan: $0.plan, cost: $0.cost)
+            }
+            var answer = Model.Answer(
+                try await all.count > 1
+                    ? client.acquireAll(all, idempotencyKey: id)
+                    : client.tryAcquire(
+                        all[0].rule, key: all[0].key, plan: all[0].plan, cost: all[0].cost, idempotencyKey: id))
+            if all.count > 1 { answer.blocked = [] }
             return answer
         case .reserve(let id, let one, let life):
             switch try await client.reserve(one.rule, key: one.key, plan: one.plan, cost: one.cost, for: .seconds(life))
@@ -72,9 +86,11 @@ final class ClientInterface: ModelInterface {
             case .block(let seconds?): try await client.block(rule, key: key, for: .seconds(seconds))
             case .block(nil): try await client.unblock(rule, key: key)
             case .grant(let tokens): try await client.grant(rule, key: key, plan: plan, tokens: tokens)
+            case .credit(let tokens): try await client.grant(rule, key: key, plan: plan, tokens: tokens, lasting: true)
+            case .startDay, .timeZone, .quota, .used: preconditionFailure("the client has no call for \(call)")
             }
             return Model.Answer(.ok, state: Model.State(try await client.keyState(rule, key: key, plan: plan)))
-        case .put, .delete, .throttle, .count: preconditionFailure("the client has no call for \(call)")
+        case .put, .delete, .throttle, .count, .usage: preconditionFailure("the client has no call for \(call)")
         }
         return Model.Answer(.ok)
     }
@@ -97,6 +113,7 @@ extension Model.Answer {
         } else {
             self.init(decision.isAllowed ? .ok : .neverPasses)
         }
+        isReplayed = decision.isReplayed
     }
 }
 
@@ -111,5 +128,6 @@ extension Model.State {
         self.init(
             plan: state.plan, blockedUntil: state.blockedFor.map(time),
             rateRemaining: state.limits.first { $0.kind == .rate }?.remaining, quotas: quotas)
+        credits = state.credits
     }
 }

@@ -13,22 +13,37 @@ final class HTTPInterface: ModelInterface {
 
     func canMake(_ call: Model.Call) -> Bool {
         switch call {
-        case .put, .delete, .acquire, .reserve, .charge, .key: true
+        case .put, .delete, .acquire, .reserve, .charge, .key, .usage: true
+        case .once(_, let call): canMake(call)
         case .commit(let id, _): reservations.withLock { $0[id] != nil }
         case .throttle, .count: false
         }
     }
 
     func answer(to call: Model.Call, at node: Int) throws -> Model.Answer {
-        let (line, body) = try request(for: call)
-        let reply: HTTPAnswer = try HTTPCall.send(line, port: ports[node], body: body)
+        let (line, body) = try request(for: call.plain)
+        let headers: [String: String] = call.idempotencyKey.map { ["Idempotency-Key": $0] } ?? [:]
+        let reply: HTTPAnswer = try HTTPCall.send(line, port: ports[node], headers: headers, body: body)
+        var answer: Model.Answer = try answer(to: call.plain, in: reply)
+        answer.isReplayed = reply.headers["idempotent-replayed"] == "true"
+        return answer
+    }
+
+    private func answer(to call: Model.Call, in reply: HTTPAnswer) throws -> Model.Answer {
         let json: [String: Any] = reply.json
         let problem: Substring? = (json["type"] as? String)?.split(separator: ":").last
         switch (reply.status, call) {
         case (200, .key):
             let status = try JSONDecoder().decode(KeyStatus.self, from: Data(reply.body.utf8))
             return Model.Answer(.ok, state: try Model.State(status))
-        case (200, .reserve(let id, _, _)):
+        case (200, .usage):
+            var answer = Model.Answer(.ok)
+            let rows: [UsageRow] = try JSONDecoder().decode(KeyList.self, from: Data(reply.body.utf8)).usage ?? []
+            answer.lines = Set(rows.filter { $0.used > 0 }.map { [Int($0.used), Int($0.fromCredits)] })
+            return answer
+        case (422, _) where problem == "idempotency-key-reused": return Model.Answer(.neverPasses)
+        // The script knows a replayed reservation by its first number.
+        case (200, .reserve(let id, _, _)) where reply.headers["idempotent-replayed"] == nil:
             let name: String? = json["id"] as? String
             reservations.withLock { $0[id] = name }
             return Model.Answer(.ok)
@@ -51,6 +66,7 @@ final class HTTPInterface: ModelInterface {
         case .put(let rule):
             let files: Data = try JSONEncoder().encode(["files": [["name": "script.yaml", "text": rule.file]]])
             return ("PUT /v1/rules", String(decoding: files, as: UTF8.self))
+        case .usage(let rule, let key): return ("GET /v1/rules/\(rule)/usage?prefix=\(key)", nil)
         case .reserve(_, let permit, let life):
             return ("POST /v1/reserve", #"{\#(permit.fields),"ttlMs":\#(Int(life * 1_000))}"#)
         case .commit(let id, let actual):
@@ -75,5 +91,6 @@ extension Model.State {
         self.init(
             plan: status.plan, blockedUntil: try status.blockedUntil.map(time),
             rateRemaining: status.limits.first { $0.kind == .rate }.map { Int($0.remaining) }, quotas: quotas)
+        credits = Int(status.credits ?? 0)
     }
 }

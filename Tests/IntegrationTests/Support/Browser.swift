@@ -24,6 +24,7 @@ final class Browser {
         let options: [String: Any] = [
             "binary": try Tool.path("chromium"),
             "args": ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"],
+            "prefs": ["download.default_directory": browser.folder.path],
         ]
         let capabilities: [String: Any] = [
             "browserName": "chrome", "goog:loggingPrefs": ["browser": "ALL"], "goog:chromeOptions": options,
@@ -36,6 +37,12 @@ final class Browser {
         defer { _ = try? browser.call("DELETE \(browser.session)") }
         _ = try browser.call("POST \(browser.session)/url", ["url": url])
         try body(browser)
+    }
+
+    /// Waits for a file that the page saves, and returns its text.
+    func download(_ name: String) -> String {
+        _ = eventually(within: 60) { !Binary.text(of: folder.file(name)).isEmpty }
+        return Binary.text(of: folder.file(name))
     }
 
     /// Runs a script in the page, and returns what it returns.

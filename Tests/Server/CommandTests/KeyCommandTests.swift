@@ -10,7 +10,7 @@ import Testing
 /// What `millrace key` reads and prints.
 @Suite struct KeyCommandTests {
     private func rows(_ text: String, keyColumn: String? = nil, planColumn: String? = nil) throws -> [String] {
-        try PlanTable(TextFile(name: "f", text: text).text, keyColumn: keyColumn, planColumn: planColumn).rows.map {
+        try KeyTable(TextFile(name: "f", text: text).text, keyColumn: keyColumn, planColumn: planColumn).rows.map {
             "\(String(decoding: $0.key, as: UTF8.self))=\($0.plan ?? "none")"
         }
     }
@@ -26,8 +26,8 @@ import Testing
         #expect(try rows("a;b,pro\n\" x,\"\"\n\",pro\n5\",pro") == ["a;b=pro", " x,\"\n=pro", "5\"=pro"])
         #expect(try rows("\u{E9},a\ne\u{301},b").count == 2)
         #expect(try rows("n,id,tier\n1,ann,pro", keyColumn: "ID", planColumn: "tier") == ["ann=pro"])
-        let table = try PlanTable("\"a\"\"\\\n\",pro\nb,")
-        #expect(PlanTable.json(table.rows[...]) == #"{"keys":{"a\"\\\u000a":{"plan":"pro"},"b":{"plan":null}}}"#)
+        let table = try KeyTable("\"a\"\"\\\n\",pro\nb,")
+        #expect(KeyTable.json(table.rows[...]) == #"{"keys":{"a\"\\\u000a":{"plan":"pro"},"b":{"plan":null}}}"#)
         #expect(
             KeyCommand.path(rule: "r", key: [0x61, 0x2F, 0xE9, 9], plan: "a&")
                 == "/v1/rules/r/keys/a%2F%E9%09?plan=a%26")
@@ -42,16 +42,16 @@ import Testing
         ((0...64).map { "\($0),p\($0)\n" }.joined(), 65, "at most 64"),
     ])
     func aMistakeNamesItsLine(text: String, line: Int, message: String) throws {
-        let fault: CSVReader.Fault = try #require(throws: CSVReader.Fault.self) { try PlanTable(text) }
+        let fault: CSVReader.Fault = try #require(throws: CSVReader.Fault.self) { try KeyTable(text) }
         #expect(fault.line == line && fault.message.contains(message), "\(fault)")
     }
 
     @Test func eachBatchFitsIntoARequest() throws {
-        let short = try PlanTable((0...PlanTable.batchSize).map { "\($0),\n" }.joined())
-        #expect(short.batches.map(\.count) == [PlanTable.batchSize, 1])
+        let short = try KeyTable((0...KeyTable.batchSize).map { "\($0),\n" }.joined())
+        #expect(short.batches.map(\.count) == [KeyTable.batchSize, 1])
         let most: Int = KeyRequest.maximumKeyBytes / Rule.maximumKeyBytes
         let padding = String(repeating: "k", count: Rule.maximumKeyBytes - 6)
-        let long = try PlanTable((100...100 + most).map { "\(padding)\($0),pro\n" }.joined())
+        let long = try KeyTable((100...100 + most).map { "\(padding)\($0),pro\n" }.joined())
         #expect(long.batches.map(\.count) == [most, 1])
     }
 

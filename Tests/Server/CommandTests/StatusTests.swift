@@ -27,6 +27,12 @@ import Testing
         #expect(conditions[1].problems.first?.hasPrefix("The cluster's clock is 60 seconds \(word) the") == true)
     }
 
+    @Test func idsThatGoEarlyNeedAttention() {
+        var status: ClusterStatus = status(of: 3)
+        status.idsKeptForMinutes = 7
+        #expect(condition(status).state == .degraded && condition(status).problems[0].contains("only 7 minutes"))
+    }
+
     @Test("The state follows from how many more nodes may fail", arguments: 1...7)
     func states(count: Int) {
         for deaths in 0..<count {

@@ -46,10 +46,12 @@ import Testing
         let full: Rule = try plain.with(quotas: [Quota(tokens: 5, per: .calendar(.day))], blockFor: 1_000_000_000)
             .limiting(to: Concurrency(slots: 2, lease: 10_000_000_000, weights: []))
         let trial: Rule = try Rule(name: "next", limit: plain.limit).trying(beside: "api")
-        whole.rules = [full, trial].map { VersionedRule(rule: $0, version: 1) }
+        let newest: Rule = try full.rememberingIds(for: 600_000_000_000)
+        whole.rules = [newest, trial].map { VersionedRule(rule: $0, version: 1) }
         let expected: [Rule] =
             switch dialect {
-            case .current: [full, trial]
+            case .current: [newest, trial]
+            case .withoutBilling: [full, trial]
             case .withoutAccounts: [try full.with(), trial]
             case .withoutTrials: [try full.with()]
             case .firstRelease: [plain]

@@ -18,7 +18,7 @@ struct Bench: AsyncParsableCommand {
             """,
         subcommands: [
             Local.self, RESP.self, Increx.self, Keys.self, Regions.self, HTTP.self, GRPC.self, Bounds.self,
-            Failover.self, Idle.self,
+            Failover.self, Idle.self, Billing.self,
             Client.self,
         ])
 

@@ -13,8 +13,8 @@ import Wire
 /// Drives one ``ClientRuntime`` on one event loop: brings it messages, requests and ticks, carries out its outputs, and
 /// keeps a connection to a node. It decides nothing itself.
 ///
-/// `@unchecked Sendable` is safe because other threads use only the inbox, the waiters, the slot cache and
-/// `lastTrouble`, which have locks. The rest is used on the loop.
+/// `@unchecked Sendable` is safe because other threads use only the inbox, the waiters, the slot cache, `connection`
+/// and `lastTrouble`, which have locks. The rest is used on the loop.
 final class ClientDriver: @unchecked Sendable {
     private struct Inbox {
         var requests: [PendingRequest] = []
@@ -27,6 +27,12 @@ final class ClientDriver: @unchecked Sendable {
         var isScheduled = false
     }
 
+    /// What callers know of the latest connection.
+    struct Connection: Equatable {
+        var number: Int = 0
+        var takesIDs: Bool = false
+    }
+
     let loop: any EventLoop
     private let configuration: MillraceClient.Configuration
     private let path: SharedAllowances
@@ -35,6 +41,7 @@ final class ClientDriver: @unchecked Sendable {
     let slotWaiters = Waiters<SlotAnswer>()
     let keyWaiters: Waiters<KeyAnswer> = Waiters()
     let slotCache = Mutex(SlotCache())
+    let connection = Mutex(Connection())
     private let metrics: ClientMetrics
     private let logger: Logger
     private let inbox = Mutex(Inbox())
@@ -188,7 +195,8 @@ final class ClientDriver: @unchecked Sendable {
         // The clock is read after the requests have been taken from the inbox.
         let now = SystemClock.now()
         runtime.submit(taken.ends, sink: Self.ends, now: now)
-        for request in taken.requests {
+        // A reservation with an idempotency key stays, since a repeat may claim it.
+        for request in taken.requests where request.idempotencyKey == nil {
             if case .reserve(let id, _, _) = request.joint?.kind { reserving[request.number] = id }
         }
         runtime.submit(taken.requests, sink: Self.callers, now: now)
@@ -452,6 +460,7 @@ extension ClientDriver: NodeLink.Delegate {
         // The new node will say whether a recording is in progress.
         if recorder.isRecording { record(nil) }
         metrics.connected()
+        connection.withLock { $0 = Connection(number: $0.number + 1, takesIDs: link.takesCalls) }
         logger.info("connected", metadata: ["node": "\(move.welcome.node)", "address": "\(link.address)"])
         lastHeard = SystemClock.now()
         runtime.connected(entropy: generator.next(), takesCalls: link.takesCalls)

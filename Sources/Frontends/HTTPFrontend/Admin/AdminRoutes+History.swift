@@ -98,11 +98,11 @@ extension AdminRoutes {
         return (rule, top)
     }
 
-    private static func top(_ value: String) throws(Problem) -> Int {
-        guard let number = Int(value), (1...AdminRoutes.maximumKeys).contains(number) else {
+    static func top(_ value: String, maximum: Int = maximumKeys) throws(Problem) -> Int {
+        guard let number = Int(value), (1...maximum).contains(number) else {
             throw .malformed(
                 "the parameter 'top' is '\(String(value.prefix(40)))'",
-                remedy: "use a whole number from 1 to \(AdminRoutes.maximumKeys)")
+                remedy: "use a whole number from 1 to \(maximum)")
         }
         return number
     }

@@ -53,6 +53,9 @@ public protocol NodeControl: SlotHandler, KeyHandler {
     /// The last changes of keys that this node knows, newest first. They may be outdated, like ``rules()``.
     func keyChanges() async -> [PastKeyChange]
 
+    /// How many keys have this plan stored; nil if the node is stopping. It may be outdated, like ``rules()``.
+    func keyCount(onPlan plan: String, ofRule rule: String) async -> Int?
+
     /// The members of the cluster as this node sees them.
     func members() async -> MemberList
 

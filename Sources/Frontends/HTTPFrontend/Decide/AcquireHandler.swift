@@ -283,7 +283,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
             if let check = request.check {
                 try? router.checker.step(check, from: context.channel.remoteAddress)
             } else {
-                try? router.acquirer.step(request.body)
+                try? router.acquirer.step(request.body, id: request.idempotencyKey)
             }
         switch step {
         case .decided(let decision, let answer):

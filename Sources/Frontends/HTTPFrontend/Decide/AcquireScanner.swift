@@ -103,6 +103,9 @@ struct AcquireScanner {
         case .priority:
             isRepeated = values.priority != nil
             values.priority = try priority(body)
+        case .details:
+            isRepeated = values.details != nil
+            values.details = try json.boolean(body, field: "details")
         case .permits:
             isRepeated = values.permits != nil
             values.permits = try permits(body)
@@ -139,6 +142,7 @@ struct AcquireScanner {
         var waitMs: Int64?
         var ttlMs: Int64?
         var priority: Priority?
+        var details: Bool?
         var permits: [AcquireBody]?
 
         /// The request, if it is for one permit. `end` is the offset after its object.
@@ -147,7 +151,7 @@ struct AcquireScanner {
             guard let key else { throw ScanError(offset: end, message: "the field 'key' is missing") }
             return AcquireBody(
                 rule: rule, key: key, cost: cost ?? 1, plan: plan ?? nil, priority: priority ?? .normal, waitMs: waitMs,
-                ttlMs: ttlMs)
+                ttlMs: ttlMs, wantsDetails: details ?? false)
         }
 
         /// The request, if it is for several permits.
@@ -159,6 +163,7 @@ struct AcquireScanner {
                 throw ScanError(offset: end, message: "the field '\(name)' belongs in each of the permits")
             }
             if waitMs != nil { throw ScanError(offset: end, message: "several permits cannot wait: omit 'waitMs'") }
+            if details == true { throw ScanError(offset: end, message: "details are those of one key: omit 'details'") }
             if ttlMs != nil {
                 throw ScanError(offset: end, message: "several permits cannot be reserved: omit 'ttlMs'")
             }
@@ -168,7 +173,7 @@ struct AcquireScanner {
         }
     }
 
-    private enum Field: String { case rule, key, cost, plan, waitMs, ttlMs, priority, permits }
+    private enum Field: String { case rule, key, cost, plan, waitMs, ttlMs, priority, details, permits }
 
     private mutating func field(_ body: Span<UInt8>) throws(ScanError) -> Field {
         let start = json.offset
@@ -187,7 +192,8 @@ struct AcquireScanner {
         throw ScanError(
             offset: start,
             message:
-                "unknown field '\(text.prefix(40))': use rule, key, cost, plan, waitMs, ttlMs, priority or permits"
+                "unknown field '\(text.prefix(40))': use rule, key, cost, plan, waitMs, ttlMs, priority, "
+                + "details or permits"
         )
     }
 

@@ -33,7 +33,7 @@ struct Acquirer: Sendable {
 
     /// Answers a request. Throws `Problem`, or `CancellationError` if the client has disconnected.
     func respond(to head: HTTPRequest, _ body: ByteBuffer, client channel: any Channel) async throws -> Response {
-        try await finish(step(body), for: head, client: channel)
+        try await finish(step(body, id: IdempotencyKey(of: head)), for: head, client: channel)
     }
 
     /// Does what is left after a step, and returns the answer.
@@ -53,7 +53,8 @@ struct Acquirer: Sendable {
 
     /// Takes the tokens of all permits, or none.
     private func acquire(_ requests: [ResolvedRequest], for head: HTTPRequest) async throws -> Response {
-        let answer: Call.Answer = await submit(Call(taking: requests.map(\.permit)))
+        let answer: Call.Answer = await submit(
+            Call(taking: requests.map(\.permit)).idempotent(by: try IdempotencyKey(of: head)))
         if answer.decision.outcome == .unavailable { throw Acquirer.problem(answer.decision.cause) }
         let deciding: DecisionAnswer = requests[answer.deciding].answer
         return deciding.response(answer.decision, to: head, rule: deciding.rule)
@@ -69,7 +70,7 @@ struct Acquirer: Sendable {
     }
 
     /// Parses the request and decides it from the table if possible, without suspension.
-    func step(_ body: ByteBuffer) throws(Problem) -> Step {
+    func step(_ body: ByteBuffer, id: IdempotencyKey? = nil) throws(Problem) -> Step {
         let bytes = body.readableBytesUInt8Span
         let request: AcquireBody
         do {
@@ -92,13 +93,17 @@ struct Acquirer: Sendable {
             bucket.maximumWait = min(waitMs, Acquirer.maximumWait / 1_000_000) * 1_000_000
             answer.bucket = bucket
         }
-        return step(taking: request.cost, key: request.key.bytes(in: bytes), drift: directory.drift, answer: answer)
+        return step(
+            taking: request.cost, key: request.key.bytes(in: bytes), drift: directory.drift, answer: answer, id: id)
     }
 
     /// Takes tokens of the answer's bucket from the table, or says what to ask its owner.
     @inline(__always)
-    func step(taking cost: Int64, key: @autoclosure () -> [UInt8], drift: DriftBound, answer: DecisionAnswer) -> Step {
-        let call = Call(taking: cost, from: answer.bucket, key: [])
+    func step(
+        taking cost: Int64, key: @autoclosure () -> [UInt8], drift: DriftBound, answer: DecisionAnswer,
+        id: IdempotencyKey? = nil
+    ) -> Step {
+        let call = Call(taking: cost, from: answer.bucket, key: []).idempotent(by: id)
         // The request is admitted at this instant, so the clock must be read after the request has arrived.
         switch path.submit(call, key: key(), drift: drift, now: path.clock()) {
         case .answered(let given): return .decided(given.decision, answer)
@@ -142,14 +147,15 @@ struct Acquirer: Sendable {
         guard bucket.time(of: request.cost) != nil else {
             throw .neverPasses(
                 bucket.isAccount
-                    ? "a cost of \(request.cost) is above the \(bucket.burst) tokens that the rule admits at a time"
+                    ? "a cost of \(request.cost) is above the \(bucket.terms.tolerance) tokens that the rule "
+                        + "admits at a time"
                     : "a cost of \(request.cost) is above the burst of \(bucket.burst) tokens"
                         + (bucket.isPartlyClosed ? " for requests of normal priority" : ""),
                 raise: bucket.isAccount ? "the rule's limits" : "the rule's burst")
         }
         let answer = DecisionAnswer(
             rule: directory.ruleName(of: bucket) ?? RuleDirectory.adHocName, bucket: bucket,
-            hasLegacyHeaders: hasLegacyHeaders)
+            hasLegacyHeaders: hasLegacyHeaders, hasDetails: request.wantsDetails)
         return (bucket, directory, answer)
     }
 
@@ -196,7 +202,9 @@ struct Acquirer: Sendable {
             .unavailable(
                 "the owner of the key did not answer in time, and the tokens may have been spent", remedy: "try again")
         case .overloaded:
-            .unavailable("too many requests are waiting at this node", remedy: "try again later, or at another node")
+            .unavailable(
+                "too many requests are waiting at this node, or the memory for idempotency keys is full",
+                remedy: "try again later, or at another node")
         case .notUpgraded:
             .unavailable(
                 "some nodes run an older version, which cannot do this", remedy: "upgrade all nodes, or ask another way"

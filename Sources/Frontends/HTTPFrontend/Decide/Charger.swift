@@ -10,9 +10,9 @@ struct Charger: Sendable {
     func charge(_ body: ByteBuffer, for head: HTTPRequest) async throws -> Response {
         let (resolved, request) = try resolve(body)
         let call = Call(charging: request.cost, to: resolved.permit.bucket, key: resolved.permit.key)
-        let decision: Decision = await acquirer.submit(call).decision
+        let decision: Decision = await acquirer.submit(call.idempotent(by: try IdempotencyKey(of: head))).decision
         if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }
-        // The debt would be too large.
+        // The debt would be too large, or the idempotency key is taken.
         guard decision.isAllowed else { return resolved.answer.response(decision, to: head) }
         var json = JSONText()
         json.object { json in
@@ -22,7 +22,7 @@ struct Charger: Sendable {
             json.field("debtMs", DecisionAnswer.ceiling(decision.debt, 1_000_000))
             json.field("resetAfterMs", DecisionAnswer.ceiling(decision.resetAfter, 1_000_000))
         }
-        return AdminRoutes.ok(json)
+        return AdminRoutes.ok(json).marked(replayed: decision.isReplayed)
     }
 
     /// Checks the body of a charge, and finds its bucket.
@@ -30,7 +30,9 @@ struct Charger: Sendable {
         let bytes = body.readableBytesUInt8Span
         let request: AcquireBody
         do { request = try AcquireScanner.scan(bytes) } catch { throw Acquirer.problem(error) }
-        guard request.permits.isEmpty, request.waitMs == nil, request.ttlMs == nil, request.priority == .normal else {
+        guard request.permits.isEmpty, request.waitMs == nil, request.ttlMs == nil, request.priority == .normal,
+            !request.wantsDetails
+        else {
             throw .malformed("a charge has a rule, a key, a cost and a plan", remedy: "omit the other fields")
         }
         guard request.cost > 0 else {

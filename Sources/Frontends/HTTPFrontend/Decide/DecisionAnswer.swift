@@ -1,3 +1,4 @@
+import AdminAPI
 import HTTPTypes
 import HummingbirdCore
 import LimiterCore
@@ -14,6 +15,8 @@ struct DecisionAnswer {
     var hasLegacyHeaders: Bool
     /// The status that refuses a proxy's visitor; nil if the caller is no proxy.
     var visitorRefusal: HTTPResponse.Status?
+    /// Whether the body lists all limits of the key.
+    var hasDetails: Bool = false
 
     static let policyName = HTTPField.Name("RateLimit-Policy")!
     static let rateLimitName = HTTPField.Name("RateLimit")!
@@ -31,14 +34,17 @@ struct DecisionAnswer {
         return problem
     }
 
-    /// Says why, if the key's own plan can never admit a request. Another plan of the rule could.
+    /// Says why, if a request can never pass: its idempotency key is taken, or it costs more than the key ever has.
     private func impossibility(_ decision: Decision) -> Problem? {
+        if decision.isConflict { return .reusedKey }
         guard decision.outcome == .limited, decision.retryAfter < 0, visitorRefusal == nil,
             let account = decision.account
         else { return nil }
         let who: String = account.plan.map { "the plan '\($0)'" } ?? "a key without a plan"
+        let credits: Int64 = account.limits.map(\.credits).max() ?? 0
         return .neverPasses(
-            "the cost is above the \(decision.limit) tokens that \(who) gets at a time", raise: "the key's limits")
+            "the cost is above the \(decision.limit) tokens that \(who) gets at a time"
+                + (credits > 0 ? " plus \(credits) credits" : ""), raise: "the key's limits")
     }
 
     /// The response to a request. A refusal is a problem (RFC 9457) if the request accepts that.
@@ -93,6 +99,12 @@ struct DecisionAnswer {
             if account.blockedUntil != nil { body.add(#","blocked":true"#) }
             if isUnlimited(decision) { body.add(#","unlimited":true"#) }
         }
+        if hasDetails {
+            let limits: [LimitStanding] =
+                decision.account?.limits ?? (bucket.isAccount ? [] : [LimitStanding(rate: bucket, decision)])
+            body.add(#","limits":"#)
+            body += String(buffer: AdminJSON.encode(KeyStatus(KeyState(limits: limits)).limits))
+        }
         body.add("}")
         return body
     }
@@ -133,6 +145,7 @@ struct DecisionAnswer {
             fields.add(Self.legacyRemainingName) { $0 += decision.remaining }
             fields.add(Self.legacyResetName) { $0 += resetSeconds }
         }
+        if decision.isReplayed { fields.add(IdempotencyKey.replayedName) { $0 += "true" } }
         if !decision.isAllowed { fields.add(.retryAfter) { $0 += retrySeconds } }
     }
 

@@ -14,15 +14,18 @@ struct Reserver: Sendable {
         let (resolved, ttl) = try resolve(body)
         let id: UInt64 = .random(in: 1 ... .max)
         let call = Call(reserving: [resolved.permit], id: id, life: ttl * 1_000_000, from: address)
-        let decision: Decision = await acquirer.submit(call).decision
+        let answer: Call.Answer = await acquirer.submit(call.idempotent(by: try IdempotencyKey(of: head)))
+        let decision: Decision = answer.decision
         if decision.cause == .overloaded {
             throw Problem.unavailable(
-                "too many reservations are open, or too many requests are waiting at this node",
+                "too many reservations are open, too many requests are waiting at this node, or the memory for "
+                    + "idempotency keys is full",
                 remedy: "commit or cancel some, or try again later")
         }
         if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }
         return resolved.answer.response(
-            decision, to: head, reservation: decision.isAllowed ? String(id, radix: 16) : nil)
+            decision, to: head,
+            reservation: decision.isAllowed ? String(answer.joint?.reservation ?? id, radix: 16) : nil)
     }
 
     /// Checks the body of a reservation, and finds its bucket.
@@ -47,30 +50,36 @@ struct Reserver: Sendable {
     // MARK: Settling
 
     /// Ends a reservation of which `actual` tokens were used. The others go back.
-    func commit(_ id: String, _ body: ByteBuffer) async throws(Problem) -> Response {
+    func commit(_ id: String, _ body: ByteBuffer, for head: HTTPRequest) async throws(Problem) -> Response {
         let actual: Int64
         do { actual = try AcquireScanner.scanActual(body.readableBytesUInt8Span) } catch {
             throw Acquirer.problem(error)
         }
-        return try await settle(id, actual: actual)
+        return try await settle(id, actual: actual, for: head)
     }
 
-    func cancel(_ id: String) async throws(Problem) -> Response { try await settle(id, actual: 0) }
+    func cancel(_ id: String, for head: HTTPRequest) async throws(Problem) -> Response {
+        try await settle(id, actual: 0, for: head)
+    }
 
-    private func end(_ id: String, actual: Int64) async throws(Problem) -> JointAnswer.End {
-        guard let number = UInt64(id, radix: 16), number != 0 else { return .notOpen }
-        let answer: Call.Answer = await acquirer.submit(Call(ending: number, actual: actual))
+    private func end(_ id: String, actual: Int64, once key: IdempotencyKey?) async throws(Problem) -> (
+        JointAnswer.End, isReplayed: Bool
+    ) {
+        guard let number = UInt64(id, radix: 16), number != 0 else { return (.notOpen, false) }
+        let answer: Call.Answer = await acquirer.submit(Call(ending: number, actual: actual).idempotent(by: key))
+        if answer.decision.isConflict { throw .reusedKey }
         guard let end = answer.joint?.end else {
             throw .unavailable(
                 "the cluster has not confirmed the end of the reservation",
                 remedy: "try again, at any node: a reservation ends only once")
         }
-        return end
+        return (end, answer.decision.isReplayed)
     }
 
-    private func settle(_ id: String, actual: Int64) async throws(Problem) -> Response {
+    private func settle(_ id: String, actual: Int64, for head: HTTPRequest) async throws(Problem) -> Response {
         let returned: Int64
-        switch try await end(id, actual: actual) {
+        let (end, isReplayed) = try await end(id, actual: actual, once: IdempotencyKey(of: head))
+        switch end {
         case .returned(let tokens): returned = tokens
         case .exceeded(let cost):
             throw Problem(
@@ -78,7 +87,8 @@ struct Reserver: Sendable {
                 detail: "\(actual) tokens were used of \(cost) reserved; all \(cost) count as used",
                 remedy:
                     "POST the rest to \(Route.charge.rawValue), and reserve the most that the work can cost: what is "
-                    + "not used goes back")
+                    + "not used goes back",
+                headers: isReplayed ? [HTTPField(name: IdempotencyKey.replayedName, value: "true")] : [])
         case .notOpen:
             throw Problem(
                 status: .notFound, name: "no-open-reservation", title: "There is no such open reservation",
@@ -90,8 +100,6 @@ struct Reserver: Sendable {
             json.field("committed", actual)
             json.field("returned", returned)
         }
-        var fields = HTTPFields()
-        fields.append(HTTPField(name: .contentType, value: "application/json"))
-        return Response(status: .ok, headers: fields, body: ResponseBody(byteBuffer: json.buffer))
+        return AdminRoutes.ok(json).marked(replayed: isReplayed)
     }
 }

@@ -7,28 +7,36 @@ enum KeyBody {
     /// its keys is escaped.
     static let maximumBytes: Int = 8 << 20
 
-    /// `{"plan":"pro","blockFor":"1h"}`, with one of the fields or both.
+    /// `{"plan":"pro","blockFor":"1h"}`, with at least one of ``fields``.
     static func actions(_ body: Span<UInt8>) throws(ScanError) -> [KeyRequest.Action] {
         var json = JSONScanner()
-        let actions: [KeyRequest.Action] = try actions(&json, body)
+        var zones: [String: TimeZoneRules] = [:]
+        let actions: [KeyRequest.Action] = try actions(&json, body, zones: &zones)
         try end(&json, body)
         return actions
     }
 
-    /// `{"tokens":500}`.
-    static func grant(_ body: Span<UInt8>) throws(ScanError) -> Int64 {
-        var (json, tokens): (JSONScanner, Int64) = (JSONScanner(), 0)
-        try object(&json, body, fields: ["tokens"]) {
-            (json: inout JSONScanner, body: Span<UInt8>, _: String) throws(ScanError) in
-            tokens = try json.integer(body, field: "tokens")
+    /// `{"tokens":500}`, with `"lasting":true` for credits.
+    static func grant(_ body: Span<UInt8>) throws(ScanError) -> KeyRequest.Action {
+        var json = JSONScanner()
+        var (tokens, isLasting): (Int64?, Bool) = (nil, false)
+        try object(&json, body, fields: ["tokens", "lasting"]) {
+            (json: inout JSONScanner, body: Span<UInt8>, name: String) throws(ScanError) in
+            if name == "tokens" {
+                tokens = try json.integer(body, field: "tokens")
+            } else {
+                isLasting = try json.boolean(body, field: "lasting")
+            }
         }
         try end(&json, body)
-        return tokens
+        guard let tokens else { throw ScanError(offset: json.offset, message: "the field 'tokens' is missing") }
+        return isLasting ? .credit(tokens) : .grant(tokens)
     }
 
     /// `{"keys":{"a":{"plan":"pro"},"b":{"plan":null}}}`. `keys` is their number.
     static func items(_ body: Span<UInt8>) throws(ScanError) -> (items: [KeyRequest.Item], keys: Int) {
         var json = JSONScanner()
+        var zones: [String: TimeZoneRules] = [:]
         var (items, seen): ([KeyRequest.Item], Set<[UInt8]>) = ([], [])
         try object(&json, body, fields: ["keys"]) {
             (json: inout JSONScanner, body: Span<UInt8>, _: String) throws(ScanError) in
@@ -44,7 +52,9 @@ enum KeyBody {
                 }
                 json.skipSpace(body)
                 guard json.take(UInt8(ascii: ":"), body) else { throw json.error("expected ':'", body) }
-                for action in try actions(&json, body) { items.append(KeyRequest.Item(key: key, action: action)) }
+                for action in try actions(&json, body, zones: &zones) {
+                    items.append(KeyRequest.Item(key: key, action: action))
+                }
                 guard items.count <= KeyRequest.maximumItems else {
                     throw ScanError(offset: start, message: "more than \(KeyRequest.maximumItems) changes: split them")
                 }
@@ -54,24 +64,98 @@ enum KeyBody {
         return (items, seen.count)
     }
 
-    private static func actions(_ json: inout JSONScanner, _ body: Span<UInt8>) throws(ScanError) -> [KeyRequest.Action]
+    /// The fields of a change in the order in which they act. A usage belongs to the window that the others choose.
+    private static let fields: [String] = ["plan", "startDay", "timeZone", "quota", "used", "blockFor"]
+
+    /// `zones` are those that the body has named so far. Finding one reads a file.
+    private static func actions(_ json: inout JSONScanner, _ body: Span<UInt8>, zones: inout [String: TimeZoneRules])
+        throws(ScanError) -> [KeyRequest.Action]
     {
-        var actions: [KeyRequest.Action] = []
-        try object(&json, body, fields: ["plan", "blockFor"]) {
+        var found: [String: [KeyRequest.Action]] = [:]
+        try object(&json, body, fields: fields) {
             (json: inout JSONScanner, body: Span<UInt8>, name: String) throws(ScanError) in
-            if name == "plan" {
-                return actions.append(.plan(try json.stringOrNull(body, field: "plan")?.string(in: body)))
-            }
-            let start: Int = json.offset
-            guard let text = try json.stringOrNull(body, field: "blockFor")?.string(in: body) else {
-                return actions.append(.block(nil))
-            }
-            guard let time = DurationText.parse(clamping: text) else {
+            found[name] = name == "used" ? try usage(&json, body) : [try action(name, &json, body, zones: &zones)]
+        }
+        return fields.flatMap { found[$0] ?? [] }
+    }
+
+    private static func action(
+        _ name: String, _ json: inout JSONScanner, _ body: Span<UInt8>, zones: inout [String: TimeZoneRules]
+    ) throws(ScanError) -> KeyRequest.Action {
+        let start: Int = json.offset
+        let isNull: Bool = json.take(word: "null", body)
+        switch name {
+        case "plan": return .plan(isNull ? nil : try json.string(body, field: "plan").string(in: body))
+        case "startDay": return .startDay(isNull ? nil : Int(clamping: try json.integer(body, field: "startDay")))
+        case "quota": return .quotas(isNull ? [] : try quotas(&json, body))
+        case "timeZone":
+            if isNull { return .timeZone(nil) }
+            let text: String = try json.string(body, field: "timeZone").string(in: body)
+            if zones[text] == nil { zones[text] = try read(text, of: name, at: start, TermsText.timeZone) }
+            return .timeZone(zones[text])
+        default:
+            if isNull { return .block(nil) }
+            guard let time = DurationText.parse(clamping: try json.string(body, field: "blockFor").string(in: body))
+            else {
                 throw ScanError(offset: start, message: "field 'blockFor': expected \(DurationText.shape)")
             }
-            actions.append(.block(time))
+            return .block(time)
+        }
+    }
+
+    /// `"50000/month"`, or a list of such texts.
+    private static func quotas(_ json: inout JSONScanner, _ body: Span<UInt8>) throws(ScanError) -> [Quota] {
+        var quotas: [Quota] = []
+        func one(_ json: inout JSONScanner, _ body: Span<UInt8>) throws(ScanError) {
+            let start: Int = json.offset
+            guard isNext("\"", json, body) else {
+                throw json.error(#"field 'quota': expected a text such as "50000/month""#, body)
+            }
+            quotas += try read(
+                json.string(body, field: "quota").string(in: body), of: "quota", at: start, TermsText.quotas)
+            guard quotas.count <= Quota.maximumPeriods else {
+                throw ScanError(offset: start, message: "too many quotas")
+            }
+        }
+        if isNext("[", json, body) {
+            try json.list(body, from: "[", to: "]") { (json: inout JSONScanner, body: Span<UInt8>) throws(ScanError) in
+                try one(&json, body)
+            }
+        } else {
+            try one(&json, body)
+        }
+        return quotas
+    }
+
+    /// `1234`, or `{"month":1234}`.
+    private static func usage(_ json: inout JSONScanner, _ body: Span<UInt8>) throws(ScanError) -> [KeyRequest.Action] {
+        guard isNext("{", json, body) else { return [.used(try json.integer(body, field: "used"), per: nil)] }
+        var (actions, seen): ([KeyRequest.Action], Set<Period>) = ([], [])
+        try json.list(body, from: "{", to: "}") { (json: inout JSONScanner, body: Span<UInt8>) throws(ScanError) in
+            let start: Int = json.offset
+            let period: Period = try read(json.name(body), of: "used", at: start, TermsText.period)
+            guard seen.insert(period).inserted, seen.count <= Quota.maximumPeriods else {
+                throw ScanError(offset: start, message: "field 'used': name each of the rule's periods at most once")
+            }
+            actions.append(.used(try json.integer(body, field: "used"), per: period))
+        }
+        if actions.isEmpty {
+            throw ScanError(offset: json.offset, message: "field 'used': name a period, such as month")
         }
         return actions
+    }
+
+    private static func isNext(_ sign: Unicode.Scalar, _ json: borrowing JSONScanner, _ body: Span<UInt8>) -> Bool {
+        let offset: Int = json.offset
+        return offset < body.count && body[offset] == UInt8(ascii: sign)
+    }
+
+    private static func read<Value>(
+        _ text: String, of field: String, at offset: Int, _ parse: (String) throws(TermsText.Fault) -> Value
+    ) throws(ScanError) -> Value {
+        do { return try parse(text) } catch {
+            throw ScanError(offset: offset, message: "field '\(field)': \(error.message)")
+        }
     }
 
     /// Reads an object that has at least one of `fields`. `value` reads the value of each.

@@ -6,15 +6,18 @@ import LimiterCore
 import NIOCore
 import RuleFiles
 
-/// Shows and changes the state of single keys: their usage, plan and block.
+/// Shows and changes the state of single keys: their usage, plan, block and terms.
 struct KeyRoutes: Sendable {
     let control: any NodeControl
     /// For bodies with many keys.
     private let parsing = WorkQueue()
+    /// For lists.
+    let rendering = WorkQueue()
 
     /// Answers a request about the key in the path.
     func respond(
-        _ route: Route, _ method: HTTPRequest.Method, rule: String, _ target: RequestTarget, by caller: Caller,
+        _ route: Route, _ method: HTTPRequest.Method, rule: String, _ target: RequestTarget, id: IdempotencyKey?,
+        by caller: Caller,
         body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
         if method == .get { try caller.needToSeeKeys(ofRule: rule) } else { try caller.need(.keys(prefix: rule)) }
@@ -23,6 +26,7 @@ struct KeyRoutes: Sendable {
                 "the key is \(target.key.count) bytes long", remedy: "use a key of 1 to \(Rule.maximumKeyBytes) bytes")
         }
         var request = KeyRequest(rule: rule, items: [])
+        request.idempotencyKey = id
         for (name, value) in target.query {
             guard name == "plan" else { throw AdminRoutes.unknownParameter(name, possible: "'plan'") }
             request.plan = value
@@ -31,7 +35,7 @@ struct KeyRoutes: Sendable {
             switch route {
             case .keyReset: [.reset]
             case .keyGrant:
-                [.grant(try Self.scan(await body(AcquireBody.maximumBytes), like: #"{"tokens":500}"#, KeyBody.grant))]
+                [try Self.scan(await body(AcquireBody.maximumBytes), like: #"{"tokens":500}"#, KeyBody.grant)]
             case _ where method == .get: [.show]
             default:
                 try Self.scan(
@@ -39,14 +43,18 @@ struct KeyRoutes: Sendable {
                 )
             }
         request.items = actions.map { KeyRequest.Item(key: target.key, action: $0) }
-        if let state = try await submit(request, by: caller) {
+        let answer: KeyAnswer = try await submit(request, by: caller)
+        let isReplayed: Bool = if case .replayed = answer { true } else { false }
+        switch answer {
+        case .done(let state?), .replayed(let state?):
             var status = KeyStatus(state)
             status.visitorKey = await visitorKey(meantBy: target.key, inRule: rule)
-            return AdminRoutes.ok(encoding: status)
-        }
+            return AdminRoutes.ok(encoding: status).marked(replayed: isReplayed)
+        case _ where request.isReadOnly:
+            throw Problem.unavailable("the state of the key could not be read in time", remedy: "try again")
         // An error would make the caller repeat a change that is done.
-        guard request.isReadOnly else { return AdminRoutes.ok(encoding: ["changed": 1]) }
-        throw Problem.unavailable("the state of the key could not be read in time", remedy: "try again")
+        default: return AdminRoutes.ok(encoding: ["changed": 1]).marked(replayed: isReplayed)
+        }
     }
 
     /// Answers `PUT /v1/rules/{rule}/keys`.
@@ -90,17 +98,17 @@ struct KeyRoutes: Sendable {
         return await control.rules().first { $0.rule.name == name }.flatMap { Visitor.key(meantBy: key, in: $0.rule) }
     }
 
-    private func submit(_ request: KeyRequest, by caller: Caller) async throws(Problem) -> KeyState? {
+    /// Returns only a success.
+    func submit(_ request: KeyRequest, by caller: Caller) async throws(Problem) -> KeyAnswer {
         guard Rule.isName(request.rule) else { throw .unknownRule(request.rule, near: []) }
         if let fault = request.fault { throw Self.refusal(fault) }
         let answer: KeyAnswer = await withCheckedContinuation { continuation in
             control.submit(request, by: caller.name) { continuation.resume(returning: $0) }
         }
         switch answer {
-        case .done(let state): return state
-        case .noSuchRule:
-            let names: [String] = await control.rules().map(\.rule.name)
-            throw .unknownRule(request.rule, near: NearestName.near(request.rule, among: names, limit: 5))
+        case .done, .replayed, .listed: return answer
+        case .conflict: throw .reusedKey
+        case .noSuchRule: throw await unknownRule(request.rule)
         case .refused(let reason): throw Self.refusal(reason)
         case .unavailable(let reason): throw AdminRoutes.problem(ControlError(.unavailable, reason))
         case .unknown where request.isReadOnly:
@@ -108,9 +116,15 @@ struct KeyRoutes: Sendable {
         case .unknown:
             throw .unavailable(
                 "the change was not committed in time, and may still take effect",
-                remedy:
-                    "look at GET \(Route.keyHistory.rawValue) before you repeat a grant; other changes can be repeated")
+                remedy: request.idempotencyKey != nil
+                    ? "send it again with the same 'Idempotency-Key', at any node"
+                    : "look at GET \(Route.keyHistory.rawValue) before you repeat a grant; others can be repeated"
+            )
         }
+    }
+
+    func unknownRule(_ name: String) async -> Problem {
+        .unknownRule(name, near: NearestName.near(name, among: await control.rules().map(\.rule.name), limit: 5))
     }
 
     private static func refusal(_ reason: String) -> Problem {

@@ -19,6 +19,8 @@ extension KeyStatus {
             if standing.kind == .quota {
                 limit.per = standing.unit?.name ?? DurationText.render(standing.window)
                 (limit.resetsAt, limit.previousUsed) = (standing.endsAt.map(KeyStatus.time), standing.previousUsed)
+                limit.fromCredits = standing.fromCredits > 0 ? standing.fromCredits : nil
+                limit.credits = standing.credits > 0 ? standing.credits : nil
             } else if standing.resetAfter > 0 {
                 limit.resetsAt = KeyStatus.time((Amount(now) + standing.resetAfter).value)
             }
@@ -27,10 +29,12 @@ extension KeyStatus {
         self.init(limits: limits)
         (plan, planStored, remaining) = (state.plan, state.isPlanStored, state.remaining)
         blockedUntil = state.blockedUntil.map(KeyStatus.time)
+        (credits, startDay, timeZone) = (state.terms.credits, state.terms.startDay, state.terms.timeZone?.name)
+        quota = state.terms.quotas.isEmpty ? nil : state.terms.quotas.map(TermsText.render)
     }
 
     /// Nanoseconds since 1970 in the form of RFC 3339, rounded up to a second.
-    private static func time(_ ns: Int64) -> String {
+    fileprivate static func time(_ ns: Int64) -> String {
         Date(timeIntervalSince1970: Double(DecisionAnswer.ceiling(ns, 1_000_000_000))).ISO8601Format()
     }
 }
@@ -48,6 +52,40 @@ extension KeyHistory.Change {
         case .plan(let name?): (action, plan) = ("plan", name)
         case .plan(nil): action = "removePlan"
         case .grant(let granted): (action, tokens) = ("grant", granted)
+        case .credit(let granted): (action, tokens) = ("credit", granted)
+        case .startDay(let day): (action, startDay) = ("startDay", day)
+        case .timeZone(let zone): (action, timeZone) = ("timeZone", zone?.name)
+        case .quotas(let quotas): (action, quota) = ("quota", quotas.isEmpty ? nil : quotas.map(TermsText.render))
+        case .used(let used, let period): (action, tokens, per) = ("used", used, period.map(QuotaText.render))
+        }
+        if !change.forgotten.isEmpty {
+            forgotten = Dictionary(
+                change.forgotten.map { (QuotaText.render($0.period), $0.tokens) }, uniquingKeysWith: max)
+        }
+    }
+}
+
+extension KeyList {
+    init(_ page: KeyPage, ofUsage: Bool) {
+        self.init(next: page.next?.description, isIncomplete: page.isIncomplete)
+        guard ofUsage else {
+            keys = page.keys.map { entry in
+                var status = KeyStatus(entry.state)
+                status.key = KeyText.text(of: entry.key)
+                return status
+            }
+            return
+        }
+        usage = page.keys.flatMap { entry in
+            entry.usage.map { window in
+                var row = UsageRow(
+                    key: KeyText.text(of: entry.key), per: QuotaText.render(window.period),
+                    start: KeyStatus.time(window.start), end: KeyStatus.time(window.end), used: window.used)
+                (row.plan, row.fromCredits, row.limit, row.final) = (
+                    window.plan, window.fromCredits, window.limit, window.isFinal
+                )
+                return row
+            }
         }
     }
 }

@@ -5,13 +5,15 @@
 const silentSeconds = 5;
 const keptMs = 15 * 60000;
 // How many rows a table has before and after "Show more".
-const fewRows = 8, mostRules = 200, mostKeys = 32, fewPlans = 6;
+const fewRows = 8, mostRules = 200, mostKeys = 32, fewPlans = 6, foundRows = 50;
 
 // What the node has sent. While `outage` says why nothing arrives, none of it is shown as the present.
 let cluster, traffic, rules, samples = [], outage;
 // The key that was looked up: {rule, key, points}, with the node's `state` or the `reason` why there is none.
 // Its `status` has its limits, plan and block, or `statusReason` says why it could not be read.
 let followed;
+// The keys that were listed: {rule, query, keys, next}.
+let found;
 // What the reader has chosen. The order of rows changes only when the reader asks for it.
 const view = {minutes: 5, ruleRows: fewRows, ruleRanks: undefined, keyRows: fewRows, keys: [], hasChosenRule: false};
 let token = sessionStorage.getItem('token') || '';
@@ -301,8 +303,8 @@ function showTimeline() {
 const hasAccounts = rule => Boolean(rule.quota?.length || rule.plans || rule.blockFor);
 const hasTokens = rule => Boolean(rule.rate) || hasAccounts(rule);
 
-function quotaOf({tokens, per, timeZone = 'UTC', startDay = 1}) {
-  const notes = [timeZone === 'UTC' ? '' : timeZone, [1, 'monday'].includes(startDay) ? ''
+function quotaOf({tokens, per, timeZone = 'UTC', startDay = 1, sliding}) {
+  const notes = [sliding && 'sliding', timeZone === 'UTC' ? '' : timeZone, [1, 'monday'].includes(startDay) ? ''
     : 'from ' + (per === 'week' ? sentence(startDay) : 'day ' + startDay)].filter(Boolean);
   return `quota ${exact(tokens)} per ${period(per)}` + (notes.length ? ` (${notes.join(', ')})` : '');
 }
@@ -398,6 +400,7 @@ function showRuleChoices() {
   list($('trial-rule'), names, name => name, name => new Option(name));
   for (const control of [$('follow-rule'), $('look-up')]) control.disabled = choices.length === 0;
   $('trial-details').hidden = names.length === 0;
+  showListChoices();
 }
 
 // ---- Keys
@@ -476,13 +479,18 @@ function followedTokens() {
   const {state} = followed, status = followedStatus();
   if (status?.blockedUntil || hasAccounts(followedRule() ?? {})) {
     const [nearest] = [...status?.limits ?? []].sort((a, b) => a.remaining - b.remaining);
-    return nearest && {tokens: status.remaining, limit: nearest.limit};
+    return nearest && {tokens: status.remaining,
+      limit: nearest.limit + (nearest.credits ?? 0) + (nearest.fromCredits ?? 0)};
   }
   return state && !doubtAbout(state) ? {tokens: Math.max(0, state.tokens), limit: state.limit} : undefined;
 }
 
-// Whether a key has no usage, stored plan or block, like one that was mistyped.
-const isBlank = status => Boolean(status) && !status.planStored && !status.blockedUntil
+const termsOf = ({credits, quota, startDay, timeZone}) => [credits && plural(credits, 'credit') + ' left',
+  quota && 'its own quota ' + quota.join(' and '), startDay && 'months begin on day ' + startDay,
+  timeZone && 'time zone ' + timeZone].filter(Boolean).join(', ');
+
+// Whether a key has no usage, stored plan, block or terms, like one that was mistyped.
+const isBlank = status => Boolean(status) && !status.planStored && !status.blockedUntil && !termsOf(status)
   && status.limits.every(limit => !limit.used && !limit.previousUsed);
 const isAboutToBeBlocked = status => followedRule()?.blockFor && status?.limits.some(limit => limit.remaining === 0);
 
@@ -505,6 +513,7 @@ function showKeyStatus() {
   const plans = Object.keys(rule?.plans ?? {});
   put('followed-plan', !status || plans.length === 0 ? '' : !status.plan ? 'No plan is stored: the rule’s own limits'
     : `Plan ${status.plan}, ${status.planStored ? 'stored for this key' : 'by its address'}`);
+  put('followed-terms', sentence(termsOf(status ?? {})));
   $('limits-table').hidden = !status?.limits.length || !hasAccounts(rule ?? {});
   list($('limits'), status?.limits ?? [], limit => limit.per ?? 'rate', () => make('tr', '',
     make('td', '', make('span'), make('span', 'note')), make('td', 'n'), make('td', 'n'), make('td', 'n'),
@@ -583,6 +592,7 @@ function show() {
 // ---- Talking to the node
 
 let reading, silence, ruleChanges;
+const unconfirmed = new Map();
 
 const headers = () => token ? {Authorization: 'Bearer ' + token} : {};
 
@@ -677,15 +687,23 @@ async function changeKey(method, suffix, body, done) {
   if (subject.isChanging) return;
   subject.isChanging = true;
   put('key-result', 'Changing …', 'note');
+  // Credits keep their id until they are confirmed, so that trying again adds them once.
+  const call = pathOf(subject) + JSON.stringify(body);
+  if (body?.lasting && !unconfirmed.has(call)) {
+    unconfirmed.set(call, crypto.getRandomValues(new Uint32Array(4)).join('-'));
+  }
+  const id = unconfirmed.has(call) ? {'Idempotency-Key': unconfirmed.get(call)} : {};
   try {
     const response = await fetch(pathOf(subject) + suffix, {method, body: JSON.stringify(body),
-      headers: {...other ? {Authorization: 'Bearer ' + other} : headers(), 'Content-Type': 'application/json'}});
+      headers: {...other ? {Authorization: 'Bearer ' + other} : headers(), ...id, 'Content-Type': 'application/json'}});
     const answer = await response.json();
+    if (response.ok) unconfirmed.delete(call);
     if ([401, 403].includes(response.status) && token) $('key-token-form').hidden = false;
     if (!response.ok) result = ['That did not work: ' + shown(answer.detail), 'wrong'];
     else if (answer.limits) Object.assign(subject, {status: answer, changes: (subject.changes ?? 0) + 1});
   } catch {
-    result = ['This node did not answer. The change may have happened.', 'wrong'];
+    result = ['This node did not answer. '
+      + (body?.lasting ? 'Try again: the credits are added only once.' : 'The change may have happened.'), 'wrong'];
   }
   subject.isChanging = false;
   if (subject === followed) put('key-result', ...result);
@@ -775,6 +793,99 @@ function askForToken(problem) {
   }, {once: true}));
 }
 
+// ---- Lists of keys
+
+const incomplete = ' Keys from an earlier release are missing until their next request.';
+
+function showListChoices() {
+  const choices = rules.filter(rule => hasTokens(rule) && !rule.tries).sort((a, b) => hasAccounts(b) - hasAccounts(a));
+  list($('find-rule'), choices, rule => rule.name, rule => new Option(rule.name));
+  const plans = Object.keys(choices.find(rule => rule.name === $('find-rule').value)?.plans ?? {});
+  list($('find-only'), [['All', ''], ['Blocked', 'blocked=true'],
+    ...plans.map(name => ['Plan ' + name, 'plan=' + name])], ([text]) => text, choice => new Option(...choice));
+  $('find-details').hidden = choices.length === 0;
+}
+
+function showFound() {
+  $('found-box').hidden = found.keys.length === 0;
+  list($('found'), found.keys, status => status.key, status => {
+    const name = make('button', 'link', shown(status.key)), [quota] = status.limits.slice(-1);
+    name.addEventListener('click', () => {
+      follow(found.rule, status.key);
+      $('followed').scrollIntoView({block: 'nearest'});
+    });
+    const notes = [status.blockedUntil && 'blocked', status.plan && 'plan ' + status.plan, termsOf(status)];
+    return make('tr', '', make('td', '', name, make('span', 'note', notes.filter(Boolean).join(', '))),
+      make('td', 'n', ...quota ? [count(quota.used), make('span', 'note', 'per ' + quota.per)] : ['–']),
+      make('td', status.remaining === 0 ? 'n refused' : 'n',
+        status.remaining === null ? '–' : count(status.remaining)));
+  });
+}
+
+async function loadPage(path, after) {
+  const response = await fetch(`${path}&after=${after ?? ''}`,
+    {headers: headers(), cache: 'no-store', signal: AbortSignal.timeout(30000)},
+  ).catch(() => { throw new Error('this node does not answer'); });
+  if (!response.ok) throw new Error((await response.json()).detail);
+  return response;
+}
+
+const progressOf = response => Math.floor(100 * response.headers.get('Millrace-Progress')) + ' %';
+
+// Adds rows to the list. A page can be short although more keys follow.
+async function findKeys() {
+  const search = found, wanted = search.keys.length + foundRows;
+  $('find-more').hidden = true;
+  put('find-result', 'Searching …', 'note');
+  showFound();
+  try {
+    do {
+      const response = await loadPage(`/v1/rules/${search.rule}/keys?${search.query}&top=${foundRows}`, search.next);
+      const page = await response.json();
+      if (search !== found) return;
+      search.keys.push(...page.keys.sort((a, b) => a.key.localeCompare(b.key, 'en', {numeric: true})));
+      search.next = page.next;
+      search.isIncomplete ||= page.incomplete;
+      put('find-result', 'Searching … ' + progressOf(response));
+      showFound();
+    } while (search.next && search.keys.length < wanted);
+    put('find-result', (search.keys.length === 0 ? 'No such key has usage of a quota, a plan, a block or terms.'
+      : plural(search.keys.length, 'key') + (search.next ? ' so far.' : '.'))
+      + (search.isIncomplete ? incomplete : ''));
+  } catch (error) {
+    if (search !== found) return;
+    put('find-result', 'That did not work: ' + shown(error.message), 'wrong');
+  }
+  $('find-more').hidden = !search.next;
+}
+
+// Saves a file only if all pages have arrived.
+async function downloadUsage() {
+  const rule = $('find-rule').value, which = $('export-window').value;
+  // Without this mark, Excel does not read UTF-8.
+  const parts = ['\ufeff'];
+  let next, isIncomplete;
+  $('download').disabled = true;
+  try {
+    do {
+      const response = await loadPage(`/v1/rules/${rule}/usage?window=${which}&format=csv&top=5000`, next);
+      parts.push(await response.blob());
+      next = response.headers.get('Millrace-Next');
+      isIncomplete ||= response.headers.has('Millrace-Incomplete');
+      put('export-result', 'Reading … ' + progressOf(response), 'note');
+    } while (next);
+    const link = Object.assign(make('a'),
+      {href: URL.createObjectURL(new Blob(parts, {type: 'text/csv'})), download: `usage-${rule}-${which}.csv`});
+    link.click();
+    setTimeout(() => URL.revokeObjectURL(link.href), 60000);
+    put('export-result', `Saved as ${link.download}.` + (isIncomplete ? incomplete : ''),
+      isIncomplete ? 'wrong' : 'note');
+  } catch (error) {
+    put('export-result', 'Nothing was saved: ' + shown(error.message), 'wrong');
+  }
+  $('download').disabled = false;
+}
+
 // ---- Controls
 
 // Handles an event of an element, and shows the result.
@@ -820,11 +931,22 @@ on('plan-form', 'submit', () => {
   const plan = $('plan-name').value || null;
   changeKey('PUT', '', {plan}, plan ? `The plan ${plan} is stored.` : 'It has no stored plan now.');
 });
-on('grant-form', 'submit', () => {
-  const tokens = Number($('grant-tokens').value);
-  changeKey('POST', '/grant', {tokens}, `Granted ${plural(tokens, 'token')}.`
+on('grant-form', 'submit', ({submitter}) => {
+  const tokens = Number($('grant-tokens').value), lasting = submitter === $('add-credits') || undefined;
+  changeKey('POST', '/grant', {tokens, lasting}, (lasting
+    ? `Added ${plural(tokens, 'credit')}. Credits last until they are spent.`
+    : `Granted ${plural(tokens, 'token')}. A grant ends with the current window.`)
     + (followedStatus()?.blockedUntil ? ' It is still blocked: choose “Unblock”.' : ''));
 });
+on('find-rule', 'change', showListChoices);
+on('find', 'submit', () => {
+  const query = new URLSearchParams($('find-only').value);
+  query.set('prefix', $('find-prefix').value);
+  found = {rule: $('find-rule').value, query, keys: []};
+  findKeys();
+});
+on('find-more', 'click', findKeys);
+on('export', 'submit', downloadUsage);
 on('trial', 'submit', () => changeTrial(beginTrial));
 on('end-trial', 'click', () => changeTrial(endTrial));
 on('rule-filter', 'input', showRules);

@@ -39,7 +39,7 @@ struct Caller: Sendable {
         if token?.allowsShowingKeys(ofRule: rule) == false { try need(.read) }
     }
 
-    /// Whether the caller may see who has changed the keys of a rule.
+    /// Whether the caller may list the keys of a rule, and see who has changed them.
     func seesKeyChanges(ofRule rule: String) -> Bool {
         token.map { $0.allows(.read) || $0.allows(.keys(prefix: rule)) } ?? true
     }

@@ -110,6 +110,12 @@ struct JSONScanner {
         throw ScanError(offset: offset, message: "an unterminated string")
     }
 
+    mutating func boolean(_ body: Span<UInt8>, field: StaticString) throws(ScanError) -> Bool {
+        if take(word: "true", body) { return true }
+        guard take(word: "false", body) else { throw error("field '\(field)': expected true or false", body) }
+        return false
+    }
+
     mutating func stringOrNull(_ body: Span<UInt8>, field: StaticString) throws(ScanError) -> AcquireBody.Text? {
         take(word: "null", body) ? nil : try string(body, field: field)
     }

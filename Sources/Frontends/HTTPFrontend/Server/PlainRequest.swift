@@ -1,5 +1,6 @@
 import Connections
 import HTTPTypes
+import LimiterCore
 import NIOCore
 import NIOHTTP1
 
@@ -15,6 +16,7 @@ struct PlainRequest {
     private(set) var body = ByteBuffer()
     private(set) var host: String?
     private(set) var authorization: String?
+    private(set) var idempotencyKey: IdempotencyKey?
     private var accept: String?
     private var length: Int?
 
@@ -51,6 +53,9 @@ struct PlainRequest {
         case 10 where name.isField("connection"): return value.isField("keep-alive")
         case 13 where name.isField("authorization"): return PlainRequest.set(&authorization, value)
         case 14 where name.isField("content-length"): return PlainRequest.set(&length, Int(value))
+        case 15 where check == nil && name.isField("idempotency-key"):
+            return value.utf8.allSatisfy { (0x21...0x7E).contains($0) }
+                && PlainRequest.set(&idempotencyKey, IdempotencyKey(value))
         case 17: return !name.isField("transfer-encoding")
         default: return true
         }

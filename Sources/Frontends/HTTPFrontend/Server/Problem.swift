@@ -109,6 +109,12 @@ struct Problem: Error, Equatable {
             detail: detail, remedy: "ask for less at a time, or raise \(raise)")
     }
 
+    static let reusedKey = Problem(
+        status: .unprocessableContent, name: "idempotency-key-reused",
+        title: "The idempotency key belongs to another call",
+        detail: "a different call or cost has succeeded with this 'Idempotency-Key'; nothing was counted now",
+        remedy: "repeat a call unchanged, and give each new call a new id")
+
     static func unknownPlan(_ name: String, of rule: Rule?) -> Problem {
         let plans: String = (rule?.plans ?? []).map(\.name).joined(separator: ", ")
         return Problem(

@@ -14,6 +14,8 @@ enum Route: String, CaseIterable {
     case rules = "/v1/rules"
     case rule = "/v1/rules/{name}"
     case ruleKeys = "/v1/rules/{rule}/keys"
+    case usage = "/v1/rules/{rule}/usage"
+    case plans = "/v1/rules/{rule}/plans"
     case key = "/v1/rules/{rule}/keys/{key}"
     case keyReset = "/v1/rules/{rule}/keys/{key}/reset"
     case keyGrant = "/v1/rules/{rule}/keys/{key}/grant"
@@ -55,10 +57,10 @@ enum Route: String, CaseIterable {
         case .rule: [.get, .put, .delete]
         case .member, .slot: [.put, .delete]
         case .domain: [.delete]
-        case .key: [.get, .put]
-        case .rollback, .leader, .ruleKeys: [.put]
+        case .key, .ruleKeys: [.get, .put]
+        case .rollback, .leader: [.put]
         case .domains, .history, .members, .backup, .cluster, .keys, .keyHistory, .events, .record, .envoyHealth,
-            .healthCheck, .liveCheck, .healthz, .readyz, .metrics, .description, .page, .clock:
+            .healthCheck, .liveCheck, .healthz, .readyz, .metrics, .description, .page, .clock, .usage, .plans:
             [.get]
         }
     }

@@ -4,6 +4,7 @@ import Descriptors
 import Connections
 import HTTPTypes
 import HummingbirdCore
+import LimiterCore
 import NIOCore
 import NIOHTTP1
 import Wire
@@ -76,7 +77,11 @@ struct Router: Sendable {
         case .rules: return try await routeRules(method, head, caller, body: body)
         case .rule: return try await routeRule(parameter, method, caller, body: body)
         case .key, .keyReset, .keyGrant:
-            return try await keys.respond(route, method, rule: parameter, target, by: caller, body: body)
+            let id: IdempotencyKey? = method == .get ? nil : try IdempotencyKey(of: head)
+            return try await keys.respond(route, method, rule: parameter, target, id: id, by: caller, body: body)
+        case .ruleKeys where method == .get, .usage:
+            return try await keys.list(route, rule: parameter, target.query, for: caller)
+        case .plans: return try await keys.plans(ofRule: parameter, for: caller)
         case .ruleKeys: return try await keys.changeMany(rule: parameter, target.query, by: caller, body: body)
         case .keyHistory: return try await keys.history(target.query, for: caller)
         case .domain:
@@ -146,8 +151,8 @@ struct Router: Sendable {
         case .reserve:
             let address = channel.remoteAddress?.countedAddress ?? ""
             return try await reserver.reserve(try await body(AcquireBody.maximumBytes), for: head, from: address)
-        case .commit: return try await reserver.commit(id, try await body(AcquireBody.maximumBytes))
-        case .cancel: return try await reserver.cancel(id)
+        case .commit: return try await reserver.commit(id, try await body(AcquireBody.maximumBytes), for: head)
+        case .cancel: return try await reserver.cancel(id, for: head)
         case .charge:
             return try await Charger(acquirer: acquirer).charge(try await body(AcquireBody.maximumBytes), for: head)
         case .descriptors: return try await acquirer.shouldRateLimit(body)

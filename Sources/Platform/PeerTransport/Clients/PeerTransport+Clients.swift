@@ -47,6 +47,11 @@ extension PeerTransport {
         clients[id].map { $0.version >= ClientHello.versionWithAccounts } ?? false
     }
 
+    /// Whether a client knows credits, the terms of keys, sliding quotas and idempotency keys.
+    public func knowsBilling(client id: UInt64) -> Bool {
+        clients[id].map { $0.version >= ClientHello.versionWithCalls } ?? false
+    }
+
     /// The name and the token in a client's hello; nil if the client is gone.
     public func credentials(ofClient id: UInt64) -> (name: String, token: String)? {
         clients[id].map { ($0.name, $0.token) }

@@ -8,6 +8,8 @@ struct EncodedRules {
     /// What a client knows, from the newest to the oldest. It would take anything else for a malformed message.
     enum Dialect: Int, CaseIterable {
         case current
+        /// No sliding quotas, quotas of 0, credits or terms of keys.
+        case withoutBilling
         /// No quotas, plans or blocks. The node decides the requests of rules that have them.
         case withoutAccounts
         /// No trial rules either.
@@ -17,7 +19,7 @@ struct EncodedRules {
 
         init(of client: UInt64, at transport: PeerTransport) {
             if transport.knowsAccounts(client: client) {
-                self = .current
+                self = transport.knowsBilling(client: client) ? .current : .withoutBilling
             } else if transport.isOfFirstRelease(client: client) {
                 self = .firstRelease
             } else {
@@ -29,6 +31,8 @@ struct EncodedRules {
         fileprivate func known(of rules: [VersionedRule]) -> [VersionedRule] {
             switch self {
             case .current: rules
+            case .withoutBilling:
+                rules.map { VersionedRule(rule: $0.rule.inFormat11, version: $0.version, previous: $0.previous) }
             case .withoutAccounts:
                 rules.map { VersionedRule(rule: $0.rule.withoutAccounts, version: $0.version, previous: $0.previous) }
             case .withoutTrials: rules.filter { $0.rule.tries == nil }

@@ -415,7 +415,8 @@ final class NodeDriver: @unchecked Sendable {
         let dialect = EncodedRules.Dialect(of: client, at: transport)
         let isFirst: Bool = dialect == .firstRelease
         guard case .rules(let rules) = message else {
-            guard dialect == .current || !message.needsAccounts else { return }
+            guard dialect == .current || dialect == .withoutBilling || !message.needsAccounts else { return }
+            let message: ClientMessage = dialect == .current ? message : message.inFormat11
             let bytes: [UInt8] = isFirst ? FirstReleaseCodec.encode(message) : ClientCodec.encode(message)
             return transport.send(bytes, toClient: client)
         }

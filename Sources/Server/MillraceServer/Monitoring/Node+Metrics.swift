@@ -88,7 +88,16 @@ extension MetricsText {
         gauge("millrace_account_counters", "Counters of quotas: one for each key and period.", accounts.counters)
         gauge("millrace_account_blocks", "Blocks of keys.", accounts.blocks)
         gauge("millrace_account_plans", "Stored plans.", accounts.plans)
-        gauge("millrace_account_budget", "The maximum number of counters, blocks and plans together.", accounts.budget)
+        gauge("millrace_account_names", "Keys whose names are stored.", accounts.names)
+        gauge("millrace_idempotency_keys", "Idempotency keys that are remembered.", accounts.ids)
+        gauge(
+            "millrace_idempotency_keys_shortened_life_seconds",
+            "How long they last while a lack of memory makes them go early; otherwise 0.",
+            Double(accounts.idsKeptFor ?? 0) / 1e9)
+        counter(
+            "millrace_idempotency_keys_no_room_total", "Calls that failed because their idempotency key found no room.",
+            accounts.refusedIds)
+        gauge("millrace_account_budget", "The room for all of these together, in counters.", accounts.budget)
         gauge("millrace_account_budget_used_ratio", "How much of that budget is used.", accounts.budgetUsed)
         counter(
             "millrace_account_no_room_total", "Requests refused because their key was new and that budget had no room.",

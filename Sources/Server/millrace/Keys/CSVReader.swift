@@ -18,9 +18,9 @@ struct CSVReader {
     private static let (quote, space): (UInt8, UInt8) = (UInt8(ascii: "\""), UInt8(ascii: " "))
     private static let (lineFeed, carriageReturn): (UInt8, UInt8) = (0x0A, 0x0D)
 
-    /// Finds the separator that makes `heading` a cell of the first row. Without one, it is the last of that row,
-    /// because plans contain none, and keys may.
-    init(_ text: String, heading: String) {
+    /// Finds the separator that makes one of `headings` a cell of the first row. Without one, it is the last of that
+    /// row, because plans contain none, and keys may.
+    init(_ text: String, headings: [String]) {
         bytes = Array(text.utf8)
         // Excel's own way to name the separator.
         if bytes.starts(with: "sep=".utf8), bytes.count > 5, CSVReader.endsLine(bytes[5]) {
@@ -36,7 +36,9 @@ struct CSVReader {
         for candidate in ",;\t".utf8 {
             var trial: CSVReader = self
             trial.separator = candidate
-            guard let cells = try? trial.next(), cells.map(CSVReader.heading).contains(heading.lowercased()) else {
+            guard let cells = try? trial.next(),
+                cells.map(CSVReader.heading).contains(where: headings.map { $0.lowercased() }.contains)
+            else {
                 continue
             }
             separator = candidate

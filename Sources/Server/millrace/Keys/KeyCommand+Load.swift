@@ -1,3 +1,4 @@
+import AdminAPI
 import ArgumentParser
 import CommandLineSupport
 import Foundation
@@ -9,14 +10,17 @@ extension KeyCommand {
     /// `millrace key load`.
     struct Load: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Store the plans of many keys from a CSV file.",
+            abstract: "Store the plans, terms and usage of many keys from a CSV file.",
             discussion: """
                 The file has a key and a plan in each row, with commas, semicolons or tabs between them. It may have \
                 more columns if its first row names them. An empty plan removes the key's stored one, and keys that \
                 the file does not list stay as they are. The whole file is checked first. Loading it twice does no harm.
 
-                  key,plan
-                  user:42,pro
+                The columns startDay, timeZone, quota and used take what 'millrace key set' takes. An empty cell \
+                removes the term, but leaves the usage.
+
+                  key,plan,startDay,used
+                  user:42,pro,17,1234
                 """)
 
         @Argument(help: "The rule's name.")
@@ -44,6 +48,7 @@ extension KeyCommand {
                 let (name, table) = try read()
                 try await check(table, of: name, with: client)
                 if !dryRun { try await store(table, with: client) }
+                if !table.columns.terms.isEmpty { return print(summary(ofTerms: table)) }
                 let removed: Int = table.rows.count { $0.plan == nil }
                 print(
                     "\(rule): \(dryRun ? "would store" : "stored") the plans of "
@@ -54,18 +59,28 @@ extension KeyCommand {
             }
         }
 
-        private func read() throws(StartFailure) -> (name: String, table: PlanTable) {
+        private func summary(ofTerms table: KeyTable) -> String {
+            let names: [String] = (table.columns.plan == nil ? [] : ["plan"]) + table.columns.terms.map(\.term.rawValue)
+            return "\(rule): \(dryRun ? "would store" : "stored") \(names.joined(separator: ", ")) for "
+                + KeyStatusText.count(table.rows.count, "key")
+        }
+
+        private func read() throws(StartFailure) -> (name: String, table: KeyTable) {
             let text: TextFile
-            do { text = try TextFile(reading: file, maximumBytes: PlanTable.maximumBytes) } catch {
+            do { text = try TextFile(reading: file, maximumBytes: KeyTable.maximumBytes) } catch {
                 throw StartFailure(.failed, "\(error)")
             }
-            let table: PlanTable
-            do { table = try PlanTable(text.text, keyColumn: keyColumn, planColumn: planColumn) } catch {
+            let table: KeyTable
+            do { table = try KeyTable(text.text, keyColumn: keyColumn, planColumn: planColumn) } catch {
                 throw StartFailure(.failed, "\(text.name):\(error.line): \(error.message)")
             }
             // An export that has failed leaves an empty file.
             guard !table.rows.isEmpty else { throw StartFailure(.failed, "\(text.name) has no keys") }
-            let odd: [PlanTable.Row] = table.rowsWithBlanks
+            if !table.columns.others.isEmpty {
+                let names: [String] = table.columns.others.prefix(20).map { "'\($0.visible)'" }
+                warn("these columns are skipped: \(names.joined(separator: ", "))")
+            }
+            let odd: [KeyTable.Row] = table.rowsWithBlanks
             if let first = odd.first {
                 warn(
                     "\(text.name):\(first.line): a blank inside the quotes is part of the key "
@@ -75,23 +90,33 @@ extension KeyCommand {
         }
 
         /// Looks at a key under each plan, since a token for keys may not be allowed to read the rule.
-        private func check(_ table: PlanTable, of name: String, with client: HTTPClient) async throws {
+        private func check(_ table: KeyTable, of name: String, with client: HTTPClient) async throws {
             _ = try await client.get("GET", KeyCommand.path(rule: rule, key: table.rows[0].key, plan: nil))
             for row in table.firstOfPlans {
                 do { _ = try await client.get("GET", KeyCommand.path(rule: rule, key: row.key, plan: row.plan)) } catch
                 {
-                    let hint: String = row.line == 1 ? "\n  " + PlanTable.headingHint : ""
+                    let hint: String = row.line == 1 ? "\n  " + KeyTable.headingHint : ""
                     throw StartFailure(.failed, "\(name):\(row.line): \(error)\(hint)")
+                }
+            }
+            guard !table.columns.terms.isEmpty else { return }
+            guard let plans = try await client.plans(ofRule: rule) else {
+                throw StartFailure(
+                    .failed, "this node's release stores only plans: upgrade it, or omit the other columns")
+            }
+            for row in table.rows {
+                if let fault = KeyTerm.fault(of: row.actions, under: plans) {
+                    throw StartFailure(.failed, "\(name):\(row.line): \(fault)")
                 }
             }
         }
 
-        private func store(_ table: PlanTable, with client: HTTPClient) async throws {
+        private func store(_ table: KeyTable, with client: HTTPClient) async throws {
             let progress = CommandProgress("key load", total: table.rows.count)
             defer { progress.end() }
             for batch in table.batches {
                 do {
-                    _ = try await client.get("PUT", "/v1/rules/\(rule)/keys", body: Data(PlanTable.json(batch).utf8))
+                    _ = try await client.get("PUT", "/v1/rules/\(rule)/keys", body: Data(KeyTable.json(batch).utf8))
                 } catch  where batch.startIndex > 0 {
                     let line: Int = table.rows[batch.startIndex].line
                     throw StartFailure(

@@ -9,18 +9,20 @@ import RuleFiles
 /// `millrace key`: the state of single keys.
 struct KeyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "key", abstract: "Show, reset or block a key, store its plan, or grant it tokens.",
+        commandName: "key", abstract: "List, show, reset or block keys, set their plans and terms, or grant tokens.",
         discussion: """
               millrace key show api user:42
               millrace key block api user:42 1h
               millrace key plan api user:42 pro
               millrace key grant api user:42 500
+              millrace key set api user:42 --start-day 17
 
             A change is answered once a majority has it, and acts everywhere within a second. It needs a token with \
             the scope keys:RULE. Write -- before a key that begins with a hyphen.
             """,
         subcommands: [
-            Show.self, Reset.self, Block.self, Unblock.self, StorePlan.self, Grant.self, Load.self, History.self,
+            List.self, Show.self, Reset.self, Block.self, Unblock.self, StorePlan.self, SetTerms.self, Grant.self,
+            Load.self, History.self,
         ])
 
     /// The key that a command is about, and where to ask.
@@ -45,20 +47,33 @@ struct KeyCommand: AsyncParsableCommand {
         /// the key looks mistyped.
         func send(
             _ method: String, _ suffix: String = "", body: String? = nil, done: String? = nil,
-            expectsUsage: Bool = false, isGrant: Bool = false
+            expectsUsage: Bool = false
+        ) async throws {
+            try await send(suffix: suffix, done: done, expectsUsage: expectsUsage) { client, path in
+                try await client.answer(method, path, body: body.map { Data($0.utf8) })
+            }
+        }
+
+        /// The same with any way to ask for the key's path.
+        func send(
+            suffix: String, done: String?, expectsUsage: Bool = false, isGrant: Bool = false,
+            request: (HTTPClient, String) async throws -> HTTPClient.Answer
         ) async throws {
             try await withExitCodes {
                 try RulesCommand.checkName(rule)
                 let bytes: [UInt8] = KeyText.key(of: key)
                 let path: String = KeyCommand.path(rule: rule, key: bytes, suffix, plan: requestedPlan)
                 let before: KeyStatus? = (expectsUsage || isGrant) && done != nil && !json ? await look() : nil
-                let data: Data = try await HTTPClient(target.http).get(method, path, body: body.map { Data($0.utf8) })
+                let answer: HTTPClient.Answer = try await request(HTTPClient(target.http), path)
+                let data: Data = answer.body
                 if json { return print(String(decoding: data, as: UTF8.self)) }
                 // After a change, the node may not have been able to read the state.
                 let status: KeyStatus? = try? JSONDecoder().decode(KeyStatus.self, from: data)
                 guard status != nil || done != nil else { throw KeyCommand.notANode(target) }
                 let isBlank: Bool = expectsUsage && (done == nil ? status : before)?.isBlank == true
-                let result: String? = isBlank ? KeyStatusText.blank : done
+                let result: String? =
+                    answer.isReplayed
+                    ? "done before under this id: nothing has changed" : isBlank ? KeyStatusText.blank : done
                 say(KeyStatusText.name(of: key, in: rule) + (result.map { ": " + $0 } ?? ""))
                 guard let status else { return }
                 say(KeyStatusText.lines(status, now: Date()).joined(separator: "\n"))
@@ -73,6 +88,25 @@ struct KeyCommand: AsyncParsableCommand {
         }
     }
 
+    struct List: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the keys that have usage of a quota, a plan, a block, terms or credits.")
+
+        @OptionGroup var list: ListOptions
+
+        func run() async throws {
+            var isEmpty: Bool = true
+            try await withExitCodes {
+                try await list.print("keys") { page in
+                    let keys: [KeyStatus] = try JSONDecoder().decode(KeyList.self, from: page).keys ?? []
+                    isEmpty = isEmpty && keys.isEmpty
+                    return Data(KeyStatusText.lines(listing: keys).map { $0 + "\n" }.joined().utf8)
+                }
+            }
+            if isEmpty, !list.json { warn("no such key has usage of a quota, a plan, a block, terms or credits") }
+        }
+    }
+
     struct Show: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show a key's plan, block and usage, now and in the window before.")
@@ -84,7 +118,7 @@ struct KeyCommand: AsyncParsableCommand {
 
     struct Reset: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Forget a key's usage and grants, and end its block. Its plan stays.")
+            abstract: "Forget a key's usage and grants, and end its block. Its plan, terms and credits stay.")
 
         @OptionGroup var subject: Subject
 
@@ -150,17 +184,30 @@ struct KeyCommand: AsyncParsableCommand {
 
     struct Grant: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Add tokens to the current window of each of a key's quotas.")
+            abstract: "Add tokens to the current window of each of a key's quotas, or add credits.")
 
         @OptionGroup var subject: Subject
 
         @Argument(help: "How many tokens.")
         var tokens: UInt64
 
+        @Flag(help: "Add credits, which last until they are spent.")
+        var lasting: Bool = false
+
+        @Option(help: "An idempotency key, such as a payment's number. Repeating the command with it adds nothing.")
+        var id: String?
+
+        func validate() throws {
+            if let id, IdempotencyKey(id) == nil || id.utf8.contains(where: { $0 < 0x20 || $0 == 0x7F }) {
+                throw ValidationError("--id must have 1 to \(IdempotencyKey.maximumBytes) bytes of printable text")
+            }
+        }
+
         func run() async throws {
-            try await subject.send(
-                "POST", "/grant", body: #"{"tokens":\#(tokens)}"#,
-                done: "granted \(KeyStatusText.count(tokens, "token"))", isGrant: true)
+            let done: String = "granted \(KeyStatusText.count(tokens, lasting ? "credit" : "token"))"
+            try await subject.send(suffix: "/grant", done: done, isGrant: true) { client, path in
+                try await client.grant(tokens, isLasting: lasting, id: id, at: path)
+            }
         }
     }
 
@@ -208,7 +255,7 @@ struct KeyCommand: AsyncParsableCommand {
     }
 
     /// Percent-encodes all but letters and digits.
-    private static func encoded(_ bytes: some Sequence<UInt8>) -> String {
+    static func encoded(_ bytes: some Sequence<UInt8>) -> String {
         bytes.map { byte in
             let character = Character(Unicode.Scalar(byte))
             if character.isASCII, character.isLetter || character.isNumber { return String(character) }

@@ -34,9 +34,11 @@ enum KeyStatusText {
             let left: String? = (try? Date(until, strategy: .iso8601)).map { span(seconds: $0.timeIntervalSince(now)) }
             rows.append(["blocked", "until \(time(until))" + (left.map { " (in \($0))" } ?? "")])
         }
+        if !terms(of: status).isEmpty { rows.append(["own terms", terms(of: status).joined(separator: ", ")]) }
+        if let credits = status.credits, credits > 0 { rows.append(["credits", number(credits)]) }
         if status.limits.isEmpty { rows.append(["limits", "none"]) }
         for limit in status.limits {
-            let left: String = "\(number(limit.remaining)) of \(number(limit.limit)) left"
+            let left: String = "\(number(limit.remaining &- (limit.credits ?? 0))) of \(number(limit.limit)) left"
             let wait: String = span(seconds: Double(limit.resetAfterMs) / 1000)
             guard limit.kind == .quota else {
                 rows.append(["rate", left + (limit.resetAfterMs > 0 ? ", full in \(wait)" : "")])
@@ -45,9 +47,33 @@ enum KeyStatusText {
             let end: String =
                 limit.resetsAt.map { " until \(time($0)) (in \(wait))" } ?? ", no window is open"
             rows.append(["per \(limit.per ?? "window")", left + end])
-            rows.append(["", "\(number(limit.used)) used, \(number(limit.previousUsed ?? 0)) in the window before"])
+            let paid: String = limit.fromCredits.map { " (\(number($0)) from credits)" } ?? ""
+            rows.append([
+                "", "\(number(limit.used)) used\(paid), \(number(limit.previousUsed ?? 0)) in the window before",
+            ])
         }
         return TextTable(rows: rows).lines
+    }
+
+    /// One line for each key. The columns have fixed widths, since a list comes in pages.
+    static func lines(listing keys: [KeyStatus]) -> [String] {
+        func padded(_ text: String, to width: Int) -> String {
+            text.visible + String(repeating: " ", count: max(2, width - text.visible.columns))
+        }
+        return keys.map { status in
+            var notes: [String] = status.limits.map {
+                "\(number($0.used)) of \(number($0.limit)) used per \($0.per ?? "window")"
+            }
+            if let credits = status.credits, credits > 0 { notes.append(count(credits, "credit")) }
+            if let until = status.blockedUntil { notes.append("blocked until \(time(until))") }
+            return padded(status.key ?? "", to: 26) + padded(status.plan ?? "-", to: 12)
+                + (notes + terms(of: status)).joined(separator: "; ").visible
+        }
+    }
+
+    private static func terms(of status: KeyStatus) -> [String] {
+        (status.quota ?? []).map { "quota \($0)" }
+            + [status.startDay.map { "from day \($0)" }, status.timeZone].compactMap(\.self)
     }
 
     static func lines(_ history: KeyHistory, top: Int) -> [String] {
@@ -70,6 +96,15 @@ enum KeyStatusText {
         case "plan": "plan \(change.plan ?? "") stored"
         case "removePlan": "plan removed"
         case "grant": "granted \(count(change.tokens ?? 0, "token"))"
+        case "credit": "granted \(count(change.tokens ?? 0, "credit"))"
+        case "startDay": change.startDay.map { "start day \($0) set" } ?? "start day removed"
+        case "timeZone": change.timeZone.map { "time zone \($0) set" } ?? "time zone removed"
+        case "quota": change.quota.map { "quota \($0.joined(separator: " and ")) set" } ?? "own quota removed"
+        case "used": "usage set to \(number(change.tokens ?? 0))" + (change.per.map { " per \($0)" } ?? "")
+        case "reset":
+            "reset"
+                + (change.forgotten ?? [:]).sorted { $0.key < $1.key }.map { ", forgot \(number($1)) per \($0)" }
+                .joined()
         default: change.action
         }
     }

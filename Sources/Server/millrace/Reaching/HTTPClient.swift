@@ -9,7 +9,7 @@ import RuleFiles
 /// Talks to a node's HTTP front end for the commands that look at a cluster or change its rules.
 ///
 /// Of several nodes, it takes the first that is ready, or else the first that answers. It chooses before it sends a
-/// request, and never sends one twice: a change whose answer is lost may have happened.
+/// request, and sends one twice only if the caller asks for that: a change whose answer is lost may have happened.
 struct HTTPClient {
     let nodes: [NodeURL]
     /// The flag or variable that names the nodes.
@@ -56,6 +56,7 @@ struct HTTPClient {
         var node: NodeURL
         var status: Int
         var body: Data
+        var headers = HTTPHeaders()
     }
 
     /// Returns the body of a successful answer. Otherwise throws an error that says what to do.
@@ -82,7 +83,7 @@ struct HTTPClient {
     }
 
     /// What an `application/problem+json` answer says.
-    private func failure(_ answer: Answer) -> StartFailure {
+    func failure(_ answer: Answer) -> StartFailure {
         let problem: Problem? = try? JSONDecoder().decode(Problem.self, from: answer.body)
         let title: String =
             (problem?.title ?? "HTTP status \(answer.status)") + (nodes.count > 1 ? " (at \(answer.node))" : "")
@@ -90,8 +91,12 @@ struct HTTPClient {
             .failed, [title, problem?.detail, problem?.remedy].compactMap { $0 }.joined(separator: "\n  "))
     }
 
-    private func send(_ method: String, _ path: String, body: Data?, type: String) async throws -> Answer {
+    /// Returns any answer. `id` is an idempotency key.
+    func send(_ method: String, _ path: String, body: Data?, type: String = "application/json", id: String? = nil)
+        async throws -> Answer
+    {
         var headers: HTTPHeaders = headers
+        if let id { headers.add(name: "Idempotency-Key", value: id) }
         if body != nil { headers.add(name: "Content-Type", value: type) }
         return try await withNode(silence: HTTPClient.timeout, waitsForStart: true) { node, exchange in
             try await exchange.run(
@@ -99,7 +104,9 @@ struct HTTPClient {
                 body: body.map { ByteBuffer(bytes: $0) }
             ) { head, body in
                 let bytes: ByteBuffer = try await body.collect(upTo: HTTPClient.maximumAnswer)
-                return Answer(node: node, status: Int(head.status.code), body: Data(bytes.readableBytesView))
+                return Answer(
+                    node: node, status: Int(head.status.code), body: Data(bytes.readableBytesView),
+                    headers: head.headers)
             }
         }
     }

@@ -60,6 +60,7 @@ extension RulesCommand {
             let difference = RuleDifference(from: current, domains: outlines, to: set)
             say(difference.lines.isEmpty ? "nothing would change" : difference.lines.joined(separator: "\n"))
             let new: [Rule] = set.parts.flatMap { $0.settled(among: outlines).rules }
+            try await countKeys(losingPlansOf: current, to: new)
             let changes: [RuleChange] = difference.removedRules.map { .delete($0) } + new.map { .put($0) }
             if let refusal = Apply.refusal(of: changes, to: current) {
                 throw StartFailure(.failed, "the cluster would refuse this: \(refusal)")
@@ -70,6 +71,18 @@ extension RulesCommand {
             guard old.isEmpty else {
                 let numbers: String = old.map(String.init).joined(separator: ", ")
                 throw StartFailure(.failed, "the cluster would refuse this until these nodes are upgraded: \(numbers)")
+            }
+        }
+
+        private func countKeys(losingPlansOf current: [Rule], to new: [Rule]) async throws {
+            for old in current where !old.plans.isEmpty {
+                guard let kept = new.first(where: { $0.name == old.name })?.plans.map(\.name),
+                    !old.plans.allSatisfy({ kept.contains($0.name) })
+                else { continue }
+                for plan in try await HTTPClient(target.http).plans(ofRule: old.name) ?? [] {
+                    guard let name = plan.name, !kept.contains(name), let keys = plan.keys else { continue }
+                    say("! \(old.name): the removed plan '\(name)' is stored for \(KeyStatusText.count(keys, "key"))")
+                }
             }
         }
 

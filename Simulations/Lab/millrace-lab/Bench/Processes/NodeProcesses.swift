@@ -34,6 +34,8 @@ final class NodeProcesses {
 
     func respPort(of node: Int) -> Int { ports[node - 1].resp }
 
+    func httpPort(of node: Int) -> Int { ports[node - 1].http }
+
     func start(_ node: Int) throws {
         let members: String = (1...3).map { "\($0)=127.0.0.1:\(announced[$0 - 1])" }.joined(separator: ",")
         // Earlier releases do not know this option.

@@ -3,24 +3,24 @@ import Testing
 @testable import millrace
 
 /// Tables that could be misread without anybody noticing.
-struct PlanTableTests {
+struct KeyTableTests {
     @Test(arguments: [
         "voilà\u{A0},pro", "\u{200B}voilà\u{202F} ,\u{3000}pro", "key\u{A0},\tplan\n\u{A0}\"voilà\"\u{A0},\tpro",
         "key;plan;price, net\nvoilà;pro;1,50", "key,plan,a;b\nvoilà,pro,c", "n\tkey\tplan\ta, b\n\tvoilà\tpro\t",
     ])
     func blanksAndOtherSeparatorsChangeNothing(text: String) throws {
-        let rows: [PlanTable.Row] = try PlanTable(text).rows
+        let rows: [KeyTable.Row] = try KeyTable(text).rows
         #expect(rows.map(\.key) == [Array("voilà".utf8)] && rows.map(\.plan) == ["pro"])
     }
 
     @Test func blanksInQuotesAreNoticed() throws {
-        let table = try PlanTable("\"a b\",pro\n\"a\u{A0}\",pro\n\"\u{200B}a\",pro\nvoilà ,pro")
+        let table = try KeyTable("\"a b\",pro\n\"a\u{A0}\",pro\n\"\u{200B}a\",pro\nvoilà ,pro")
         #expect(table.rowsWithBlanks.map(\.line) == [2, 3])
     }
 
     @Test func aNamedColumnMustExistOnce() {
         func message(_ text: String, key: String? = nil, plan: String? = nil) -> String {
-            #expect(throws: CSVReader.Fault.self) { try PlanTable(text, keyColumn: key, planColumn: plan) }?.message
+            #expect(throws: CSVReader.Fault.self) { try KeyTable(text, keyColumn: key, planColumn: plan) }?.message
                 ?? ""
         }
         #expect(message("name,plan\na,pro", key: "api_key").contains("no column 'api_key'"))

@@ -1,0 +1,115 @@
+import LimiterCore
+import Synchronization
+
+// The calls that are safe to repeat. They are overloads, because the others must keep their signatures.
+
+extension MillraceClient {
+    /// Does the same as ``tryAcquire(_:key:cost:priority:)``, but counts once however often it is repeated.
+    ///
+    /// ```swift
+    /// let decision = try await client.tryAcquire("api", key: customer.id, idempotencyKey: job.id)
+    /// ```
+    ///
+    /// It always asks the cluster. After an outcome of `unavailable`, repeat it unchanged, from any process. The id has
+    /// 1 to 255 bytes. Never take it from a visitor: one id would buy endless requests. Throws
+    /// ``MillraceClientError/Code/idempotencyKeyReused`` if another call or cost has succeeded under it.
+    public func tryAcquire(
+        _ rule: String, key: String, plan: String? = nil, cost: Int = 1, priority: Priority = .normal,
+        idempotencyKey: String
+    ) async throws -> Decision {
+        try await ask(
+            rule, key: key, plan: plan, cost: Int64(cost), priority: priority, maximumWait: nil,
+            id: Self.id(idempotencyKey))
+    }
+
+    /// Does the same as ``acquireAll(_:priority:)``, but counts once however often it is repeated.
+    public func acquireAll(_ permits: [Permit], priority: Priority = .normal, idempotencyKey: String) async throws
+        -> Decision
+    {
+        try await acquireAll(permits, priority: priority, id: Self.id(idempotencyKey))
+    }
+
+    /// Does the same as ``reserve(_:key:cost:priority:for:)``, but a repeat gets the first call's reservation.
+    ///
+    /// That keeps its first time limit, and ends as soon as any of its handles is committed, cancelled or dropped.
+    public func reserve(
+        _ rule: String, key: String, plan: String? = nil, cost: Int, priority: Priority = .normal, for time: Duration,
+        idempotencyKey: String
+    ) async throws -> ReserveResult {
+        try await reserve(
+            rule, key: key, plan: plan, cost: cost, priority: priority, for: time, once: Self.id(idempotencyKey))
+    }
+
+    /// Does the same as ``charge(_:key:cost:)``, but counts once however often it is repeated.
+    public func charge(_ rule: String, key: String, plan: String? = nil, cost: Int, idempotencyKey: String) async throws
+        -> ChargeResult
+    {
+        try await charge(rule, key: key, plan: plan, cost: cost, id: Self.id(idempotencyKey))
+    }
+
+    /// Adds tokens to a key's current windows, or with `lasting`, to its credits. See ``reset(_:key:)``.
+    ///
+    /// Credits are spent once the quota with the longest period is used up, and outlive windows, plans and resets.
+    /// Repeats with the same `idempotencyKey`, such as a payment's number, add nothing for a week at least.
+    @_disfavoredOverload
+    public func grant(
+        _ rule: String, key: String, plan: String? = nil, tokens: Int, lasting: Bool = false,
+        idempotencyKey: String? = nil
+    ) async throws {
+        try await send(
+            lasting ? .credit(Int64(tokens)) : .grant(Int64(tokens)), rule, key: key, plan: plan,
+            id: idempotencyKey.map(Self.id))
+    }
+
+    /// Does the same as ``reset(_:key:)``, but a repeat does not forget what the key has used since.
+    public func reset(_ rule: String, key: String, idempotencyKey: String) async throws {
+        try await send(.reset, rule, key: key, id: Self.id(idempotencyKey))
+    }
+
+    private static func id(_ text: String) throws -> IdempotencyKey {
+        if let id = IdempotencyKey(text) { return id }
+        throw MillraceClientError(
+            .invalidKey, "an idempotency key must have 1 to \(IdempotencyKey.maximumBytes) bytes: use a UUID")
+    }
+
+    // MARK: The client's own repeats
+
+    /// What has become of one attempt.
+    enum Attempt<Answer> {
+        case answered(Answer)
+        /// The node has not taken it, perhaps because of its id.
+        case notTaken(Answer)
+        /// It may still count.
+        case unknown(Answer)
+
+        var answer: Answer {
+            switch self {
+            case .answered(let answer), .notTaken(let answer), .unknown(let answer): answer
+            }
+        }
+    }
+
+    /// The pauses before repeats. Together they outlast an election.
+    private static let pauses: [Duration] = [.milliseconds(100), .seconds(1)]
+
+    /// Makes a call, and repeats it while its outcome is unknown, if it has an id. With `makesID`, a call without one
+    /// gets one if the cluster takes it.
+    func once<Answer>(
+        by given: IdempotencyKey?, makesID: Bool, _ attempt: (IdempotencyKey?) async throws -> Attempt<Answer>
+    ) async throws -> Answer {
+        let connection: ClientDriver.Connection = driver.connection.withLock { $0 }
+        guard given != nil || makesID && connection.takesIDs else { return try await attempt(nil).answer }
+        let id: IdempotencyKey? = given ?? IdempotencyKey(String(UInt128.random(in: 0 ... .max), radix: 32))
+        let first: Attempt<Answer> = try await attempt(id)
+        // Over another connection, an earlier copy may have reached the log.
+        if given == nil, case .notTaken = first, driver.connection.withLock({ $0 }) == connection {
+            return try await attempt(nil).answer
+        }
+        guard case .unknown = first else { return first.answer }
+        for pause in Self.pauses {
+            try await Task.sleep(for: pause)
+            if case .answered(let answer) = try await attempt(id) { return answer }
+        }
+        return first.answer
+    }
+}

@@ -1,0 +1,18 @@
+/// One page of `GET /v1/rules/{rule}/keys` or `GET /v1/rules/{rule}/usage`. It has either keys or usage.
+package struct KeyList: Codable, Equatable, Sendable {
+    package var keys: [KeyStatus]?
+    package var usage: [UsageRow]?
+    /// The value of `after` for the next page; nil at the end.
+    @Nullable package var next: String?
+    /// True if the rule has accounts without a name, which no page has.
+    package var incomplete: Bool?
+
+    /// Header fields that say the same, since a table cannot. The progress goes from 0 to 1.
+    package static let nextField: String = "Millrace-Next"
+    package static let incompleteField: String = "Millrace-Incomplete"
+    package static let progressField: String = "Millrace-Progress"
+
+    package init(next: String?, isIncomplete: Bool) {
+        (_next, incomplete) = (Nullable(wrappedValue: next), isIncomplete ? true : nil)
+    }
+}

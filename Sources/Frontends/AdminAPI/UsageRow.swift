@@ -1,0 +1,54 @@
+/// What one key has used in one window. Times have the form of RFC 3339, in UTC.
+package struct UsageRow: Codable, Equatable, Sendable {
+    /// `\xff` stands for one byte.
+    package var key: String
+    @Nullable package var plan: String?
+    package var per: String
+    package var start: String
+    package var end: String
+    /// It includes `fromCredits`.
+    package var used: Int64
+    package var fromCredits: Int64 = 0
+    /// Nil if only other plans have this period.
+    @Nullable package var limit: Int64?
+    /// Whether no call can change the figures any more.
+    package var final: Bool = false
+
+    package static let heading: String = "key,plan,per,start,end,used,fromCredits,limit,final"
+
+    package init(key: String, per: String, start: String, end: String, used: Int64) {
+        (_plan, _limit) = (Nullable(wrappedValue: nil), Nullable(wrappedValue: nil))
+        (self.key, self.per, self.start, self.end, self.used) = (key, per, start, end, used)
+    }
+
+    /// One line of CSV, with its line break.
+    package var line: String {
+        "\(UsageRow.cell(key)),\(UsageRow.cell(plan ?? "")),\(per),\(start),\(end),\(used),\(fromCredits),"
+            + "\(limit.map { String($0) } ?? ""),\(final)\n"
+    }
+
+    /// Text that neither a spreadsheet nor a terminal acts on. Different keys keep different cells.
+    private static func cell(_ text: String) -> String {
+        var cell: String = needsApostrophe(text) ? "'" : ""
+        for scalar in text.unicodeScalars {
+            switch scalar.value {
+            case 0..<0x20, 0x7F..<0xA0, 0x2028...0x202E, 0x2066...0x2069, 0xFEFF:
+                for byte in scalar.utf8 { cell += "\\x" + String(0x100 + Int(byte), radix: 16).dropFirst() }
+            case 0x22: cell += "\"\""
+            default: cell.unicodeScalars.append(scalar)
+            }
+        }
+        let isPlain: Bool = text.utf8.allSatisfy { $0 < 0x80 && !"\",; ".utf8.contains($0) }
+        return isPlain ? cell : "\"\(cell)\""
+    }
+
+    /// Whether a spreadsheet would take it for a formula, or change it as a number or a date: `007`, `1e5`, `3-4`.
+    private static func needsApostrophe(_ text: String) -> Bool {
+        guard let first = text.unicodeScalars.first else { return false }
+        if "=+-@'＝＋－＠".unicodeScalars.contains(first) || first.properties.isWhitespace { return true }
+        guard ("0"..."9").contains(first) else { return false }
+        let others: [UInt8] = text.utf8.filter { !(0x30...0x39).contains($0) }
+        guard others.isEmpty else { return others.count <= 2 && others.allSatisfy("eE.,+-/:%".utf8.contains) }
+        return text.utf8.count > (first == "0" ? 1 : 15)
+    }
+}

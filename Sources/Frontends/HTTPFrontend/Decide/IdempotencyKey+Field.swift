@@ -1,0 +1,23 @@
+import HTTPTypes
+import LimiterCore
+
+extension IdempotencyKey {
+    static let fieldName = HTTPField.Name("Idempotency-Key")!
+    static let replayedName = HTTPField.Name("Idempotent-Replayed")!
+
+    /// The key in a request's header, if any. Never ask this of a proxy's check: its fields are a visitor's.
+    init?(of head: HTTPRequest) throws(Problem) {
+        let values: [String] = head.headerFields[values: IdempotencyKey.fieldName]
+        guard let text = values.first else { return nil }
+        let remedy: String = "send one id of 1 to \(IdempotencyKey.maximumBytes) bytes, such as a UUID"
+        guard values.count == 1 else { throw .malformed("'Idempotency-Key' is given twice", remedy: remedy) }
+        // The decoder has replaced the invalid bytes, so different ids would look the same.
+        guard !text.unicodeScalars.contains("\u{FFFD}") else {
+            throw .malformed("'Idempotency-Key' is not valid UTF-8", remedy: remedy)
+        }
+        guard let key = IdempotencyKey(text) else {
+            throw .malformed("'Idempotency-Key' is empty or too long", remedy: remedy)
+        }
+        self = key
+    }
+}

@@ -1,0 +1,68 @@
+package import LimiterCore
+
+/// The terms of single keys as people write them, in requests, files and arguments.
+package enum TermsText {
+    /// What is wrong with a text, and what to write.
+    package struct Fault: Error, Equatable {
+        package var message: String
+    }
+
+    /// `50000/month`, or several with commas or semicolons between them.
+    package static func quotas(_ text: String) throws(Fault) -> [Quota] {
+        let parts: [Substring] = text.split(maxSplits: Quota.maximumPeriods) { $0 == "," || $0 == ";" }
+        let quotas: [Quota] = parts.compactMap { part in
+            guard let (tokens, per) = RateText.split(String(part)), let period = QuotaText.parse(period: per) else {
+                return nil
+            }
+            return try? Quota(tokens: tokens, per: period)
+        }
+        guard !quotas.isEmpty, quotas.count == parts.count else {
+            throw fault(text, "whole tokens and a period, such as 50000/month")
+        }
+        guard Set(quotas.map(\.period)).count == quotas.count else { throw fault(text, "each period once") }
+        return quotas
+    }
+
+    /// A key's own quota, which has no calendar of its own.
+    package static func render(_ quota: Quota) -> String { "\(quota.tokens)/\(QuotaText.render(quota.period))" }
+
+    package static func period(_ text: String) throws(Fault) -> Period {
+        guard let period = QuotaText.parse(period: text[...]) else {
+            throw fault(text, "a period, such as month or 15m")
+        }
+        return period
+    }
+
+    package static func timeZone(_ text: String) throws(Fault) -> TimeZoneRules {
+        if let zone = TimeZoneRules.named(text) { return zone }
+        let near: String? = TimeZoneRules.name(near: String(text.prefix(80)))
+        throw fault(
+            text, "a time zone such as Asia/Tokyo, UTC or UTC+05:30" + (near.map { ": did you mean '\($0)'?" } ?? ""))
+    }
+
+    package static func startDay(_ text: String) throws(Fault) -> Int {
+        guard let day = text.lowercased() == "last" ? 31 : number(text), (1...31).contains(day) else {
+            throw fault(text, "a day of the month, from 1 to 31")
+        }
+        return Int(day)
+    }
+
+    /// `1234`, or with periods as in ``quotas(_:)``.
+    package static func usage(_ text: String) throws(Fault) -> [KeyRequest.Action] {
+        if let tokens = number(text), tokens <= Quota.maximumTokens { return [.used(tokens, per: nil)] }
+        guard let parts = try? quotas(text) else {
+            throw fault(text, "0 or more tokens without separators, such as 1234 or 1234/month")
+        }
+        return parts.map { .used($0.tokens, per: $0.period) }
+    }
+
+    /// Spreadsheets write `17.0` and `17,00`. But `17.000` may be thousands, and `1.2E+11` has lost digits.
+    private static func number(_ text: String) -> Int64? {
+        let digits: Substring = text.prefix { $0.isASCII && $0.isNumber }
+        return ["", ".0", ".00", ",0", ",00"].contains(text[digits.endIndex...]) ? Int64(digits) : nil
+    }
+
+    private static func fault(_ text: String, _ expected: String) -> Fault {
+        Fault(message: "found '\(text.prefix(80))'; expected \(expected)")
+    }
+}

@@ -1,0 +1,40 @@
+import ArgumentParser
+import LimiterCore
+import RuleFiles
+import TerminalOutput
+
+extension KeyCommand {
+    /// `millrace key set`.
+    struct SetTerms: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "set", abstract: "Set a key's own billing day, time zone or quota, or its usage.",
+            discussion: "They hold under any plan. The value 'none' removes one.")
+
+        @OptionGroup var subject: Subject
+
+        @Option(help: ArgumentHelp("The day on which its months begin: 1 to 31.", valueName: "day"))
+        var startDay: String?
+
+        @Option(help: ArgumentHelp("Such as Asia/Tokyo.", valueName: "zone"))
+        var timeZone: String?
+
+        @Option(help: "In place of all quotas of its plan, such as 50000/month or 50000/month,5000/day.")
+        var quota: String?
+
+        @Option(help: ArgumentHelp("The usage of the current window, such as 1234 or 1234/month.", valueName: "tokens"))
+        var used: String?
+
+        func validate() throws { _ = try actions() }
+
+        func run() async throws { try await subject.send("PUT", body: KeyTerm.json(actions()), done: "set") }
+
+        private func actions() throws -> [KeyRequest.Action] {
+            var actions: [KeyRequest.Action] = []
+            for case (let term, let text?) in zip(KeyTerm.allCases, [startDay, timeZone, quota, used]) {
+                do { actions += try term.actions(text) } catch { throw ValidationError(error.message.visible) }
+            }
+            if actions.isEmpty { throw ValidationError("write --start-day, --time-zone, --quota or --used") }
+            return actions
+        }
+    }
+}

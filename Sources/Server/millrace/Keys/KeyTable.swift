@@ -1,0 +1,113 @@
+import LimiterCore
+import RuleFiles
+import TerminalOutput
+
+/// The keys of a CSV file with their plans and terms.
+struct KeyTable {
+    struct Row: Equatable {
+        var key: [UInt8]
+        /// In the order in which they act.
+        var actions: [KeyRequest.Action]
+        var line: Int
+
+        /// Nil unless it stores one.
+        var plan: String? { if case .plan(let name) = actions.first { name } else { nil } }
+    }
+
+    /// Each key once, in the file's order.
+    private(set) var rows: [Row] = []
+    /// The first row of each plan.
+    private(set) var firstOfPlans: [Row] = []
+    private(set) var columns = KeyColumns()
+
+    /// The maximum length of a file, in bytes.
+    static let maximumBytes: Int = 512 << 20
+    /// The maximum number of changes in one request. All other changes of the cluster wait while it is applied.
+    static let batchSize: Int = KeyRequest.maximumItems / 2
+
+    init(_ text: String, keyColumn: String? = nil, planColumn: String? = nil) throws(CSVReader.Fault) {
+        var reader = CSVReader(text, headings: [planColumn ?? "plan", keyColumn ?? "key"])
+        guard let first = try reader.next() else { return }
+        columns = try KeyColumns(first, line: reader.line, key: keyColumn, plan: planColumn)
+        var places: [[UInt8]: Int] = [:]
+        var next: [[UInt8]]? = columns.haveHeadings ? try reader.next() : first
+        while let cells = next {
+            guard cells.count == first.count else {
+                throw CSVReader.Fault(
+                    line: reader.line,
+                    message: "expected \(first.count) cells as in the first row, not \(cells.count): put a cell in "
+                        + "quotes if it contains the separator")
+            }
+            try add(columns.row(cells, line: reader.line), places: &places)
+            next = try reader.next()
+        }
+    }
+
+    private mutating func add(_ row: Row, places: inout [[UInt8]: Int]) throws(CSVReader.Fault) {
+        func fault(_ message: String) -> CSVReader.Fault { CSVReader.Fault(line: row.line, message: message) }
+        guard (1...Rule.maximumKeyBytes).contains(row.key.count) else {
+            throw fault("a key must have 1 to \(Rule.maximumKeyBytes) bytes")
+        }
+        guard !row.actions.isEmpty else { return }
+        if let place = places[row.key] {
+            if rows[place].actions == row.actions { return }
+            let what: String = rows[place].plan == row.plan ? "other terms" : "another plan"
+            throw fault("the same key has \(what) in line \(rows[place].line): keep one")
+        }
+        if let plan = row.plan, !firstOfPlans.contains(where: { $0.plan == plan }) {
+            guard Rule.isName(plan), firstOfPlans.count < Plan.maximumCount else {
+                throw fault(
+                    "'\(plan.visible)' cannot be a plan: a rule has at most \(Plan.maximumCount), with names of a-z, "
+                        + "0-9, '.', '_' and '-'" + (rows.isEmpty ? ". " + KeyTable.headingHint : ""))
+            }
+            firstOfPlans.append(row)
+        }
+        places[row.key] = rows.count
+        rows.append(row)
+    }
+
+    /// Quotes keep the blanks around a key, and many programs quote every cell.
+    var rowsWithBlanks: [Row] {
+        rows.filter { row in
+            let key: String.UnicodeScalarView = String(decoding: row.key, as: UTF8.self).unicodeScalars
+            return [key.first, key.last].contains {
+                $0?.properties.isWhitespace == true || $0?.properties.generalCategory == .format
+            }
+        }
+    }
+
+    static let headingHint: String = "If this line has headings, name the plans' with --plan-column"
+
+    /// The rows in parts that each fit into one request.
+    var batches: [ArraySlice<Row>] {
+        var (batches, rest): ([ArraySlice<Row>], ArraySlice<Row>) = ([], rows[...])
+        while !rest.isEmpty {
+            var (changes, bytes, zones): (Int, Int, Set<String>) = (0, 0, [])
+            // Any one row fits.
+            let batch: ArraySlice<Row> = rest.prefix { row in
+                let items: [KeyRequest.Item] = row.actions.map { action in
+                    // A request has each zone once.
+                    if case .timeZone(let zone?) = action, !zones.insert(zone.name).inserted {
+                        return KeyRequest.Item(key: row.key, action: .timeZone(nil))
+                    }
+                    return KeyRequest.Item(key: row.key, action: action)
+                }
+                changes += items.count
+                bytes += KeyRequest(rule: "", items: items).textBytes
+                return changes <= KeyTable.batchSize && bytes <= KeyRequest.maximumKeyBytes
+            }
+            batches.append(batch)
+            rest = rest.dropFirst(batch.count)
+        }
+        return batches
+    }
+
+    /// The body of the request that stores a batch.
+    static func json(_ batch: ArraySlice<Row>) -> String {
+        let members: [String] = batch.map { row in
+            let key: String = RuleFile.quoted(String(decoding: row.key, as: UTF8.self))
+            return key + ":" + KeyTerm.json(row.actions)
+        }
+        return #"{"keys":{\#(members.joined(separator: ","))}}"#
+    }
+}

@@ -1,0 +1,74 @@
+import AdminAPI
+import LimiterCore
+import RuleFiles
+
+/// What a key can have beside its plan: a column of `millrace key load`, and an option of `millrace key set`.
+enum KeyTerm: String, CaseIterable {
+    case startDay, timeZone, quota, used
+
+    /// The term with a heading such as `startday`, `start_day` or `start day`.
+    init?(heading: String) {
+        let word: String = heading.filter { !" _-".contains($0) }
+        guard let term = KeyTerm.allCases.first(where: { $0.rawValue.lowercased() == word }) else { return nil }
+        self = term
+    }
+
+    /// An empty text removes a term, and leaves a usage as it is.
+    func actions(_ text: String) throws(TermsText.Fault) -> [KeyRequest.Action] {
+        let isRemoved: Bool = text.isEmpty || text == "none"
+        return switch self {
+        case .startDay: [.startDay(isRemoved ? nil : try TermsText.startDay(text))]
+        case .timeZone: [.timeZone(isRemoved ? nil : try TermsText.timeZone(text))]
+        case .quota: [.quotas(isRemoved ? [] : try TermsText.quotas(text))]
+        case .used: text.isEmpty ? [] : try TermsText.usage(text)
+        }
+    }
+
+    /// The object that asks a node for the plan and the terms among these actions.
+    static func json(_ actions: [KeyRequest.Action]) -> String {
+        var (fields, usage): ([String], [String]) = ([], [])
+        for action in actions {
+            switch action {
+            case .plan(let name): fields.append(#""plan":\#(name.map(RuleFile.quoted) ?? "null")"#)
+            case .startDay(let day): fields.append(#""startDay":\#(day?.description ?? "null")"#)
+            case .timeZone(let zone): fields.append(#""timeZone":\#(zone.map { RuleFile.quoted($0.name) } ?? "null")"#)
+            case .quotas(let quotas):
+                fields.append(#""quota":[\#(quotas.map { "\"\(TermsText.render($0))\"" }.joined(separator: ","))]"#)
+            case .used(let tokens, nil): fields.append(#""used":\#(tokens)"#)
+            case .used(let tokens, let period?): usage.append(#""\#(QuotaText.render(period))":\#(tokens)"#)
+            case .show, .reset, .block, .grant, .credit: break
+            }
+        }
+        if !usage.isEmpty { fields.append(#""used":{\#(usage.joined(separator: ","))}"#) }
+        return "{\(fields.joined(separator: ","))}"
+    }
+
+    /// Why a rule with these plans would refuse one key's actions; nil if nothing speaks against them.
+    static func fault(of actions: [KeyRequest.Action], under plans: [PlanList.Entry]) -> String? {
+        func lack(_ period: Period, maySlide: Bool = false) -> String? {
+            let (name, length): (String, String) = (QuotaText.render(period), DurationText.render(period.length))
+            if plans.contains(where: { $0.periods.contains(name) || maySlide && $0.slidingPeriods.contains(length) }) {
+                return nil
+            }
+            return "the rule has no \(maySlide ? "quota" : "fixed window") per \(name): correct this row, or the rule"
+        }
+        // The periods under each plan that the key may have.
+        var possible: [[String]] = plans.map(\.periods).filter { !$0.isEmpty }
+        for action in actions {
+            switch action {
+            case .plan(let name): possible = plans.filter { $0.name == name }.map(\.periods)
+            case .startDay(.some): if let fault = lack(.calendar(.month)) { return fault }
+            case .timeZone(.some) where !plans.contains { $0.periods.contains { CalendarUnit(name: $0) != nil } }:
+                return "no quota of the rule follows the calendar: omit the time zone"
+            case .quotas(let quotas) where !quotas.isEmpty:
+                for quota in quotas { if let fault = lack(quota.period, maySlide: true) { return fault } }
+                possible = [quotas.filter { lack($0.period) == nil }.map { QuotaText.render($0.period) }]
+            case .used(_, let period?): if let fault = lack(period) { return fault }
+            case .used(let tokens, nil) where possible.isEmpty || possible.contains { $0.count != 1 }:
+                return "the key may have several quotas, or none: name the period of its usage, as in \(tokens)/month"
+            default: continue
+            }
+        }
+        return nil
+    }
+}

@@ -1,0 +1,73 @@
+import AdminAPI
+import Foundation
+import TestSupport
+import Testing
+
+extension SystemTests {
+    /// Importing, listing and exporting keys.
+    @Suite(.timeLimit(.minutes(5)))
+    struct BillingCommandTests {
+        private let rules: String =
+            #"{"rules":[{"name":"api","quota":"100/720h","plans":{"pro":{"quota":"900/720h"}}}]}"#
+
+        @Test func importAndExport() throws {
+            try ClusterHarness.run(nodes: 1) { cluster in
+                func run(_ words: String...) throws -> Binary.Result {
+                    try Binary.run(
+                        program: Binary.path(), words + ["--http", "127.0.0.1:\(cluster.nodes[0].httpPort)"])
+                }
+                try cluster.apply(rules)
+                // More than one request, and more than one page.
+                let table: String = "key,plan,used\n=1+1,pro,950\n" + (1...5_100).map { "k\($0),,\($0)\n" }.joined()
+                let wrong = try run("key", "load", "api", cluster.folder.write("wrong.csv", table + "z,,5/week"))
+                #expect(wrong.code == 1 && wrong.errors.contains("wrong.csv:5103: the rule has no"), "\(wrong)")
+                #expect(try run("usage", "api", "--json").output == "{\"usage\":[]}\n")
+                #expect(try run("key", "load", "api", cluster.folder.write("keys.csv", table)).code == 0)
+                let export: String = try run("usage", "api").output
+                let rows: [[Substring]] = export.split(separator: "\n").dropFirst().map {
+                    $0.split(separator: ",", omittingEmptySubsequences: false)
+                }
+                #expect(rows.count == 5_101 && rows.filter { $0[0] != "k" + $0[5] }.map { $0[0] } == ["'=1+1"])
+                #expect(try run("key", "load", "api", cluster.folder.write("again.csv", export)).code == 0)
+                #expect(try run("usage", "api").output == export)
+
+                let grants: [String] = try (0..<2).map { _ in
+                    try run("key", "grant", "api", "=1+1", "5", "--lasting", "--id", "p").output
+                }
+                #expect(grants[0].contains("granted 5 credits") && grants[1].contains("nothing has changed"))
+                #expect(
+                    try run("key", "list", "api", "--plan", "pro").output.hasSuffix(
+                        " 950 of 900 used per 30d; 5 credits\n"))
+                #expect(try run("key", "reset", "api", "=1+1").code == 0)
+                #expect(try run("key", "history", "--top", "1").output.contains("reset, forgot 950 per 30d"))
+                let without: String = try cluster.folder.write("rules.yaml", "rules: [{name: api, quota: 100/720h}]")
+                #expect(try run("rules", "apply", without, "--dry-run").output.contains("'pro' is stored for 1 key\n"))
+            }
+        }
+
+        @Test("Pages from different nodes have each lasting key once, while others come and go")
+        func paging() throws {
+            try ClusterHarness.run(nodes: 3) { cluster in
+                func store(_ plan: String, _ keys: [String]) throws {
+                    let body: String =
+                        #"{"keys":{\#(keys.map { #""\#($0)":{"plan":\#(plan)}"# }.joined(separator: ","))}}"#
+                    try #require(
+                        try HTTPCall.send("PUT /v1/rules/api/keys", port: cluster.nodes[0].httpPort, body: body).status
+                            == 200)
+                }
+                try cluster.apply(rules)
+                try store(#""pro""#, numberedKeys("lasting", 200))
+                var (seen, next, round): ([String], String?, Int) = ([], "", 0)
+                while let after = next {
+                    round += 1
+                    try store(round % 2 == 0 ? "null" : #""pro""#, numberedKeys("passing", 300))
+                    let body: String = try cluster.nodes[round % 3].get("/v1/rules/api/keys?top=50&after=" + after).body
+                    let page: KeyList = try JSONDecoder().decode(KeyList.self, from: Data(body.utf8))
+                    seen += (page.keys ?? []).compactMap(\.key).filter { $0.hasPrefix("lasting") }
+                    next = page.next
+                }
+                #expect(round > 3 && seen.sorted() == numberedKeys("lasting", 200).sorted())
+            }
+        }
+    }
+}

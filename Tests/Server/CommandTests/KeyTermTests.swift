@@ -1,0 +1,52 @@
+import AdminAPI
+import LimiterCore
+import Testing
+
+@testable import millrace
+
+/// Terms and usage in tables.
+struct KeyTermTests {
+    @Test func columnsBecomeFields() throws {
+        let table = try KeyTable(
+            "Used;Key;start_day;Time Zone;quota\n3/day, 9/month;a;17,0;Asia/Tokyo;0 per month\n;b;;;")
+        #expect(
+            table.rows.map { KeyTerm.json($0.actions) } == [
+                #"{"startDay":17,"timeZone":"Asia/Tokyo","quota":["0/month"],"used":{"day":3,"month":9}}"#,
+                #"{"startDay":null,"timeZone":null,"quota":[]}"#,
+            ])
+    }
+
+    @Test(arguments: [
+        ("used", "-1"), ("used", "1.000"), ("used", "1,234"), ("used", "1.2E+11"), ("used", "9223372036854775807"),
+        ("quota", "50,000/month"), ("quota", "1/day,2/day"), ("startDay", "32"), ("timeZone", "EST"),
+    ])
+    func aDoubtfulValueNamesItsPlace(column: String, value: String) throws {
+        let fault: CSVReader.Fault = try #require(throws: CSVReader.Fault.self) {
+            try KeyTable("key;\(column)\na;\(value)")
+        }
+        #expect(fault.line == 2 && fault.message.hasPrefix("column '\(column)': found '\(value)'"))
+    }
+
+    @Test(arguments: [
+        (",,,5", true), ("pro,,,5", false), ("pro,,,5/day", true), ("pro,,9/day,5", true), (",17,,", false),
+        (",,9/year,", false),
+    ])
+    func aRowMustFitItsRule(cells: String, fits: Bool) throws {
+        let plans: [PlanList.Entry] = [
+            .init(name: nil, periods: ["day"]), .init(name: "pro", periods: ["day", "week"]),
+        ]
+        let row: KeyTable.Row = try KeyTable("key,plan,startDay,quota,used\na," + cells).rows[0]
+        #expect((KeyTerm.fault(of: row.actions, under: plans) == nil) == fits)
+    }
+
+    @Test(arguments: [
+        ("=1+1", "'=1+1"), ("@a", "'@a"), ("'a", "''a"), (" +1", #""' +1""#), ("a;=\"", #""a;=""""#), ("007", "'007"),
+        ("1e5", "'1e5"), ("1234567890123456", "'1234567890123456"), ("42", "42"), ("10.0.0.1", "10.0.0.1"),
+        ("a\r\n=1\u{1B}", #"a\x0d\x0a=1\x1b"#),
+    ])
+    func anExportedKeyIsTextAndComesBack(key: String, cell: String) throws {
+        let line: String = UsageRow(key: key, per: "day", start: "s", end: "e", used: 3).line
+        #expect(line == cell + ",,day,s,e,3,0,,false\n")
+        #expect(try KeyTable(UsageRow.heading + "\n" + line).rows.map(\.key) == [Array(key.utf8)])
+    }
+}
