@@ -188,7 +188,7 @@ extension Holder.Waiting {
 
 extension PendingRequest {
     /// Whether one token bucket decides it alone.
-    var asksOnlyItsRate: Bool { !bucket.isAccount && !mayBeBlocked && joint == nil }
+    var asksOnlyItsRate: Bool { !bucket.isAccount && !mayBeBlocked && joint == nil && idempotencyKey == nil }
 
     /// Makes it a request under a later version of its rule, since owners decide only by the version in force. A span
     /// of that version is of no use to the caller, so it gets none.
