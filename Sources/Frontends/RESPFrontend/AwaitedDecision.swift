@@ -9,6 +9,8 @@ package struct AwaitedDecision {
     }
 
     var form: Form = .throttle
+    /// A decision that admits all of it does not say how much that was.
+    var cost: Int64 = 0
     /// The version of the protocol when the command came. A later `HELLO` does not change its reply.
     var version: ProtocolVersion = .resp2
     /// Where ``UndecidedRequests`` counts it; nil unless it asks an account.

@@ -60,7 +60,7 @@ struct UndecidedRequests {
         form: AwaitedDecision.Form
     ) -> AwaitedDecision {
         var awaited = AwaitedDecision()
-        awaited.form = form
+        (awaited.form, awaited.cost) = (form, cost)
         count += 1
         if form == .throttle {
             let fingerprint = Fingerprint(bucket, key: key, cost: cost)

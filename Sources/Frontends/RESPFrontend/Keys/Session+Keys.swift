@@ -61,7 +61,7 @@ extension Session {
         guard decision.account?.limits.first?.previousUsed != PlainResult.wrongTypeMark else {
             return encoded { $0.error(PlainFailure.wrongType.errorText) }
         }
-        let counter = WindowCounter(decision, cost: 0)
+        let counter = WindowCounter(decision, cost: awaited.cost)
         if form == .increment { return .increment(value: counter.value, added: counter.added) }
         return encoded(in: awaited.version) { output in
             guard let left = counter.millisecondsLeft else {

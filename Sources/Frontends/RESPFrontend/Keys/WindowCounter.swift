@@ -8,7 +8,7 @@ struct WindowCounter {
     /// The milliseconds until the window ends, rounded up; nil if none is open.
     let millisecondsLeft: Int64?
 
-    /// A decision from an allowance has no details, since they would cost an allocation. Then the counter is within the
+    /// Most decisions have no details, since they would cost an allocation. Then the counter is within the
     /// limit, and an admission has taken all of `cost`.
     @inline(__always)
     init(_ decision: borrowing Decision, cost: Int64) {
