@@ -239,7 +239,7 @@ package struct Judge {
         for name in doubts.keys {
             let (old, new) = (before[name].bucket, model[name].bucket)
             if new.used > old.used, old.used > 0 { recent.append((name, new.used - old.used, model.now)) }
-            guard old.perSecond != new.perSecond, old.used > 0 else { continue }
+            guard old.perSecond != new.perSecond, old.used + doubts[name]!.more > 0 else { continue }
             // Nobody knows which part of a crash's cost was real usage.
             let tokens: Double = precision * (old.perSecond + new.perSecond) + doubts[name]!.seconds * old.perSecond
             doubts[name]!.fewer += tokens

@@ -106,4 +106,10 @@ struct LateCallTests {
         }
         #expect(run.take(1, at: leader).status == .ok)
     }
+
+    @Test func aRepeatCountsOnceUnderARuleWithOnlyARate() {
+        let run = ModelRun(Model.Rule("r", rate: daily(10)))
+        for node in 0..<3 { run.call(.once(id: "a", .acquire([Model.Permit("r", "k", cost: 3)])), at: node) }
+        #expect(run.look()?.rateRemaining == 7 && run.disagreement == nil)
+    }
 }
