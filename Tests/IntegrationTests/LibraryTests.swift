@@ -10,11 +10,8 @@ extension SystemTests {
             let ports: String = cluster.nodes.map { "\($0.respPort)" }.joined(separator: ",")
             let result: Binary.Result = try Binary.run(
                 program: Tool.path("python3"),
-                [Repository.file("Tests/Fixtures/libraries/check.py").path, ports] + arguments, within: 500,
-                environment: [
-                    "PATH": ProcessInfo.processInfo.environment["PATH"] ?? "",
-                    "PYTHONPYCACHEPREFIX": Repository.file(".build/pycache").path,
-                ])
+                ["-B", Repository.file("Tests/Fixtures/libraries/check.py").path, ports] + arguments, within: 500,
+                environment: ["PATH": ProcessInfo.processInfo.environment["PATH"] ?? ""])
             #expect(result.code == 0, "\(result.output)\(result.errors.suffix(3_000))")
         }
 
