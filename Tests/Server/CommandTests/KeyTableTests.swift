@@ -18,6 +18,11 @@ struct KeyTableTests {
         #expect(table.rowsWithBlanks.map(\.line) == [2, 3])
     }
 
+    @Test func aRowOfSumsIsNoticed() throws {
+        #expect(try KeyTable("key,used\na,1\nb,2\nTotal,3").rowOfSums?.line == 4)
+        #expect(try KeyTable("key,used\ntotal,1\nb,2").rowOfSums == nil)
+    }
+
     @Test func aNamedColumnMustExistOnce() {
         func message(_ text: String, key: String? = nil, plan: String? = nil) -> String {
             #expect(throws: CSVReader.Fault.self) { try KeyTable(text, keyColumn: key, planColumn: plan) }?.message

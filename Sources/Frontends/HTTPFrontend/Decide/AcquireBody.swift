@@ -57,4 +57,6 @@ struct ScanError: Error, Equatable {
     /// The offset from the start of the body, in bytes.
     var offset: Int
     var message: String
+    /// Whether the body has the right form, but a text in it names nothing, such as an unknown time zone.
+    var isOfMeaning: Bool = false
 }

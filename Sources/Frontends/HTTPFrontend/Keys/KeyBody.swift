@@ -154,7 +154,7 @@ enum KeyBody {
         _ text: String, of field: String, at offset: Int, _ parse: (String) throws(TermsText.Fault) -> Value
     ) throws(ScanError) -> Value {
         do { return try parse(text) } catch {
-            throw ScanError(offset: offset, message: "field '\(field)': \(error.message)")
+            throw ScanError(offset: offset, message: "field '\(field)': \(error.message)", isOfMeaning: true)
         }
     }
 

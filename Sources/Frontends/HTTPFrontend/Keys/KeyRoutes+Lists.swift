@@ -95,7 +95,7 @@ extension KeyRoutes {
             case "after":
                 query.after = KeyQuery.Cursor(value)
                 if query.after == nil, !value.isEmpty {
-                    throw wrong("use the cursor 'next' of the last page, unchanged")
+                    throw refusal("the cursor in 'after' is damaged: use 'next' of the last page, unchanged")
                 }
             case "window" where ofUsage:
                 query.usage = try choice(of: "previous", over: "current") ? .previous : .current

@@ -127,7 +127,7 @@ struct KeyRoutes: Sendable {
         .unknownRule(name, near: NearestName.near(name, among: await control.rules().map(\.rule.name), limit: 5))
     }
 
-    private static func refusal(_ reason: String) -> Problem {
+    static func refusal(_ reason: String) -> Problem {
         Problem(
             status: .unprocessableContent, name: "refused", title: "The request is refused", detail: reason,
             remedy: "correct it; nothing was changed")
@@ -137,7 +137,8 @@ struct KeyRoutes: Sendable {
         _ body: ByteBuffer, like example: String, _ parse: (Span<UInt8>) throws(ScanError) -> Value
     ) throws(Problem) -> Value {
         do { return try parse(body.readableBytesUInt8Span) } catch {
-            throw .malformed("body, byte \(error.offset): \(error.message)", remedy: "send JSON such as \(example)")
+            let detail: String = "body, byte \(error.offset): \(error.message)"
+            throw error.isOfMeaning ? refusal(detail) : .malformed(detail, remedy: "send JSON such as \(example)")
         }
     }
 }

@@ -39,7 +39,7 @@ extension HTTPClient {
             next = answer.headers.first(name: KeyList.nextField)
             isIncomplete = isIncomplete || answer.headers.contains(name: KeyList.incompleteField)
             let part: Double = answer.headers.first(name: KeyList.progressField).flatMap { Double($0) } ?? 0
-            progress.advance("\(Int(exactly: (100 * part).rounded()) ?? 0) %, \(KeyStatusText.count(rows, "row"))")
+            progress.advance("\(Int(exactly: (100 * part).rounded()) ?? 0) %, \(KeyStatusText.count(rows, "line"))")
         }
         guard isIncomplete else { return }
         progress.end()

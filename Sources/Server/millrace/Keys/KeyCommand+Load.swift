@@ -80,6 +80,9 @@ extension KeyCommand {
                 let names: [String] = table.columns.others.prefix(20).map { "'\($0.visible)'" }
                 warn("these columns are skipped: \(names.joined(separator: ", "))")
             }
+            if let row = table.rowOfSums {
+                warn("\(text.name):\(row.line): this looks like a row of sums, but counts as a key")
+            }
             let odd: [KeyTable.Row] = table.rowsWithBlanks
             if let first = odd.first {
                 warn(

@@ -76,6 +76,11 @@ struct KeyTable {
         }
     }
 
+    /// The last row, if its key is what spreadsheets call their sums.
+    var rowOfSums: Row? {
+        rows.last.flatMap { ["total", "totals", "grand total", "sum"].contains(CSVReader.heading($0.key)) ? $0 : nil }
+    }
+
     static let headingHint: String = "If this line has headings, name the plans' with --plan-column"
 
     /// The rows in parts that each fit into one request.
