@@ -132,6 +132,12 @@ extension Session {
             postponed = (bucket, Array(key), cost, id, drift)
             return
         }
+        guard !bucket.isAccount || cost <= bucket.burst else {
+            submit(to: bucket, key: key, cost: cost, id: id, form: .throttle)
+            let rule: String = directory?.rule(of: bucket)?.name ?? ""
+            excessTexts[replies.last!] = Session.text(ofCost: cost, above: bucket, rule: rule)
+            return
+        }
         // Only the log knows whether an id has counted.
         guard id == nil,
             let reply = decideHere(bucket, key: key, cost: cost, drift: drift, reply: { ThrottleReply($0) })

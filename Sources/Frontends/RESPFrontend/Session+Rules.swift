@@ -72,7 +72,7 @@ extension Session {
         return wishes
     }
 
-    private static func text(ofCost cost: Int64, above bucket: RequestedBucket, rule: String) -> String {
+    static func text(ofCost cost: Int64, above bucket: RequestedBucket, rule: String) -> String {
         guard !bucket.isAccount else {
             return "ERR a cost of \(cost) is above the most that rule '\(rule)' admits at a time, which is "
                 + "\(bucket.burst); ask for less, or raise its limits"

@@ -35,6 +35,8 @@ package struct Session: ~Copyable {
     /// The same for slots, with the numbers of their replies.
     package var slotRequests: [(reply: UInt32, request: SlotRequest)] = []
     var undecided = UndecidedRequests()
+    /// For undecided requests that cost more than any plan admits: their errors, unless the key has more of its own.
+    var excessTexts: [UInt32: String] = [:]
     /// The plain commands that go to the log next, and those that are there.
     var gathered = PlainList()
     var sent = PlainList()
@@ -181,6 +183,13 @@ package struct Session: ~Copyable {
         }
         undecided.remove(awaited)
         startDeletion()
+        if !excessTexts.isEmpty, let text = excessTexts.removeValue(forKey: number), decision.outcome == .limited,
+            decision.retryAfter < 0, !decision.isConflict
+        {
+            counts.add(.aboveBurst)
+            replies[number] = encoded { $0.error(text) }
+            return 0
+        }
         guard !decision.isConflict else {
             counts.add(.badArguments)
             replies[number] = encoded {

@@ -41,6 +41,7 @@ import Testing
     ])
     func wrongRequestsAreToldWhatToWrite(arguments: String, error: String) throws {
         var conversation = Conversation(try Self.node())
+        conversation.node.limiter.isHolding = false
         let answer: String = conversation.send("MR.ACQUIRE \(arguments)")
         #expect(answer.hasPrefix(error), "\(answer)")
     }
