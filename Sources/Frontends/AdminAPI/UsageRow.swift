@@ -42,10 +42,21 @@ package struct UsageRow: Codable, Equatable, Sendable {
         return isPlain ? cell : "\"\(cell)\""
     }
 
+    /// Beside a number, they make a date: `MAR1`, `1-Sept`.
+    private static let months = Set(
+        "january february march april may june july august september sept october november december".split(
+            separator: " "
+        ).flatMap { [String($0), String($0.prefix(3))] })
+
     /// Whether a spreadsheet would take it for a formula, or change it as a number or a date: `007`, `1e5`, `3-4`.
     private static func needsApostrophe(_ text: String) -> Bool {
         guard let first = text.unicodeScalars.first else { return false }
         if "=+-@'＝＋－＠".unicodeScalars.contains(first) || first.properties.isWhitespace { return true }
+        let word: String = String(
+            decoding: text.utf8.prefix(24).filter { !"0123456789 .,-/".utf8.contains($0) }, as: UTF8.self
+        ).lowercased()
+        if word.utf8.count == text.utf8.count { return word == "true" || word == "false" }
+        if months.contains(word) { return true }
         guard ("0"..."9").contains(first) else { return false }
         let others: [UInt8] = text.utf8.filter { !(0x30...0x39).contains($0) }
         guard others.isEmpty else { return others.count <= 2 && others.allSatisfy("eE.,+-/:%".utf8.contains) }

@@ -87,6 +87,7 @@ import Testing
                 ("PUT", "/k", #"{"used":-1}"#, 400, "negative"), ("PUT", "/k", #"{"used":{}}"#, 400, "name a period"),
                 ("PUT", "/k", #"{"startDay":32}"#, 422, "day 1 to 31"),
                 ("PUT", "/k", #"{"quota":5}"#, 400, "50000/month"),
+                ("PUT", "/k", #"{"quota":[]}"#, 400, "write null"),
                 ("PUT", "/k", #"{"timeZone":"Tokio"}"#, 422, "did you mean 'Asia/Tokyo'"),
                 ("POST", "/k/grant", #"{"lasting":true}"#, 400, "'tokens' is missing"),
                 ("GET", "?after=" + String(repeating: "0", count: 40), "", 422, "unchanged"),

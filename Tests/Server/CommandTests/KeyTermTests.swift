@@ -1,18 +1,25 @@
 import AdminAPI
 import LimiterCore
+import RuleFiles
 import Testing
 
 @testable import millrace
 
 /// Terms and usage in tables.
 struct KeyTermTests {
+    @Test func aDryRunNamesThePeriodsThatLeaveTheExport() throws {
+        let old: [Rule] = try RuleFile.parse("rules: [{name: a, quota: [1/day, 9/month]}]", file: "old")
+        let new: [Rule] = try RuleFile.parse("rules: [{name: a, quota: [], plans: {b: {quota: 2/day}}}]", file: "new")
+        #expect(RulesCommand.Apply.lostPeriods(of: old, in: new).map { $0.contains("per month leaves") } == [true])
+    }
+
     @Test func columnsBecomeFields() throws {
         let table = try KeyTable(
             "Used;Key;start_day;Time Zone;quota\n3/day, 9/month;a;17,0;Asia/Tokyo;0 per month\n;b;;;")
         #expect(
             table.rows.map { KeyTerm.json($0.actions) } == [
                 #"{"startDay":17,"timeZone":"Asia/Tokyo","quota":["0/month"],"used":{"day":3,"month":9}}"#,
-                #"{"startDay":null,"timeZone":null,"quota":[]}"#,
+                #"{"startDay":null,"timeZone":null,"quota":null}"#,
             ])
     }
 
@@ -41,7 +48,8 @@ struct KeyTermTests {
 
     @Test(arguments: [
         ("=1+1", "'=1+1"), ("@a", "'@a"), ("'a", "''a"), (" +1", #""' +1""#), ("a;=\"", #""a;=""""#), ("007", "'007"),
-        ("1e5", "'1e5"), ("1234567890123456", "'1234567890123456"), ("42", "42"), ("10.0.0.1", "10.0.0.1"),
+        ("1e5", "'1e5"), ("1234567890123456", "'1234567890123456"), ("42", "42"), ("TRUE", "'TRUE"), ("MAR1", "'MAR1"),
+        ("1-Sept", "'1-Sept"), ("may", "may"), ("mark1", "mark1"), ("10.0.0.1", "10.0.0.1"),
         ("a\r\n=1\u{1B}", #"a\x0d\x0a=1\x1b"#),
     ])
     func anExportedKeyIsTextAndComesBack(key: String, cell: String) throws {

@@ -124,6 +124,9 @@ enum KeyBody {
         } else {
             try one(&json, body)
         }
+        if quotas.isEmpty {
+            throw ScanError(offset: json.offset, message: "field 'quota': name a quota, or write null for the plan's")
+        }
         return quotas
     }
 

@@ -16,7 +16,10 @@ enum KeyStatusText {
                 "this key does not apply to a reverse proxy's visitors from this address: repeat the command with "
                     + "the key '\(key.visible)'")
         }
-        if isGrant, before?.isBlank == true { warnings.append("this key has used nothing: check its spelling") }
+        // A new customer may well begin with credits.
+        if isGrant, status.credits ?? 0 == 0, before?.isBlank == true {
+            warnings.append("this key has used nothing: check its spelling")
+        }
         if isGrant, status.blockedUntil != nil {
             warnings.append("the key is still blocked: use 'millrace key unblock'")
         }

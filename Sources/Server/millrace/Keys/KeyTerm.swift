@@ -32,6 +32,7 @@ enum KeyTerm: String, CaseIterable {
             case .plan(let name): fields.append(#""plan":\#(name.map(RuleFile.quoted) ?? "null")"#)
             case .startDay(let day): fields.append(#""startDay":\#(day?.description ?? "null")"#)
             case .timeZone(let zone): fields.append(#""timeZone":\#(zone.map { RuleFile.quoted($0.name) } ?? "null")"#)
+            case .quotas([]): fields.append(#""quota":null"#)
             case .quotas(let quotas):
                 fields.append(#""quota":[\#(quotas.map { "\"\(TermsText.render($0))\"" }.joined(separator: ","))]"#)
             case .used(let tokens, nil): fields.append(#""used":\#(tokens)"#)

@@ -9,7 +9,7 @@ struct ListOptions: ParsableArguments {
     @Argument(help: "The rule's name.")
     var rule: String
 
-    @Option(help: "Only the keys that have this plan now.")
+    @Option(help: "Only the keys on this plan.")
     var plan: String?
 
     @Flag(help: "Only the keys that are blocked.")

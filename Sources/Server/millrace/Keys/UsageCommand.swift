@@ -22,6 +22,12 @@ struct UsageCommand: AsyncParsableCommand {
 
     func run() async throws {
         let query: String = "&window=\(previous ? "previous" : "current")&format=\(list.json ? "json" : "csv")"
-        try await withExitCodes { try await list.print("usage", query: query) { $0 } }
+        try await withExitCodes {
+            try await list.print("usage", query: query) { $0 }
+            let plans: [PlanList.Entry]? = try? await HTTPClient(list.target.http).plans(ofRule: list.rule)
+            if plans?.allSatisfy(\.periods.isEmpty) == true {
+                warn("rates and sliding quotas have no windows to export: give the rule a quota such as 1000/month")
+            }
+        }
     }
 }

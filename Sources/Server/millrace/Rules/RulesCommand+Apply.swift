@@ -60,6 +60,7 @@ extension RulesCommand {
             let difference = RuleDifference(from: current, domains: outlines, to: set)
             say(difference.lines.isEmpty ? "nothing would change" : difference.lines.joined(separator: "\n"))
             let new: [Rule] = set.parts.flatMap { $0.settled(among: outlines).rules }
+            for line in Apply.lostPeriods(of: current, in: new) { say(line) }
             try await countKeys(losingPlansOf: current, to: new)
             let changes: [RuleChange] = difference.removedRules.map { .delete($0) } + new.map { .put($0) }
             if let refusal = Apply.refusal(of: changes, to: current) {
@@ -74,13 +75,27 @@ extension RulesCommand {
             }
         }
 
+        /// A warning for each period that a rule would no longer count.
+        static func lostPeriods(of current: [Rule], in new: [Rule]) -> [String] {
+            func periods(_ rule: Rule) -> [Period] {
+                (rule.quotas + rule.plans.flatMap { $0.quotas ?? [] }).map(\.period)
+            }
+            return current.flatMap { old -> [String] in
+                guard let next = new.first(where: { $0.name == old.name }) else { return [] }
+                var seen = Set(periods(next).map(\.counter))
+                return periods(old).filter { !$0.isSliding && seen.insert($0.counter).inserted }.map {
+                    "! \(old.name): the usage per \(QuotaText.render($0)) leaves the export: run 'millrace usage' first"
+                }
+            }
+        }
+
         private func countKeys(losingPlansOf current: [Rule], to new: [Rule]) async throws {
             for old in current where !old.plans.isEmpty {
                 guard let kept = new.first(where: { $0.name == old.name })?.plans.map(\.name),
                     !old.plans.allSatisfy({ kept.contains($0.name) })
                 else { continue }
                 for plan in try await HTTPClient(target.http).plans(ofRule: old.name) ?? [] {
-                    guard let name = plan.name, !kept.contains(name), let keys = plan.keys else { continue }
+                    guard let name = plan.name, !kept.contains(name), let keys = plan.keys, keys > 0 else { continue }
                     say("! \(old.name): the removed plan '\(name)' is stored for \(KeyStatusText.count(keys, "key"))")
                 }
             }
