@@ -48,6 +48,10 @@ extension SystemTests {
                 #expect(status.contains("Node 1 has refused the unknown script \(digest) from 127.0.0.1:"), "\(status)")
                 #expect(try eventually(within: 30) { try first.get("/metrics").body.contains(#"(shop)"} 2"#) })
                 #expect(Binary.text(of: first.log).ranges(of: digest).count == 1)
+                let scripts: [[String]] = (1...20).map { ["EVAL", "abc\($0)", "0"] }
+                _ = try first.client().ask(all: scripts + [["SET", "v", "x"]])
+                #expect(try eventually(within: 30) { try second.get("/v1/cluster").body.contains("and 9 more") })
+                #expect(try second.get("/v1/cluster").body.contains("that is not an integer"))
             }
         }
     }

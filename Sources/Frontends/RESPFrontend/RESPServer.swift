@@ -66,11 +66,16 @@ public final class RESPServer: Service {
 
     /// What clients have sent that the server does not have. It writes the new entries to the log.
     package func reviewUnsupported(now: ClockTime) -> UnsupportedRequests {
-        let (new, all) = state.unsupported.withLock { ($0.takeNew(now: now), $0) }
+        let (new, full, all) = state.unsupported.withLock { ($0.takeNew(now: now), $0.takeFullKinds(), $0) }
         for entry in new {
             logger.warning(
                 "a Redis client got an error, and may now admit everybody: see docs/guides/libraries.md",
                 metadata: ["request": "\(entry.text)"])
+        }
+        for kind in full {
+            logger.warning(
+                "the list of unsupported Redis requests is full: more of this kind are not logged until it has room",
+                metadata: ["kind": "\(kind)"])
         }
         return all
     }

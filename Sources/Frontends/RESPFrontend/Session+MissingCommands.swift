@@ -27,7 +27,8 @@ extension Session {
         case "type", "hget", "hmget": "to look at a counter, use GET and TTL"
         case "incrbyfloat", "hincrby", "zadd":
             "to count requests against a limit, use \(Increment.usage), or CL.THROTTLE key max_burst count period"
-        case "keys", "scan", "dbsize", "monitor": "'millrace top' shows the busiest keys"
+        case "keys", "scan", "dbsize": "only hashes of keys are kept, so use GET, TTL or DEL with a key's name"
+        case "monitor": "'millrace top' shows the busiest keys, except those of plain commands and libraries"
         case "watch", "unwatch": "CL.THROTTLE checks and takes in one step, so use MULTI and EXEC without WATCH"
         case "eval_ro", "evalsha_ro", "fcall", "fcall_ro", "function":
             "send CL.THROTTLE itself, or EVAL with a script that only returns one call of it"

@@ -35,6 +35,9 @@ package struct UnsupportedRequests: Sendable {
     private var entries: [Entry] = []
     /// The requests for which the list had no room.
     package private(set) var unlisted: UInt64 = 0
+    /// The kinds that have ever lacked room, and how many of them are reported.
+    private var fullKinds: [Kind] = []
+    private var reportedFullKinds: Int = 0
 
     package static let maximumPerKind: Int = 16
     package static let maximumShown: Int = 8
@@ -47,10 +50,13 @@ package struct UnsupportedRequests: Sendable {
 
     package var reported: [Entry] { entries.filter { $0.due == nil } }
 
-    /// The most important ones of those that were sent lately.
-    package func shown(at now: ClockTime) -> [Entry] {
+    /// The newest of those that were sent lately, and the number of the others. Kinds take turns, so none is hidden.
+    package func shown(at now: ClockTime) -> (entries: [Entry], more: Int) {
         let recent: [Entry] = reported.filter { now - $0.lastSeen < Self.memory }
-        return Array(recent.sorted { $0.kind < $1.kind }.prefix(Self.maximumShown))
+        let turns: [Int] = recent.indices.map { i in recent[i...].count(where: { $0.kind == recent[i].kind }) }
+        let order: [Int] = recent.indices.sorted { (turns[$0], recent[$0].kind) < (turns[$1], recent[$1].kind) }
+        let shown: [Entry] = order.prefix(Self.maximumShown).map { recent[$0] }
+        return (shown, recent.count - shown.count)
     }
 
     mutating func note(_ kind: Kind, _ given: String, client: String, awaitsText: Bool, now: ClockTime) {
@@ -61,6 +67,7 @@ package struct UnsupportedRequests: Sendable {
                 guard let old = entries.firstIndex(where: { $0.kind == kind && now - $0.lastSeen >= Self.memory })
                 else {
                     unlisted += awaitsText ? 0 : 1
+                    if !fullKinds.contains(kind) { fullKinds.append(kind) }
                     return
                 }
                 entries.remove(at: old)
@@ -83,6 +90,12 @@ package struct UnsupportedRequests: Sendable {
             entries[i].due = nil
             return entries[i]
         }
+    }
+
+    /// The kinds for which the list had no room, to write to the log. Each comes once.
+    mutating func takeFullKinds() -> [Kind] {
+        defer { reportedFullKinds = fullKinds.count }
+        return Array(fullKinds.dropFirst(reportedFullKinds))
     }
 
     private static func harmless(_ text: some Sequence<UInt8>) -> String {

@@ -58,7 +58,7 @@ import Testing
     @Test(arguments: [
         ("GETDEL", "use DEL"), ("flushdb", "use DEL"), ("TYPE", "use GET"), ("HINCRBY", "INCREX key UBOUND"),
         ("GETEX", "use EXPIRE"), ("mset", "use SET"),
-        ("ZADD", "CL.THROTTLE key"), ("WATCH", "without WATCH"), ("FCALL", "EVAL"), ("SCAN", "millrace top"),
+        ("ZADD", "CL.THROTTLE key"), ("WATCH", "without WATCH"), ("FCALL", "EVAL"), ("SCAN", "hashes of keys"),
         ("CLUSTER", "This instance has cluster support disabled"), ("LPUSH", "COMMAND LIST"),
     ])
     func aMissingCommandNamesTheWayThatWorks(command: String, way: String) throws {

@@ -45,6 +45,7 @@ public struct KnownScripts: Equatable, Sendable {
     /// The standard ones, and those of a list of `DIGEST=NAME` with commas in between.
     public init(adding list: String) throws(InvalidValue) {
         self = .standard
+        var added: [Digest: Substring] = [:]
         for entry in list.split(whereSeparator: { $0 == "," || $0.isWhitespace }) {
             let parts: [Substring] = entry.split(separator: "=")
             guard parts.count == 2, let digest = Digest(parts[0].utf8) else {
@@ -54,6 +55,9 @@ public struct KnownScripts: Equatable, Sendable {
             guard let place = KnownScript.all.firstIndex(where: { $0.name == parts[1] }) else {
                 let names: String = KnownScript.all.map(\.name).sorted().joined(separator: ", ")
                 throw InvalidValue("no known script is called '\(parts[1])': use one of \(names)")
+            }
+            if let other = added.updateValue(parts[1], forKey: digest), other != parts[1] {
+                throw InvalidValue("the script \(parts[0]) is given as both '\(other)' and '\(parts[1])': keep one")
             }
             places[digest] = place
         }

@@ -26,7 +26,10 @@ struct KnownNodes: Equatable, Sendable {
 
     mutating func diskChanged(isNearlyFull: Bool) { own.isDiskNearlyFull = isNearlyFull }
 
-    mutating func refused(unsupported: [String]) { own.unsupported = unsupported }
+    mutating func refused(unsupported: [String], more: UInt8) {
+        own.unsupported = unsupported
+        own.moreUnsupported = more
+    }
 
     mutating func stopBegan() { own.phase = .stopping }
 

@@ -16,10 +16,13 @@ extension NodeDriver {
     /// What Redis clients have sent to these nodes in vain, in sentences for operators. Each request is named once.
     func unsupportedNotices(at nodes: [NodeID]) -> [String] {
         var seen: Set<Substring> = []
-        let all: [String] = nodes.flatMap { node in
-            knownNodes.withLock { $0[node]?.unsupported ?? [] }
+        let all: [String] = nodes.flatMap { node -> [String] in
+            guard let facts: NodeFacts = knownNodes.withLock({ $0[node] }) else { return [] }
+            let named: [String] = facts.unsupported
                 .filter { seen.insert($0.split(separator: " from ").first ?? "").inserted }
                 .map { "Node \(node) has refused \($0)." }
+            let more: UInt8 = facts.moreUnsupported
+            return more == 0 ? named : named + ["… and \(more) more in the log of node \(node)."]
         }
         let advice: String = "A Redis library that hides such errors may admit everybody: see docs/guides/libraries.md."
         return all.isEmpty ? [] : all + [advice]
@@ -30,8 +33,11 @@ extension NodeDriver {
         let now: ClockTime = SystemClock.now()
         let requests: UnsupportedRequests = server.reviewUnsupported(now: now)
         unsupportedRequests.withLock { $0 = requests }
-        let texts: [String] = requests.shown(at: now).map(\.text)
-        if knownNodes.withLock({ $0.own.unsupported != texts }) { announce { $0.refused(unsupported: texts) } }
+        let (entries, others) = requests.shown(at: now)
+        let (texts, more) = (entries.map(\.text), UInt8(clamping: others))
+        if knownNodes.withLock({ $0.own.unsupported != texts || $0.own.moreUnsupported != more }) {
+            announce { $0.refused(unsupported: texts, more: more) }
+        }
     }
 
     /// Changes this node's own facts, and tells the other nodes.

@@ -8,6 +8,7 @@ import RESPFrontend
 ///     phase        UInt8           ``Phase``
 ///     disk         UInt8           1 if it is nearly full; 0.2.0 does not send it
 ///     unsupported  counted texts   what Redis clients have sent in vain; only if there is any
+///     more         UInt8           how many of those are left out; only after them
 ///
 /// Later versions may add fields at the end.
 struct NodeFacts: Equatable, Sendable {
@@ -24,6 +25,7 @@ struct NodeFacts: Equatable, Sendable {
     var phase: Phase = .starting
     var isDiskNearlyFull: Bool = false
     var unsupported: [String] = []
+    var moreUnsupported: UInt8 = 0
 
     /// The facts of a node that tells none.
     static let ofFirstVersion = NodeFacts(version: "0.1.0", respAddress: nil)
@@ -38,7 +40,10 @@ struct NodeFacts: Equatable, Sendable {
         writer.write(respAddress?.description ?? "")
         writer.write(phase.rawValue)
         writer.write(isDiskNearlyFull)
-        if !unsupported.isEmpty { writer.write(each: unsupported) { $0.write($1) } }
+        if !unsupported.isEmpty {
+            writer.write(each: unsupported) { $0.write($1) }
+            writer.write(moreUnsupported)
+        }
         return writer.bytes
     }
 }
@@ -58,6 +63,7 @@ extension NodeFacts {
             (reader: inout ByteReader) throws(DecodingFailure) -> String in try reader.readString(limit: 256)
         }
         unsupported = (texts ?? []).filter { $0.utf8.allSatisfy { (0x20...0x7E).contains($0) } }
+        if !unsupported.isEmpty, let more: UInt8 = try? reader.read() { moreUnsupported = more }
     }
 
     /// Whether a text has only the characters of versions and addresses.

@@ -97,14 +97,14 @@ import Testing
         // The SHA-1 of "abc".
         let digest: String = "a9993e364706816aba3e25717850c26c9cd0d89d"
         var options = RESPServer.Options()
-        options.scripts = try KnownScripts(adding: "\(digest.uppercased())=kong")
+        options.scripts = try KnownScripts(adding: "\(digest.uppercased())=kong,\(digest)=kong")
         var conversation = Conversation(try TestNode(), options)
         #expect(
             conversation.send("EVAL abc 1 k 9\nEVALSHA \(digest) 1 k 9\nSCRIPT EXISTS \(digest)\nSCRIPT LOAD abc")
                 == ":0|:1|*1|:1|$40|\(digest)")
         #expect(conversation.send("EVAL abc 1 k").hasSuffix("as ARGV[1]"))
         #expect(conversation.send("EVAL abc 0 9") == "-ERR the script's number of keys is 1")
-        for wrong in [digest, "abc=kong", "\(digest)=king"] {
+        for wrong in [digest, "abc=kong", "\(digest)=king", "\(digest)=kong,\(digest.uppercased())=spring"] {
             #expect(throws: InvalidValue.self) { try KnownScripts(adding: wrong) }
         }
     }
@@ -123,9 +123,15 @@ import Testing
         _ = conversation.send((1...UnsupportedRequests.maximumPerKind).map { "X\($0)\n" }.joined() + "SET k v")
         #expect(news().count == UnsupportedRequests.maximumPerKind)
         let list: UnsupportedRequests = state.unsupported.withLock { $0 }
-        #expect(list.unlisted == 1 && list.shown(at: node.clock.now).prefix(3).map(\.name) == ["f00", "set", "zadd"])
+        let (shown, more) = list.shown(at: node.clock.now)
+        #expect(shown.map(\.name) == ["f00", "set", "x15", "x14", "x13", "x12", "x11", "x10"])
+        #expect(list.unlisted == 1 && more == 10)
+        func fullKinds() -> [UnsupportedRequests.Kind] { state.unsupported.withLock { $0.takeFullKinds() } }
+        #expect(fullKinds() == [.command])
+        _ = conversation.send("X17")
+        #expect(fullKinds().isEmpty)
         node.clock.advance(UnsupportedRequests.memory)
         _ = conversation.send("LPUSH")
-        #expect(list.shown(at: node.clock.now).isEmpty && news().count == 1)
+        #expect(list.shown(at: node.clock.now).entries.isEmpty && news().count == 1)
     }
 }
