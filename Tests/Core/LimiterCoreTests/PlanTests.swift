@@ -36,7 +36,7 @@ struct PlanTests {
             .calendar(.month, startDay: 0), .calendar(.month, startDay: 32), .calendar(.year, startDay: 2),
         ]
         for period in invalid { #expect(throws: RuleError.self) { try Quota(tokens: 1, per: period) } }
-        for tokens in [0, Quota.maximumTokens + 1] {
+        for tokens in [-1, Quota.maximumTokens + 1] {
             #expect(throws: RuleError.self) { try Quota(tokens: tokens, per: .calendar(.day)) }
         }
     }

@@ -21,6 +21,9 @@ public struct ShortList<Element>: RandomAccessCollection, MutableCollection, Exp
         @inline(__always) _modify { if index == 0 { yield &head! } else { yield &tail![index - 1] } }
     }
 
+    /// In a debug build, the subscript allocates memory, and this does not.
+    @inlinable public func element(at index: Int) -> Element { index == 0 ? head! : tail![index - 1] }
+
     @inlinable public mutating func append(_ element: consuming Element) {
         used += 1
         if used == 1 {
