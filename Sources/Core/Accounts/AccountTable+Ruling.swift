@@ -114,7 +114,7 @@ extension AccountTable {
         record(request, in: windows, at: clock, drift: drift, ruling: &ruling)
         // While allowances are out, a refusal may be wrong. It blocks nobody, nor does a cost that can never pass.
         if let blockFor, isRefused, ruling.answer.refusal == .quota, !answer.mayFall,
-            !knowsCalls || windows.allSatisfy({ $0.mayEverHave(request.cost) }),
+            !knowsCalls || windows.allSatisfy({ $0.mayEverHave(request.cost, afterPaying: ruling.paid) }),
             request.mayOpen || windows.contains(where: { $0.stored != nil })
         {
             ruling.block = Block(until: clock.time + blockFor, limit: LimitNumber(request.limits))

@@ -17,8 +17,8 @@ extension AccountTable {
         var room: Int64? { limit.map { max(0, $0 - max(0, counter.used - fromCredits)) } }
 
         /// Whether this window or a later one can have so many tokens. A prepaid key is only ever short of credits.
-        func mayEverHave(_ cost: Int64) -> Bool {
-            terms.tokens.map { $0 == 0 || cost <= max($0, limit ?? 0) + (terms.credits ?? 0) } ?? true
+        func mayEverHave(_ cost: Int64, afterPaying paid: Int64) -> Bool {
+            terms.tokens.map { $0 == 0 || cost <= max($0, limit ?? 0) + max(0, (terms.credits ?? 0) - paid) } ?? true
         }
 
         var figures: AccountAnswer.Window? {

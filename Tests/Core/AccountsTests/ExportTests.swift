@@ -53,6 +53,20 @@ struct ExportTests {
         #expect(found == [])
     }
 
+    @Test func aPastWindowIsFoundByThePlanThatItHad() throws {
+        var ledger = Ledger(api)
+        ledger.change(.plan("pro"), .used(500, per: nil), key: "down")
+        ledger.take(5, key: "up")
+        ledger.wait(32 * day)
+        ledger.change(.plan(nil), key: "down")
+        ledger.change(.plan("pro"), key: "up")
+        let names = ledger.page { ($0.usage, $0.plan) = (.previous, "pro") }.names
+        ledger.follow([rule(quota(100))])
+        try ledger.restart()
+        let plans = ledger.usage(.previous).compactMap(\.plan)
+        #expect(names == ["down"] && plans == ["pro"])
+    }
+
     @Test func anotherBillingDayLeavesNoGapBetweenBills() {
         var ledger = Ledger(api)
         ledger.take(5)

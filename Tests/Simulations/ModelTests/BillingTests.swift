@@ -38,6 +38,16 @@ struct BillingTests {
                 && run.disagreement == nil)
     }
 
+    @Test func callsAtOnceSeeTheCreditsThatTheFirstHasSpent() {
+        let run = ModelRun(Model.Rule("r", quotas: monthly(3), blockFor: hour))
+        run.change(.credit(2))
+        #expect(
+            run.perform(.call(.acquire([Model.Permit("r", "k", cost: 5)]), times: 2)).map(\.status) == [
+                .ok, .neverPasses,
+            ])
+        #expect(run.look()?.blockedUntil == nil)
+    }
+
     @Test func aPrepaidKeyIsRefusedUntilItHasCredits() {
         let run = ModelRun(Model.Rule("r", quotas: monthly(0)))
         #expect(run.take(1).status == .refused)

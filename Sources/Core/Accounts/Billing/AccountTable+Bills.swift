@@ -25,6 +25,11 @@ extension AccountTable {
                     Slide(usage: usage, length: terms.period!.length, keptUntil: counter.keptUntil), as: terms.id)
             } else if counter.stamp != stamp || !isKept {
                 books.bills.set(terms.id, to: bill(of: window, keptUntil: counter.keptUntil))
+                if terms.plan != .none, books.planNames[terms.plan] == nil,
+                    books.planNames.count < KeyBooks.maximumPlanNames
+                {
+                    books.planNames[terms.plan] = policies[customer.rule]?.tiers.first { $0.id == terms.plan }?.name
+                }
             }
             if counter.stamp != stamp || !isKept {
                 counter.stamp = name(customer, usedUntil: counter.keptUntil) ? stamp : 0

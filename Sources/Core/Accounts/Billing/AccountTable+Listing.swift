@@ -19,7 +19,7 @@ extension AccountTable {
             if name.rule == rule, !clock.isPast(name.keptUntil), name.key.withBytes({ $0.starts(with: query.prefix) }),
                 !query.isBlockedOnly || mayBeBlocked(id),
                 case let (tier, isStored) = tier(of: id, in: policy, requested: name.plan),
-                query.plan ?? tier.name == tier.name
+                query.plan ?? tier.name == tier.name || query.usage == .previous
             {
                 guard page.keys.count < query.top else { return false }
                 work += AccountTable.costOfAccount + name.key.count / 64
@@ -27,6 +27,7 @@ extension AccountTable {
                     plan: tier.name, isPlanStored: isStored, blockedUntil: blockedUntil(id, at: clock), limits: [])
                 var entry = KeyPage.Entry(key: name.key.array, state: state)
                 fill(&entry, of: id, by: .rule(rule, plan: tier.id), policy, usage: query.usage)
+                if let plan = query.plan { entry.usage.removeAll { $0.plan != plan } }
                 if query.usage == nil || !entry.usage.isEmpty { page.keys.append(entry) }
             }
             last = id
@@ -75,7 +76,7 @@ extension AccountTable {
         let billed: Bill.Window = which == .current ? bill(of: window).current : bill(of: window).previous
         var line = WindowUsage(period: period, start: billed.start, end: billed.end, used: used)
         (line.fromCredits, line.limit) = (billed.fromCredits, billed.limit < 0 ? nil : billed.limit)
-        line.plan = policy.index(of: billed.plan).flatMap { policy.tiers[$0].name }
+        line.plan = policy.index(of: billed.plan).flatMap { policy.tiers[$0].name } ?? books.planNames[billed.plan]
         line.isFinal =
             window.terms.isClosed(billed.end, at: clock.time)
             && !reservations.hasAny(of: account) {

@@ -33,6 +33,8 @@ extension AccountTable {
                 }
             case .used(_, let period?) where policy.period(like: period)?.isSliding ?? true:
                 return lacking("with windows per \(period.name)")
+            case .used where policy.periods.allSatisfy(\.isSliding):
+                return lacking("with windows whose usage could be set")
             case .used(_, nil):
                 let tier: Int =
                     plan.flatMap(policy.index) ?? policy.index(of: self.plan(of: item, in: request, policy)) ?? 0

@@ -3,6 +3,7 @@ import LimiterCore
 
 extension KeyBooks {
     func encode(into writer: inout ByteWriter, at clock: ClusterClock) {
+        writer.write(each: planNames.values.sorted()) { $0.write($1) }
         writer.write(each: zones.keys.sorted()) { $0.write(zones[$1]!) }
         writer.write(names, where: { !clock.isPast($0.keptUntil) }) { writer, name in
             writer.write(name.key)
@@ -30,6 +31,10 @@ extension KeyBooks {
     }
 
     mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
+        for _ in 0..<(try reader.readCount(limit: KeyBooks.maximumPlanNames, bytesEach: 5)) {
+            let name: String = try reader.readString(limit: Rule.maximumNameLength)
+            planNames[PlanID(name: name)] = name
+        }
         for _ in 0..<(try reader.readCount(limit: KeyBooks.maximumZones, bytesEach: 13)) {
             let zone: TimeZoneRules = try reader.readZone()
             zones[zone.name] = zone

@@ -9,10 +9,13 @@ struct KeyBooks: Sendable {
     var slides: ShardedTable<Slide> = ShardedTable()
     /// The time zones of all terms, each as it was last given.
     var zones: [String: TimeZoneRules] = [:]
+    /// The plans on bills, which their rules may lose. Beyond the maximum, a bill then names no plan.
+    var planNames: [PlanID: String] = [:]
     /// The memory that the values take outside their cells.
     private var allocatedBytes: Int = 0
 
     static let maximumZones: Int = 4_096
+    static let maximumPlanNames: Int = 65_536
 
     /// Its part of the budget. Memory counts twice, since a snapshot copies it.
     var places: Int {

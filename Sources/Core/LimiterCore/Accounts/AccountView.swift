@@ -58,11 +58,12 @@ package final class AccountView: @unchecked Sendable {
     /// Whether no window of some quota can ever have `cost` tokens. A short window is followed by whole ones.
     package func neverAdmits(_ cost: Int64) -> Bool { answer.windows.indices.contains { cost > largestCost(in: $0) } }
 
-    private func largestCost(in window: Int) -> Int64 {
+    private func largestCost(in window: Int, after spent: Int64 = 0) -> Int64 {
         let (limit, known) = (answer.windows[window].limit, answer.particulars?[window])
         guard let tokens = known?.tokens ?? tier?.quotas.dropFirst(window).first?.tokens else { return limit }
         // A prepaid key is only ever short of credits.
-        return tokens == 0 ? .max : (Amount(max(limit, tokens)) + (known?.credits ?? 0)).value
+        return tokens == 0
+            ? .max : (Amount(max(limit, tokens)) + standing(of: window, after: spent, now: heardAt).credits).value
     }
 
     /// How long a request waits until a quota has its tokens. Those that were taken since the answer come back last.
@@ -108,11 +109,12 @@ package final class AccountView: @unchecked Sendable {
         for i in answer.windows.indices where standing(of: i, after: spent, now: now).remaining < cost {
             let short: LimitStanding = standing(of: i, after: after, now: now)
             let wait: Int64 = wait(for: cost, in: i, short, now: now)
-            guard decision.retryAfter >= 0, cost > largestCost(in: i) || wait >= decision.retryAfter else {
+            guard decision.retryAfter >= 0, cost > largestCost(in: i, after: spent) || wait >= decision.retryAfter
+            else {
                 continue
             }
             (decision.limit, decision.remaining, decision.resetAfter) = (short.limit, short.remaining, short.resetAfter)
-            decision.retryAfter = cost > largestCost(in: i) ? -1 : wait
+            decision.retryAfter = cost > largestCost(in: i, after: spent) ? -1 : wait
         }
         if answer.mayFall { decision.retryAfter = min(decision.retryAfter, AccountAnswer.maximumLife) }
         if answer.refusal == .noRoom { (decision.hasNoRoom, decision.retryAfter) = (true, AccountView.roomPause) }

@@ -29,7 +29,7 @@ public struct KeyQuery: Hashable, Sendable {
     /// Which window of each quota is wanted for a bill.
     public enum Window: Hashable, Sendable { case current, previous }
 
-    /// Only the keys that have this plan.
+    /// Only the keys that have this plan, or the windows that had it.
     public var plan: String?
     public var isBlockedOnly: Bool = false
     public var prefix: [UInt8] = []
