@@ -66,6 +66,8 @@ package struct AccountBatcher: Sendable {
     /// The number of pending operations of each account. A later one must not overtake them.
     private var pendingByAccount = WorkTable<BucketID, Int>()
     private var pendingNewKeys: Int = 0
+    /// What the replica has said about the last request.
+    private var ruling = AccountTable.Ruling()
     /// Whether a batch is due even without operations: to overtake one that was given up, or to move the clock.
     package var needsBatch: Bool = false
     /// Whether operations have come back to the queue, so that ``expire(now:)`` is due before the next flush.
@@ -115,7 +117,7 @@ package struct AccountBatcher: Sendable {
             if request.id?.use == .record, !table.hasRoomForID(budget: context.budget) { request.id!.use = .refuse }
             request.mayOpen = table.hasRoom(for: request.limits, pending: pendingNewKeys, budget: context.budget)
             let estimate: ClusterClock? = clock(of: table, now: now)
-            let ruling = table.ruling(on: request, at: estimate ?? table.clock, drift: context.drift)
+            table.rule(on: request, at: estimate ?? table.clock, drift: context.drift, into: &ruling)
             if context.isCurrent, request.call == 0, !request.needsLog, pendingByAccount[request.account] == nil,
                 !table.isPlain(request),
                 let answer = answer(by: ruling, knowsTime: estimate != nil)

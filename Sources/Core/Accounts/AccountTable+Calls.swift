@@ -67,7 +67,7 @@ extension AccountTable {
             }
             var all: ShortList<CounterTerms> = allCounters(of: part.account, by: limits)
             guard all.first?.tokens != nil else { continue }
-            all.swapAt(0, all.longest ?? 0)
+            all.swapAt(0, all.firstIndex(where: \.takesCredits) ?? 0)
             (reserved.parts[i].limits, reserved.parts[i].counters) = (limits, all.map(\.id))
         }
         return reservations.add(reserved.entry(until: clock.steady + reserved.life), as: reserved.id)

@@ -4,11 +4,10 @@ package import LimiterCore
 // request needs the log at all.
 
 extension AccountTable {
-    /// A decision, and what it would store.
-    package struct Ruling {
-        package var answer: AccountAnswer
-        /// The windows that have changed.
-        var windows = ShortList<Window>()
+    /// A decision, and what it would store. One value serves many requests, so that its list keeps its memory.
+    package struct Ruling: Sendable {
+        package var answer = AccountAnswer()
+        var windows: [Window] = []
         /// The credits that are spent.
         var paid: Int64 = 0
         /// Whether the account is from before log format 12, and the request has its name.
@@ -18,7 +17,9 @@ extension AccountTable {
         package var isNew: Bool = false
 
         /// Whether nothing is stored.
-        package var isReadOnly: Bool { windows.isEmpty && block == nil && !bringsName }
+        package var isReadOnly: Bool {
+            !windows.indices.contains { windows[$0].isChanged } && block == nil && !bringsName
+        }
         /// Whether it could be another one a moment later.
         package var dependsOnTime: Bool { !answer.windows.isEmpty || answer.blockedUntil > 0 || answer.isRepeat }
     }
@@ -32,9 +33,18 @@ extension AccountTable {
     private static let lendingDivisor: Int64 = 8
 
     package func ruling(on request: AccountRequest, at clock: ClusterClock, drift: DriftBound) -> Ruling {
+        var ruling = Ruling()
+        rule(on: request, at: clock, drift: drift, into: &ruling)
+        return ruling
+    }
+
+    func rule(on request: AccountRequest, at clock: ClusterClock, drift: DriftBound, into ruling: inout Ruling) {
+        var windows: [Window] = ruling.windows.takeAll()
+        windows.removeAll(keepingCapacity: true)
+        (ruling.paid, ruling.bringsName, ruling.block, ruling.isNew) = (0, false, nil, false)
+        defer { ruling.windows = windows }
         var answer = AccountAnswer()
         answer.time = clock.time
-        var windows = ShortList<Window>()
         var (blockFor, mayLend): (Int64?, Bool) = (nil, request.want > 0)
         switch request.limits {
         case .window(let asked):
@@ -44,42 +54,55 @@ extension AccountTable {
             answer.blockedUntil = blockedUntil(request.account, at: clock) ?? 0
             mayLend = mayLend && (policies[rule]?.lendsQuotas != false || !knowsCalls)
         case .rule(let rule, let plan):
-            guard let policy = policies[rule] else { return Ruling(answer: AccountAnswer(.noRule)) }
+            guard let policy = policies[rule] else {
+                ruling.answer = AccountAnswer(.noRule)
+                return
+            }
             let (tier, isStored) = tier(of: request.account, in: policy, requested: plan)
             (answer.plan, answer.isPlanStored) = (tier.id, isStored)
             answer.blockedUntil = blockedUntil(request.account, at: clock) ?? 0
-            let all = policy.counters(
+            policy.forEachCounter(
                 of: request.account, in: tier, limit: LimitNumber(request.limits), own: books.terms(of: request.account)
-            )
-            if all.first?.tokens != nil { for terms in all { windows.append(window(terms, at: clock)) } }
+            ) {
+                if $0.tokens != nil || !windows.isEmpty { windows.append(window($0, at: clock)) }
+            }
             (blockFor, mayLend) = (policy.blockFor, mayLend && (policy.lendsQuotas || !knowsCalls))
         }
         var (options, room, isOrdinary): (CallerWindow.Options, Int64, Bool) = ([], .max, true)
         // An answer does not hold beyond any window or block.
         var end: Int64 = answer.blockedUntil > 0 ? answer.blockedUntil : .max
         var (lacksCounter, waitsForLoans, isUnnamed): (Bool, Bool, Bool) = (false, false, false)
-        for window in windows {
-            let (credits, lentUntil): (Int64, Int64) = (window.terms.credits ?? 0, window.stored?.lentUntil ?? 0)
-            options.formUnion(window.terms.options)
-            room = min(room, window.room.map { $0 + credits } ?? .max)
-            end = min(end, window.slide?.firstEnd ?? window.counter.end)
-            if window.isOpen, lentUntil > 0, clock.steady < lentUntil + AccountAnswer.returningTime {
+        for i in windows.indices {
+            let (credits, lentUntil): (Int64, Int64) = (
+                windows[i].terms.credits ?? 0, windows[i].stored?.lentUntil ?? 0
+            )
+            options.formUnion(windows[i].terms.options)
+            room = min(room, windows[i].room.map { $0 + credits } ?? .max)
+            end = min(end, windows[i].slide?.firstEnd ?? windows[i].counter.end)
+            if windows[i].isOpen, lentUntil > 0, clock.steady < lentUntil + AccountAnswer.returningTime {
                 answer.mayFall = true
             }
-            if !window.isOpen, clock.steady < lentUntil { waitsForLoans = true }
+            if !windows[i].isOpen, clock.steady < lentUntil { waitsForLoans = true }
             // Borrowed tokens would make others spend credits too early, and have no time to slide by.
-            if credits > 0 || window.slide != nil { mayLend = false }
-            if window.terms.credits != nil || window.slide != nil { isOrdinary = false }
-            if window.stored == nil { lacksCounter = true } else if window.stored?.stamp == 0 { isUnnamed = true }
+            if credits > 0 || windows[i].slide != nil { mayLend = false }
+            if windows[i].terms.credits != nil || windows[i].slide != nil { isOrdinary = false }
+            if windows[i].stored == nil {
+                lacksCounter = true
+            } else if windows[i].stored?.stamp == 0 {
+                isUnnamed = true
+            }
         }
         if !isOrdinary { answer.particulars = windows.compactMap(\.particulars) }
         answer.life = max(0, min(AccountAnswer.maximumLife, end - clock.time - AccountTable.endingMargin))
         if let call = request.id, let known = recall(call, in: request.account, at: clock) {
             (answer.refusal, answer.firstResult) = (known.refusal, known.firstResult)
             answer.windows = ShortList(windows.lazy.compactMap(\.figures))
-            return Ruling(answer: answer)
+            ruling.answer = answer
+            return
         }
-        count(request, room: room, first: windows.first, options: options, in: &answer)
+        count(
+            request, room: room, first: windows.isEmpty ? nil : (windows[0].limit, windows[0].counter.used),
+            options: options, in: &answer)
         let isRefused: Bool = answer.admitted < request.count
         if mayLend, !isRefused, answer.blockedUntil == 0, !windows.isEmpty, !options.contains(.extends),
             answer.life >= AccountTable.minimumLife
@@ -91,9 +114,10 @@ extension AccountTable {
         // In a pipeline of INCREX, a look or a refusal must not overtake a request that waits for the next window.
         let keepsOrder: Bool = options.contains(.isBounded) && request.purpose != .reset
         if opens || keepsOrder, waitsForLoans {
-            return Ruling(answer: AccountAnswer(.notYet))
+            ruling.answer = AccountAnswer(.notYet)
+            return
         }
-        var ruling = Ruling(answer: answer, isNew: isNew)
+        (ruling.answer, ruling.isNew) = (answer, isNew)
         if request.key != nil {
             ruling.bringsName =
                 isUnnamed || answer.isPlanStored && plans[request.account]?.rule == 0
@@ -111,7 +135,7 @@ extension AccountTable {
                 }
             }
         }
-        record(request, in: windows, at: clock, drift: drift, ruling: &ruling)
+        record(request, in: &windows, at: clock, drift: drift, ruling: &ruling)
         // While allowances are out, a refusal may be wrong. It blocks nobody, nor does a cost that can never pass.
         if let blockFor, isRefused, ruling.answer.refusal == .quota, !answer.mayFall,
             !knowsCalls || windows.allSatisfy({ $0.mayEverHave(request.cost, afterPaying: ruling.paid) }),
@@ -123,7 +147,6 @@ extension AccountTable {
         }
         let countsFurther: Bool = options.contains(.countsRefused) && room > answer.counted
         ruling.answer.allowsRefusals = blockFor == nil && !countsFurther && !options.contains(.saturates)
-        return ruling
     }
 
     /// The plan that decides for a key. A stored plan that the rule no longer has is ignored.
@@ -136,13 +159,13 @@ extension AccountTable {
 
     /// Decides how many of the requests pass, and how many tokens count.
     private func count(
-        _ request: AccountRequest, room: Int64, first: Window?, options: CallerWindow.Options,
+        _ request: AccountRequest, room: Int64, first: (limit: Int64?, used: Int64)?, options: CallerWindow.Options,
         in answer: inout AccountAnswer
     ) {
         let all: Int64 = min(Quota.maximumTokens, (Amount(request.cost) * Int64(request.count)).value)
         answer.admitted = request.count
         if options.contains(.isBounded), request.count == 1, request.purpose != .reset, let limit = first?.limit {
-            let used: Int64 = min(first!.counter.used, 2 * Quota.maximumTokens)
+            let used: Int64 = min(first!.used, 2 * Quota.maximumTokens)
             let wanted: Int64 = used + (request.purpose == .giveBack ? -all : all)
             guard (0...limit).contains(wanted) || options.contains(.saturates) else {
                 answer.admitted = 0
@@ -154,7 +177,7 @@ extension AccountTable {
         switch request.purpose {
         case .reset: break
         case .charge: answer.counted = all
-        case .giveBack: answer.counted = -min(all, first?.counter.used ?? all)
+        case .giveBack: answer.counted = -min(all, first?.used ?? all)
         case .take where request.cost == 0: break
         case .take where answer.blockedUntil > 0: (answer.refusal, answer.admitted) = (.blocked, 0)
         case .take where options.contains(.saturates): answer.counted = min(all, room)
@@ -182,17 +205,19 @@ extension AccountTable {
 
     /// Notes the figures for the answer, and the windows that it changes.
     private func record(
-        _ request: AccountRequest, in windows: ShortList<Window>, at clock: ClusterClock, drift: DriftBound,
+        _ request: AccountRequest, in windows: inout [Window], at clock: ClusterClock, drift: DriftBound,
         ruling: inout Ruling
     ) {
         let (counted, lent, life) = (ruling.answer.counted, ruling.answer.lent, ruling.answer.life)
-        for var window in windows {
-            if let figures = window.figures { ruling.answer.windows.append(figures) }
-            guard window.isOpen else { continue }
-            ruling.paid += window.count(counted + lent, at: clock.time)
-            if lent > 0 { window.counter.lentUntil = max(window.counter.lentUntil, clock.steady + drift.longest(life)) }
-            let isChanged: Bool = window.slide == nil ? window.counter != window.stored : counted > 0
-            if isChanged || request.purpose == .reset { ruling.windows.append(window) }
+        for i in windows.indices {
+            if let figures = windows[i].figures { ruling.answer.windows.append(figures) }
+            guard windows[i].isOpen else { continue }
+            ruling.paid += windows[i].count(counted + lent, at: clock.time)
+            if lent > 0 {
+                windows[i].counter.lentUntil = max(windows[i].counter.lentUntil, clock.steady + drift.longest(life))
+            }
+            let isChanged: Bool = windows[i].slide == nil ? windows[i].counter != windows[i].stored : counted > 0
+            windows[i].isChanged = isChanged || request.purpose == .reset
         }
     }
 }

@@ -9,6 +9,8 @@ extension AccountTable {
         let stored: Counter?
         var counter: Counter
         var isOpen: Bool
+        /// Whether a ruling stores it.
+        var isChanged: Bool = false
         var fromCredits: Int64 = 0
         var slide: SlidingUsage?
 
@@ -71,9 +73,8 @@ extension AccountTable {
     mutating func putBack(_ returned: AccountReturn) {
         // The clock was set back since, so nobody knows their window.
         if knowsCalls, returned.time > clock.time { return }
-        let all: ShortList<CounterTerms> = allCounters(of: returned.account, by: returned.limits)
-        for (i, terms) in all.enumerated() {
-            let most: Int64 = terms.credits != nil && i == all.longest ? returned.tokens : 0
+        for terms in allCounters(of: returned.account, by: returned.limits) {
+            let most: Int64 = terms.takesCredits ? returned.tokens : 0
             let credits: Int64? = putBack(
                 returned.tokens, credits: most, countedAt: returned.time, to: terms.id, terms, isReserved: false)
             books.addCredits(credits ?? 0, to: returned.account)

@@ -89,6 +89,7 @@ package struct AccountTable: ~Copyable {
             return nil
         }
         var outcomes: [AccountOutcome] = []
+        var ruling = Ruling()
         outcomes.reserveCapacity(batch.operations.count)
         while outcomes.count < batch.operations.count {
             // Each operation has a time of its own, so a time tells whether tokens were counted before a reset.
@@ -98,7 +99,7 @@ package struct AccountTable: ~Copyable {
             }
             let call: UInt32 = batch.operations[outcomes.count].call
             if call == 0 {
-                outcomes.append(apply(batch.operations[outcomes.count], at: index, drift: drift))
+                outcomes.append(apply(batch.operations[outcomes.count], at: index, drift: drift, &ruling))
             } else {
                 outcomes += apply(
                     together: batch.operations[outcomes.count...].prefix { $0.call == call }, drift: drift)
@@ -113,7 +114,7 @@ package struct AccountTable: ~Copyable {
         }
         if case .rule(_, let plan) = request.limits { customer?.plan = plan }
         if ruling.bringsName, let customer { updateBooks(of: customer) }
-        for window in ruling.windows {
+        for window in ruling.windows where window.isChanged {
             if request.purpose == .reset {
                 store(nil as Counter?, as: window.terms.id)
             } else {
@@ -143,13 +144,14 @@ package struct AccountTable: ~Copyable {
         return true
     }
 
-    private mutating func apply(_ operation: AccountOperation, at index: LogIndex, drift: DriftBound) -> AccountOutcome
-    {
+    private mutating func apply(
+        _ operation: AccountOperation, at index: LogIndex, drift: DriftBound, _ ruling: inout Ruling
+    ) -> AccountOutcome {
         switch operation {
         case .plain(let commands): return execute(commands, drift: drift)
         case .request(let request) where isPlain(request): return .answer(decide(withoutLending: request, drift: drift))
         case .request(let request):
-            let ruling: Ruling = ruling(on: request, at: clock, drift: drift)
+            rule(on: request, at: clock, drift: drift, into: &ruling)
             store(ruling, about: request)
             if ruling.answer.admitted > 0 { remember(request) }
             return .answer(ruling.answer)
@@ -179,7 +181,10 @@ package struct AccountTable: ~Copyable {
         case .rule(let rule, let plan):
             policies[rule].map { policy in
                 let tier: AccountPolicy.Tier = policy.tiers[policy.index(of: plan) ?? 0]
-                return policy.counters(of: account, in: tier, limit: LimitNumber(limits), own: books.terms(of: account))
+                var all = ShortList<CounterTerms>()
+                policy.forEachCounter(of: account, in: tier, limit: LimitNumber(limits), own: books.terms(of: account))
+                { all.append($0) }
+                return all
             } ?? []
         }
     }

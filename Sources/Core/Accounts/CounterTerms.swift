@@ -11,8 +11,10 @@ struct CounterTerms {
     var options: CallerWindow.Options = []
     let limit: LimitNumber
     var plan: PlanID = .none
-    /// Nil if the key has no terms of its own; 0 unless its credits are spent once this quota is used up.
+    /// Nil if the key has no terms of its own; 0 unless it ``takesCredits``.
     var credits: Int64?
+    /// Whether credits are spent once it is used up: it is the longest quota with windows of a key with terms.
+    var takesCredits: Bool = false
 
     /// The account's identity is a keyed hash, so this one is as good.
     static func id(of period: Period, in account: BucketID) -> BucketID {
@@ -148,27 +150,26 @@ extension CallerWindow.End {
 extension AccountPolicy {
     /// The counters of a key with this plan: those of its quotas, then those that only other plans have. If it has no
     /// quota, its requests count in none of them.
-    func counters(of account: BucketID, in tier: Tier, limit: LimitNumber, own: KeyTerms?) -> ShortList<CounterTerms> {
+    func forEachCounter(
+        of account: BucketID, in tier: Tier, limit: LimitNumber, own: KeyTerms?, _ body: (CounterTerms) -> Void
+    ) {
         let quotas: [Quota] = own.map { self.quotas(of: tier, $0) } ?? tier.quotas
-        var all = ShortList<CounterTerms>()
+        let longest: UInt64? =
+            own == nil ? nil : quotas.lazy.map(\.period).filter { !$0.isSliding }.max { $0.length < $1.length }?.counter
         func add(_ period: Period, _ quota: Quota?) {
             var terms = CounterTerms(own?.adjusted(period) ?? period, quota: quota, of: account, limit: limit)
-            (terms.plan, terms.credits) = (tier.id, own == nil ? nil : 0)
-            if own?.credits ?? 0 > 0 { terms.options = [] }
-            all.append(terms)
+            terms.plan = tier.id
+            if let credits = own?.credits {
+                terms.takesCredits = period.counter == longest
+                terms.credits = terms.takesCredits ? credits : 0
+                if credits > 0 { terms.options = [] }
+            }
+            body(terms)
         }
         for quota in quotas { add(quota.period, quota) }
-        for period in periods where all.count < periods.count {
-            if !quotas.contains(where: { $0.period.counter == period.counter }) { add(period, nil) }
+        guard quotas.count < periods.count else { return }
+        for period in periods where !quotas.contains(where: { $0.period.counter == period.counter }) {
+            add(period, nil)
         }
-        if let own, let longest = all.longest { all[longest].credits = own.credits }
-        return all
-    }
-}
-
-extension ShortList<CounterTerms> {
-    /// The quota after which credits are spent: the longest one that has windows.
-    var longest: Int? {
-        indices.lazy.filter { self[$0].hasWindows }.max { self[$0].period!.length < self[$1].period!.length }
     }
 }

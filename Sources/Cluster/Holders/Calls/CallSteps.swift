@@ -37,7 +37,7 @@ struct CallSteps {
     }
 
     private var phase: Phase = .start
-    private(set) var permits: ShortList<PermitProgress>
+    private(set) var permits: [PermitProgress]
     /// Whether the log has yet to keep its reservation.
     private var needsReservation: Bool
     /// What was decided about the call as a whole: by the log about its reservation, or after too many attempts.
@@ -57,12 +57,12 @@ struct CallSteps {
     /// A call that keeps finding its tokens held by others is refused, and told to retry at once.
     private static let maximumAttempts: Int = 4
 
-    init(_ permits: ShortList<PermitProgress>, reserves: Bool, hasID: Bool = false) {
+    init(_ permits: [PermitProgress], reserves: Bool, hasID: Bool = false) {
         (self.permits, needsReservation, self.hasID, needsID) = (permits, reserves, hasID, hasID)
     }
 
     /// A call for one permit that its account has decided already.
-    init(_ permits: ShortList<PermitProgress>, counted result: AccountResult) {
+    init(_ permits: [PermitProgress], counted result: AccountResult) {
         self.init(permits, reserves: false)
         counted(0, result)
         phase = .reads
@@ -85,6 +85,12 @@ struct CallSteps {
 
     /// Whether it would be refused, although it may be the repeat of a call that has passed.
     var isInDoubt: Bool { hasID && !isNew && refusing.contains { permits[$0].outcome == .limited } }
+
+    /// Empties a call that has ended, and returns the memory of its list.
+    mutating func takeList() -> [PermitProgress] {
+        permits.removeAll(keepingCapacity: true)
+        return permits.takeAll()
+    }
 
     // MARK: Answers
 
@@ -215,7 +221,7 @@ struct CallSteps {
         }
         (phase, hasCountedRequired) = (.counts, apart.isEmpty)
         guard apart.isEmpty else { return apart.mapped { .count([$0], reserves: false) } }
-        return [.count(due, remembers: needsID ? all { !$0.needsCount } : [], reserves: needsReservation)]
+        return ShortList(one: .count(due, remembers: all { needsID && !$0.needsCount }, reserves: needsReservation))
     }
 
     private var returns: ShortList<Action> { all { $0.taken != nil || $0.isCounted }.mapped(Action.giveBack) }
@@ -258,7 +264,7 @@ struct CallSteps {
             verdict = refusal
             return [.finish]
         }
-        permits = permits.mapped {
+        permits = permits.map {
             PermitProgress(request: $0.request, need: $0.need, blockFor: $0.blockFor, totalCost: $0.totalCost)
         }
         (phase, hasCountedRequired, needsID, isNew) = (.start, false, hasID, false)

@@ -94,7 +94,6 @@ extension Holder {
     private mutating func noteAccount(of permit: PermitProgress, store: some AllowanceStore, now: ClockTime) {
         guard let account = permit.account else { return }
         noteTraffic(of: account, permit.request, now: now)
-        accounts.spareViews.add(account.view)
         // The table knows no block of a rule without accounts, so it must not answer by the rate alone.
         if case let bucket = permit.request.bucket, !bucket.isAccount, account.view.answer.blockedUntil > 0 {
             store.withTable(for: bucket.id) { [drift] in $0.doubtRefusals(of: bucket.id, scaled: drift.longest(now.ns))

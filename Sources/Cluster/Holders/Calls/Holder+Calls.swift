@@ -24,6 +24,8 @@ extension Holder {
             else {
                 return submitToAccount(waiting, now: now)
             }
+            let permit: PermitProgress = progress(request, .required, hasID: hasID)
+            return calls.begin(calls.call(waiting, for: permit, views: &accounts.spareViews))
         }
         let reserves: Bool = if case .reserve? = request.joint?.kind { true } else { false }
         let call = OpenCalls.Call(
@@ -36,17 +38,18 @@ extension Holder {
         answer(call, failure, JointAnswer(decisions: decisions))
     }
 
-    private func permits(of request: PendingRequest) -> ShortList<PermitProgress> {
+    private func progress(_ request: PendingRequest, _ need: JointCall.Need, hasID: Bool) -> PermitProgress {
+        var request: PendingRequest = request
+        // Its account has its ids, under any rule.
+        if hasID { request.mayBeBlocked = true }
+        return PermitProgress(
+            request: request, need: need, blockFor: directory?.policy(of: request.bucket)?.blockFor,
+            totalCost: request.cost)
+    }
+
+    private func permits(of request: PendingRequest) -> [PermitProgress] {
         let hasID: Bool = request.idempotencyKey != nil
-        func progress(_ request: PendingRequest, _ need: JointCall.Need) -> PermitProgress {
-            var request: PendingRequest = request
-            // Its account has its ids, under any rule.
-            if hasID { request.mayBeBlocked = true }
-            return PermitProgress(
-                request: request, need: need, blockFor: directory?.policy(of: request.bucket)?.blockFor,
-                totalCost: request.cost)
-        }
-        guard let joint = request.joint else { return ShortList(one: progress(request, .required)) }
+        guard let joint = request.joint else { return [progress(request, .required, hasID: hasID)] }
         var permits: [PermitProgress] = joint.permits.map { permit in
             let cost: Int64 = min(max(0, permit.cost), Quota.maximumTokens)
             var own = PendingRequest(bucket: permit.bucket, key: permit.key, cost: cost, number: 0)
@@ -54,7 +57,7 @@ extension Holder {
             (own.isDemand, own.mayBeBlocked) = (
                 joint.kind == .acquire, request.mayBeBlocked && permit.bucket.ruleHash != 0
             )
-            return progress(own, permit.bucket.isShadow ? .optional : permit.need)
+            return progress(own, permit.bucket.isShadow ? .optional : permit.need, hasID: hasID)
         }
         for i in permits.indices where permits[i].need == .required {
             let earlier: PermitProgress? = permits[..<i].last {
@@ -62,7 +65,7 @@ extension Holder {
             }
             permits[i].totalCost = min(Quota.maximumTokens, permits[i].totalCost + (earlier?.totalCost ?? 0))
         }
-        return ShortList(permits)
+        return permits
     }
 
     /// Lets paused calls go on, and ends the reservations that have expired here.

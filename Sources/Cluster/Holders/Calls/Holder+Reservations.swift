@@ -137,7 +137,7 @@ extension Holder {
     /// Keeps a call's tokens here. If too many reservations are open, it returns them, and false.
     mutating func keepReservation(of call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime) -> Bool {
         let (id, life, caller) = call.reservation!
-        let local = LocalReservation(id: id, permits: Array(call.steps.permits), since: call.steps.askedAt)
+        let local = LocalReservation(id: id, permits: call.steps.permits, since: call.steps.askedAt)
         let entry = ReservationTable.Entry(
             local, keys: local.permits.map(\.request.bucket.id), rule: local.permits[0].request.bucket.ruleHash,
             address: caller, deadline: (Amount(now.ns) + life).value)

@@ -219,6 +219,7 @@ extension Tenure {
         let cells: Int = min(steps, buckets.size)
         buckets.forEach(inCells: sweptCells..<sweptCells + cells) { id, record in
             if isFull(record, of: id, log: log, axis: axis) {
+                if full.isEmpty { full.reserveCapacity(min(cells, buckets.count)) }
                 full.append(id)
             } else if takesNotes, let note = note(for: record, of: id, log: log, axis: axis) {
                 if notes.isEmpty { notes.reserveCapacity(min(cells, buckets.count)) }

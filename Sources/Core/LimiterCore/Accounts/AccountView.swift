@@ -130,7 +130,7 @@ package final class AccountView: @unchecked Sendable {
 
     private func standing(of index: Int, after spent: Int64, now: ClockTime) -> LimitStanding {
         LimitStanding(
-            quota: answer.windows.element(at: index), answer.particulars?[index], after: spent,
+            quota: answer.windows[index], answer.particulars?[index], after: spent,
             at: answer.time + max(0, now - heardAt))
     }
 

@@ -15,6 +15,11 @@ struct ChunkedArray<Element: Sendable>: Sendable {
         @inline(__always) _modify { yield &chunks[index / Self.chunkSize][index % Self.chunkSize] }
     }
 
+    @inlinable @inline(__always)
+    mutating func change(_ index: Int, _ body: (inout Element) -> Void) {
+        body(&chunks[index / Self.chunkSize][index % Self.chunkSize])
+    }
+
     /// Where an element is, until the array changes. Reading it from there counts no references.
     @inlinable @inline(__always)
     func address(of index: Int) -> UnsafePointer<Element> {

@@ -50,12 +50,15 @@ public struct PagedTable<Value: Sendable>: Sendable {
     @inlinable @inline(__always)
     func bits(at position: UInt64) -> Int { Int(position >> (64 - depth)) < halves.count / 2 ? depth + 1 : depth }
 
-    @inlinable subscript(position: UInt64, bits bits: Int) -> [Cell] {
-        @inline(__always) get { address(at: position, bits: bits).pointee }
-        @inline(__always) _modify {
-            let index = Int(position >> (64 - bits))
-            if bits > depth { yield &halves[index] } else { yield &pages[index] }
-        }
+    @inlinable @inline(__always) subscript(position: UInt64, bits bits: Int) -> [Cell] {
+        address(at: position, bits: bits).pointee
+    }
+
+    /// A `_modify` with two yields would allocate its frame at each use.
+    @inlinable @inline(__always)
+    mutating func changePage(at position: UInt64, bits: Int, _ body: (inout [Cell]) -> Void) {
+        let index = Int(position >> (64 - bits))
+        if bits > depth { halves.change(index, body) } else { pages.change(index, body) }
     }
 
     /// Where a page is listed, until the table changes. Reading it from there counts no references, which would take
@@ -126,14 +129,16 @@ public struct PagedTable<Value: Sendable>: Sendable {
     public mutating func set(_ id: BucketID, to value: Value?) -> Value? {
         let (position, bits, cell, old) = place(of: id)
         switch (old, value) {
-        case (_?, let value?): self[position, bits: bits][cell].value = value
+        case (_?, let value?): changePage(at: position, bits: bits) { $0[cell].value = value }
         case (nil, let value?):
-            Self.insert(Cell(id: id, value: value), into: &self[position, bits: bits], at: cell)
+            changePage(at: position, bits: bits) { Self.insert(Cell(id: id, value: value), into: &$0, at: cell) }
             used += 1
             reserve(used)
         case (_?, nil):
-            self[position, bits: bits].remove(at: cell)
-            Self.trim(&self[position, bits: bits])
+            changePage(at: position, bits: bits) { page in
+                page.remove(at: cell)
+                Self.trim(&page)
+            }
             used -= 1
             merge()
         case (nil, nil): break
@@ -144,7 +149,7 @@ public struct PagedTable<Value: Sendable>: Sendable {
     /// Changes a value, if there is one.
     @inlinable public mutating func update(_ id: BucketID, _ body: (inout Value) -> Void) {
         guard case (let position, let bits, let cell, _?) = place(of: id) else { return }
-        body(&self[position, bits: bits][cell].value)
+        changePage(at: position, bits: bits) { body(&$0[cell].value) }
     }
 
     /// Changes all values.
@@ -164,12 +169,14 @@ public struct PagedTable<Value: Sendable>: Sendable {
             let before: Int = self[hand, bits: bits].count
             // A page without changes stays shared with the table's copies.
             if self[hand, bits: bits].contains(where: { isRemoved($0.value) }) {
-                self[hand, bits: bits].removeAll { cell in
-                    guard isRemoved(cell.value) else { return false }
-                    removed(cell.value)
-                    return true
+                changePage(at: hand, bits: bits) { page in
+                    page.removeAll { cell in
+                        guard isRemoved(cell.value) else { return false }
+                        removed(cell.value)
+                        return true
+                    }
+                    Self.trim(&page)
                 }
-                Self.trim(&self[hand, bits: bits])
                 used -= before - self[hand, bits: bits].count
             }
             left -= before

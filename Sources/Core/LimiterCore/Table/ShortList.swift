@@ -16,13 +16,11 @@ public struct ShortList<Element>: RandomAccessCollection, MutableCollection, Exp
     @inlinable public var endIndex: Int { count }
     @inlinable public var count: Int { used }
 
+    // A `_read` or `_modify` with two yields is never inlined, and allocates its frame at each use.
     @inlinable public subscript(index: Int) -> Element {
-        @inline(__always) _read { if index == 0 { yield head! } else { yield tail![index - 1] } }
-        @inline(__always) _modify { if index == 0 { yield &head! } else { yield &tail![index - 1] } }
+        @inline(__always) get { index == 0 ? head! : tail![index - 1] }
+        set { if index == 0 { head = newValue } else { tail![index - 1] = newValue } }
     }
-
-    /// In a debug build, the subscript allocates memory, and this does not.
-    @inlinable public func element(at index: Int) -> Element { index == 0 ? head! : tail![index - 1] }
 
     @inlinable public mutating func append(_ element: consuming Element) {
         used += 1

@@ -439,16 +439,16 @@ final class NodeDriver: @unchecked Sendable {
     private func deliver(_ decided: [Holder.Decided]) {
         // A new reading, so that the latency includes the time that this event has taken.
         let now = SystemClock.now()
+        // Owners answer in the order of their keys, which mixes the callers.
+        let order: [(sink: Int, place: Int)] = decided.indices.map { (decided[$0].sink, $0) }.sorted { $0 < $1 }
         var start = 0
-        while start < decided.count {
-            let id = decided[start].sink
-            var batch: [(number: UInt64, decision: Decision)] = []
-            batch.reserveCapacity((start..<decided.count).prefix { decided[$0].sink == id }.count)
-            var joint: [(number: UInt64, answer: JointAnswer)] = []
-            while start < decided.count, decided[start].sink == id {
-                batch.append((decided[start].number, decided[start].decision))
-                if let answer = decided[start].joint { joint.append((decided[start].number, answer)) }
-                start += 1
+        while start < order.count {
+            let id = order[start].sink
+            let own = order[start...].prefix { $0.sink == id }
+            start = own.endIndex
+            let batch = own.map { (number: decided[$0.place].number, decision: decided[$0.place].decision) }
+            let joint = own.compactMap { _, place in
+                decided[place].joint.map { (number: decided[place].number, answer: $0) }
             }
             guard let entry = sinks[id] else { preconditionFailure("a decision for a batch that was decided") }
             // Nobody waits for a trial.
