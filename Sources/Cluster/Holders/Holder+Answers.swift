@@ -142,8 +142,11 @@ extension Holder {
                         decision.account = AccountDetails(limits: [rate], blockedUntil: .max)
                     }
                     if verdict.mark == .doubtful, role.isClient { doubtUntil[waiting.request.bucket.range.index] = now }
-                    if !decision.isAllowed, waiting.sink != Holder.clientSink {
-                        keys.update(waiting.request.bucket.id) { $0.shortfall.noteRefusal(now: now) }
+                    if !decision.isAllowed {
+                        let isOfClient: Bool = waiting.sink == Holder.clientSink
+                        keys.update(waiting.request.bucket.id) {
+                            $0.shortfall.noteRefusal(isOfClient: isOfClient, now: now)
+                        }
                     }
                     let admission: AdmissionID? =
                         !decision.isAllowed

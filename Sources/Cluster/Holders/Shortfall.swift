@@ -6,17 +6,16 @@ struct Shortfall {
     private var clients: UInt32 = 0
     private var clientsUntil = ClockTime(ns: .min)
     private var callersUntil = ClockTime(ns: .min)
-    private var wasRefusedBefore: Bool = false
+    private var persistsUntil = ClockTime(ns: .min)
 
-    /// Records that a request of this process's own callers was refused.
-    mutating func noteRefusal(now: ClockTime) {
-        (wasRefusedBefore, callersUntil) = (now < callersUntil, now + Report.presenceLasts)
+    /// Records that a request was refused. A client learns only from this node's table that it need not ask again.
+    mutating func noteRefusal(isOfClient: Bool = false, now: ClockTime) {
+        if isOfClient || now < callersUntil { persistsUntil = now + Report.presenceLasts }
+        if !isOfClient { callersUntil = now + Report.presenceLasts }
     }
 
     /// Whether somebody keeps asking in vain.
-    func persists(now: ClockTime) -> Bool {
-        wasRefusedBefore && now < callersUntil || clients > 0 && now < clientsUntil
-    }
+    func persists(now: ClockTime) -> Bool { now < persistsUntil || clients > 0 && now < clientsUntil }
 
     /// Records the total weight of the unsatisfied clients.
     mutating func weigh(clients weight: UInt32, now: ClockTime) {
