@@ -163,7 +163,7 @@ extension NodeRuntime {
     private mutating func submitOwnOperations(now: ClockTime) -> Bool {
         guard let own = holder.takeAccountOperations() else { return false }
         for i in own.operations.indices {
-            if i + 2 < own.operations.count { state.accounts.prefetch(own.operations[i + 2], toStore: false) }
+            if i + 2 < own.operations.count { state.accounts.prefetch(own.operations[i + 2]) }
             submit(own.operations[i], for: .holder(own.first + UInt64(i)), now: now)
         }
         return true

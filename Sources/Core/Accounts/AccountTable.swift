@@ -95,7 +95,7 @@ package struct AccountTable: ~Copyable {
             // Each operation has a time of its own, so a time tells whether tokens were counted before a reset.
             clock.time += 1
             if outcomes.count + 2 < batch.operations.count {
-                prefetch(batch.operations[outcomes.count + 2], toStore: true)
+                prefetch(batch.operations[outcomes.count + 2])
             }
             let call: UInt32 = batch.operations[outcomes.count].call
             if call == 0 {
@@ -192,15 +192,11 @@ package struct AccountTable: ~Copyable {
     // MARK: The tables
 
     /// Makes a request faster that comes a moment later. With many keys, their cells are in no cache.
-    package func prefetch(_ operation: AccountOperation, toStore: Bool) {
+    package func prefetch(_ operation: AccountOperation) {
         guard case .request(let request) = operation else { return }
         guard let rule = request.limits.rule else { return counters.prefetch(request.account) }
         guard let period = policies[rule]?.periods.first else { return }
-        let id: BucketID = CounterTerms.id(of: period, in: request.account)
-        counters.prefetch(id)
-        guard toStore else { return }
-        books.bills.prefetch(id)
-        books.names.prefetch(request.account)
+        counters.prefetch(CounterTerms.id(of: period, in: request.account))
     }
 
     func counter(_ id: BucketID, at clock: ClusterClock) -> Counter? {
