@@ -137,7 +137,7 @@ package struct Model {
             let isOpen: Bool =
                 quota.period.slides
                 ? window.used > 0
-                : quota.period.isFixed || self[name].windows[quota.period.counter]?.opened == window.opened
+                : quota.period.isFixed || self[name].windows[quota.period.counter] == window
             return State.Quota(
                 limit: window.limit(quota.tokens), used: window.used, previousUsed: window.previousUsed,
                 end: isOpen ? window.end : nil)
