@@ -232,6 +232,7 @@ extension Model.Rule {
         func has(_ field: String) -> Bool { otherFields.contains { $0.hasPrefix(field) } }
         let lists: [[Model.Quota]] = [quotas] + plans.values.compactMap(\.quotas)
         guard lists.allSatisfy({ Set($0.map(\.period.counter)).count == $0.count }),
+            !lists.joined().contains(where: \.countsRefused) || !lists.joined().contains(where: \.period.slides),
             plans.values.count(where: { $0.network != nil }) < 2, delay == nil || criticalPercent == 0,
             !has("planFrom") || !plans.isEmpty, !has("concurrency") || !isShadow
         else { return false }

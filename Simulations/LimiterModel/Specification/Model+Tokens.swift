@@ -48,12 +48,6 @@ extension Model {
                 answer.status != .neverPasses || waits.quota == .infinity
             {
                 count(cost, for: name, waits.limits)
-                // A sliding quota beside it now has these tokens too.
-                for quota in waits.limits.quotas where quota.period.slides && answer.status == .refused {
-                    let window: Window = window(of: name, quota.period, tokens: quota.tokens)
-                    guard window.used > quota.tokens, !waits.rule.isShadow else { continue }
-                    answer.retryAfter = max(answer.retryAfter, window.end(for: cost, quota) - now)
-                }
             }
             if answer.status == .ok, let (id, life) = reserving {
                 reservations[id] = Reservation(

@@ -32,6 +32,10 @@ private let second: Int64 = 1_000_000_000
         ("quota: {tokens: 5, per: month, sliding: true}", "cannot slide"),
         ("quota: {tokens: 5, per: day, sliding: true, timeZone: UTC}", "has no windows"),
         ("quota: {tokens: 5, per: 1h, sliding: true, countsRefused: true}", "omit 'countsRefused'"),
+        (
+            "quota: [{tokens: 5, per: 1h, sliding: true}, {tokens: 9, per: day, countsRefused: true}]",
+            "would also fill its sliding quota"
+        ),
         ("quota: 5/day, rememberIdsFor: 1m", "5m"),
         ("quota: 5/m", "write minute or month"), ("quota: 5/mnth", "did you mean 'month'?"),
         ("quota: 5/3 months", "or days, such as 90d"), ("quota: 5/0s", "from a millisecond"),

@@ -109,6 +109,11 @@ extension Rule {
         for list in [quotas] + plans.compactMap(\.quotas) where Set(list.map(\.period.counter)).count < list.count {
             return "two quotas have the same period: keep the smaller one"
         }
+        if periods.contains(where: \.isSliding),
+            (quotas + plans.flatMap { $0.quotas ?? [] }).contains(where: \.countsRefused)
+        {
+            return "refused requests would also fill its sliding quota: omit 'countsRefused', or use two rules"
+        }
         if periods.count > Quota.maximumPeriods {
             return "its quotas can have at most \(Quota.maximumPeriods) different periods"
         }
