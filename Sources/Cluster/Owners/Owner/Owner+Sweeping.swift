@@ -14,6 +14,7 @@ extension Owner {
         sweptAt = now
         var mayClear: Bool = true
         let budget = KeyBudget(state)
+        var removed: [Tenure.Removed] = []
         for range in RangeMask(served) {
             // Clearing an earlier tenure's notes takes time, so the ranges take turns.
             if state[range].bounds.notes.epoch != tenures[range].epoch, mayClear {
@@ -32,11 +33,11 @@ extension Owner {
             let takesNotes: Bool = !tenures[range].isLegacy && state[range].bounds.notes.epoch == tenures[range].epoch
             if takesNotes, budget.isCrowded(by: tenures[range].memoryUse(log: state[range])) {
                 steps += Owner.crowdedSweepSteps
-                tenures[range].simplifyRecords(steps, axis: tenures[range].axis(at: now))
+                tenures[range].simplifyRecords(steps, log: state[range], axis: tenures[range].axis(at: now))
             }
-            let notes: [(id: BucketID, note: UInt64)] = tenures[range].sweep(
-                steps, takesNotes: takesNotes, log: state[range], axis: tenures[range].axis(at: now))
-            for (id, note) in notes { state.setNote(note, of: id, in: range) }
+            tenures[range].sweep(
+                steps, takesNotes: takesNotes, into: &removed, log: state[range], axis: tenures[range].axis(at: now))
+            for case (let id, let note?) in removed { state.setNote(note, of: id, in: range) }
         }
     }
 

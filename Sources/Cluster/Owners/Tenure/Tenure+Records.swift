@@ -171,20 +171,26 @@ extension Tenure {
 
     /// Lets the records in the next `steps` cells give up what a note cannot say. They then wait for the log more
     /// often, and fewer of their tokens may come back.
-    mutating func simplifyRecords(_ steps: Int, axis: AxisTime) {
+    mutating func simplifyRecords(_ steps: Int, log: borrowing RangeState, axis: AxisTime) {
         var ids: [BucketID] = []
         let awaited: Set<BucketID> = Set(waiting.compactMap { recordID(of: $0.bucket) })
+        // What a crash has cost drains by itself. As a bound, it would pause its key after the next one.
+        let start: AxisTime = max(axis, log.floor + parameters.margin)
         buckets.forEach(inCells: sweptCells..<sweptCells + min(steps, buckets.size)) { id, record in
-            if record.tat - axis > ClusterParameters.quietTime, !awaited.contains(id) { ids.append(id) }
+            if record.tat - start > ClusterParameters.quietTime, !awaited.contains(id) { ids.append(id) }
         }
         for id in ids where activities.find(id) == nil && hasRoomForBounds {
             let at: Int = buckets.find(id)!
             var record: BucketRecord = buckets[at]
             record.lendingPause = 0
             if record.hearsOfSpending { record.loans = .something }
-            if record.spentEnd != record.tat { (record.spentStart, record.spentEnd) = (.never, .never) }
+            if returned.time(of: id, upTo: record.tat, at: axis) == 0 { returned.forget(id) }
+            inheritedSpans[id] = nil
             // A record from an earlier tenure's bound is a margin beyond it.
             if !(0...Tenure.negligibleLookAhead).contains(record.proposed - record.tat) { lowerBound(of: id, &record) }
+            if RecordNote(record, interval: tags[record.tag].emissionInterval, axis: axis) == nil {
+                (record.spentStart, record.spentEnd) = (.never, .never)
+            }
             buckets[at] = record
         }
     }
@@ -201,7 +207,8 @@ extension Tenure {
     }
 
     private mutating func sweepAll(log: borrowing RangeState, axis: AxisTime) {
-        _ = sweep(.max, takesNotes: false, log: log, axis: axis)
+        var removed: [Removed] = []
+        sweep(.max, takesNotes: false, into: &removed, log: log, axis: axis)
         sweepsAtCount = max(Tenure.fewBuckets, 2 * buckets.count)
         guard unopenedKeys > 0 else { return }
         var opened: Int = notedKeys(log: log)
@@ -209,28 +216,26 @@ extension Tenure {
         unopenedKeys = min(unopenedKeys, max(0, log.bounds.count - opened))
     }
 
+    /// A record that a sweep has removed, with the note that takes its place.
+    typealias Removed = (id: BucketID, note: UInt64?)
+
     /// Removes full buckets from the next `steps` cells, since they need no record. If it `takesNotes`, it also removes
-    /// the records of quiet keys. It returns their notes, which must be stored at once.
+    /// the records of quiet keys. Their notes must be stored at once.
     mutating func sweep(
-        _ steps: Int, takesNotes: Bool, log: borrowing RangeState, axis: AxisTime
-    ) -> [(id: BucketID, note: UInt64)] {
-        var notes: [(id: BucketID, note: UInt64)] = []
-        var full: [BucketID] = []
+        _ steps: Int, takesNotes: Bool, into removed: inout [Removed], log: borrowing RangeState, axis: AxisTime
+    ) {
+        if !removed.isEmpty { removed.removeAll(keepingCapacity: true) }
         let cells: Int = min(steps, buckets.size)
         buckets.forEach(inCells: sweptCells..<sweptCells + cells) { id, record in
             if isFull(record, of: id, log: log, axis: axis) {
-                if full.isEmpty { full.reserveCapacity(min(cells, buckets.count)) }
-                full.append(id)
+                removed.append((id, nil))
             } else if takesNotes, let note = note(for: record, of: id, log: log, axis: axis) {
-                if notes.isEmpty { notes.reserveCapacity(min(cells, buckets.count)) }
-                notes.append((id, note))
+                removed.append((id, note))
             }
         }
         sweptCells += cells
-        for id in full { remove(id) }
-        for (id, _) in notes { remove(id) }
+        for (id, _) in removed { remove(id) }
         buckets.shrink()
-        return notes
     }
 
     private mutating func remove(_ id: BucketID) {
