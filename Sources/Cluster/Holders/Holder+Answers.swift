@@ -118,7 +118,7 @@ extension Holder {
             guard verdict.firstTicket < nextTicket else { continue }
             for k in 0..<min(UInt64(verdict.count), nextTicket - verdict.firstTicket) {
                 // Each request takes its first verdict. A repeated one finds no ticket.
-                guard var waiting = takeTicket(verdict.firstTicket + k) else { continue }
+                guard let waiting = takeTicket(verdict.firstTicket + k) else { continue }
                 switch verdict.outcome {
                 case .decided:
                     if verdict.epoch != 0 {
@@ -158,6 +158,7 @@ extension Holder {
                     decide(
                         waiting, decision, span: decision.isAllowed ? span(waiting.request, verdict, number: k) : nil)
                     if waiting.step == nil { decided[decided.count - 1].admission = admission }
+                    retire(waiting)
                 case .isolated:
                     var decision = decision(waiting.request, verdict, number: k, now: now)
                     decision.isIsolated = true

@@ -14,9 +14,7 @@ extension Holder {
             return nil
         }
         counters.requests += 1
-        let deadline: ClockTime = now + requestTimeout
-        func record() -> Waiting { Waiting(request: request, sink: sink, deadline: deadline, notBefore: now) }
-        guard let time = accept(request, record, now: now) else { return nil }
+        guard let time = accept(request, { $0.waiting(request, sink: sink, now: now) }, now: now) else { return nil }
         guard needsNoReport(request, to: owner, now: now) else {
             route(waiting(request, sink: sink, now: now), now: now)
             return nil

@@ -28,7 +28,7 @@ extension Holder {
                 && (role.isClient || owners[range.index] != nil)
         }
         for ticket in stranded.sorted() {
-            unrouted.append(takeTicket(ticket)!.repeated)
+            unrouted.append(takeTicket(ticket)!.repeated())
         }
         for i in conversations.indices {
             let staying = conversations[i].queue.filter {

@@ -79,7 +79,7 @@ extension Holder {
         defer { conversations[i].queue.removeFirst(taken) }
         items.reserveCapacity(taken)
         for k in conversations[i].queue.placesByBucket(ofFirst: taken) {
-            var waiting = conversations[i].queue[k]
+            let waiting: Waiting = conversations[i].queue[k]
             keys.prefetchIdentities(near: waiting.request.bucket.id)
             let ticket = nextTicket
             nextTicket += 1
@@ -90,8 +90,9 @@ extension Holder {
             deadlines.insert(ticket, at: waiting.deadline)
             let place = place(of: waiting.request, in: &items, now: now)
             items[place].add(waiting.request, ticket: ticket, reservation: waiting.reservation)
-            waiting.step?.refund?.epoch = epochs[waiting.request.bucket.range.index]
-            if let refund = waiting.step?.refund { items[place].refunds.append(refund) }
+            guard var refund = waiting.step?.refund else { continue }
+            refund.epoch = epochs[waiting.request.bucket.range.index]
+            items[place].refunds.append(refund)
         }
         return items
     }

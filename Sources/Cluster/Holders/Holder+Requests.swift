@@ -9,30 +9,30 @@ extension Holder {
         guard request.asksOnlyItsRate else { return begin(request, sink: sink, now: now) }
         counters.requests += 1
         let waiting = waiting(request, sink: sink, now: now)
-        if accept(request, { waiting }, now: now) != nil { route(waiting, now: now) }
+        if accept(request, { _ in waiting }, now: now) != nil { route(waiting, now: now) }
     }
 
     /// Returns a request's cost in virtual time. If no owner can be asked, it decides the request and returns nil. Only
     /// then does it need the request's record.
     @inline(__always)
-    mutating func accept(_ request: PendingRequest, _ waiting: () -> Waiting, now: ClockTime) -> Int64? {
+    mutating func accept(_ request: PendingRequest, _ waiting: (inout Holder) -> Waiting, now: ClockTime) -> Int64? {
         guard waitingCount < Holder.maximumWaiting else {
-            decide(waiting(), .unavailable(.overloaded, limit: request.bucket.burst))
+            decide(waiting(&self), .unavailable(.overloaded, limit: request.bucket.burst))
             return nil
         }
         guard let time = request.time else {
             // Such a request comes from a trial rule or a plan whose burst is smaller than its cost.
             keys.ask(request.bucket, key: request.keyBytes, asked: 0, now: now)
             keys.update(request.bucket.id) { $0.traffic.count(admitted: 0, refused: 1) }
-            decide(waiting(), Decision(outcome: .limited, limit: request.bucket.burst))
+            decide(waiting(&self), Decision(outcome: .limited, limit: request.bucket.burst))
             return nil
         }
         guard request.purpose != .reset || namesKeys else {
-            decide(waiting(), .unavailable(.notUpgraded, limit: request.bucket.burst))
+            decide(waiting(&self), .unavailable(.notUpgraded, limit: request.bucket.burst))
             return nil
         }
         if isIsolated(request.bucket.range, now: now) {
-            decideAlone(waiting(), now: now)
+            decideAlone(waiting(&self), now: now)
             return nil
         }
         let asked = request.purpose == .take && request.isDemand ? time : 0
@@ -40,15 +40,9 @@ extension Holder {
         return time
     }
 
-    /// The record of a request that has just arrived.
-    func waiting(_ request: PendingRequest, sink: Int, now: ClockTime) -> Waiting {
-        Waiting(request: request, sink: sink, deadline: now + requestTimeout, notBefore: now, askedOf: nil)
-    }
-
     /// Puts a request into the queue for its owner.
     mutating func route(_ waiting: Waiting, now: ClockTime) {
         if namesKeys, let bucket = directory?.successor(of: waiting.request.bucket, key: waiting.request.keyBytes) {
-            var waiting = waiting
             waiting.request.move(to: bucket)
             guard waiting.request.time != nil else {
                 return decide(waiting, Decision(outcome: .limited, limit: bucket.burst))
@@ -169,20 +163,6 @@ extension Holder {
             decision.isShadowed = true
         }
         return decision
-    }
-}
-
-extension Holder.Waiting {
-    /// The request to resend when the outcome of the first attempt is unknown. Taking tokens twice is safe. Giving them
-    /// back twice is not, so that kind of request becomes read-only.
-    var repeated: Self {
-        var waiting = self
-        waiting.step?.refund?.drainTime = 0
-        if request.purpose == .giveBack {
-            waiting.request.purpose = .take
-            waiting.request.cost = 0
-        }
-        return waiting
     }
 }
 

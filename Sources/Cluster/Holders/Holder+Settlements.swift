@@ -41,9 +41,9 @@ extension Holder {
         let late = unread.intersection(conversations[i].settled.map(\.bucket.id))
         guard !late.isEmpty else { return [] }
         let mustWait = { (waiting: Waiting) in !waiting.wasHeldBack && late.contains(waiting.request.bucket.id) }
-        var heldBack = conversations[i].queue.filter(mustWait)
+        let heldBack: [Waiting] = conversations[i].queue.filter(mustWait)
         conversations[i].queue.removeAll(where: mustWait)
-        for k in heldBack.indices { heldBack[k].wasHeldBack = true }
+        for waiting in heldBack { waiting.wasHeldBack = true }
         return heldBack
     }
 

@@ -21,11 +21,12 @@ extension Holder {
                 kept += 1
                 continue
             }
-            var waiting: Waiting = conversations[i].queue[k]
+            let waiting: Waiting = conversations[i].queue[k]
             let bracket: Bracket = brackets[waiting.request.bucket.range.index]
             waiting.step?.axis = AxisTime(ns: bracket.base + scaled) - bracket.width
             store.spent(waiting.request.cost, of: waiting.request.bucket, at: now)
             decide(waiting, admission.decision, span: admission.span)
+            retire(waiting)
         }
         if kept < count { conversations[i].queue.removeSubrange(kept..<count) }
     }

@@ -65,7 +65,7 @@ extension Holder {
         for item in report.items {
             for group in item.waiting {
                 for ticket in group.firstTicket..<group.firstTicket + UInt64(group.count) {
-                    if let waiting = takeTicket(ticket) { conversations[i].queue.append(waiting.repeated) }
+                    if let waiting = takeTicket(ticket) { conversations[i].queue.append(waiting.repeated()) }
                 }
             }
         }

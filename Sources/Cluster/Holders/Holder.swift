@@ -6,23 +6,6 @@ public import LimiterCore
 ///
 /// It has no clock and does no I/O. `now` is this process's clock, read after the event's bytes arrived.
 public struct Holder: ~Copyable {
-    /// A request that waits for its decision.
-    struct Waiting {
-        var request: PendingRequest
-        var sink: Int
-        var deadline: ClockTime
-        /// The request is not resent before this time, because the last answer was "not mine".
-        var notBefore: ClockTime
-        /// The owner that was asked; nil before that.
-        var askedOf: NodeProcessID?
-        /// When the report with this request was first sent.
-        var sent = ClockTime(ns: 0)
-        /// Whether it has skipped a report in order to travel with its bucket's settlement.
-        var wasHeldBack = false
-        /// Set if it is only a step of a call.
-        var step: OpenCalls.Step?
-    }
-
     /// The conversation with one owner.
     struct Conversation {
         var processID: NodeProcessID
@@ -104,6 +87,7 @@ public struct Holder: ~Copyable {
     }
     var accounts = OpenAccounts()
     var calls = OpenCalls()
+    var spareRequests = SpareObjects<Waiting>()
     /// Nil unless somebody takes them.
     var callEvents: [CallEvent]?
     /// Whether a client sends empty reports, to tell a node that waits for the log from one that has stopped.

@@ -162,9 +162,10 @@ extension NodeRuntime {
     /// Passes the holder's operations to the batcher. Returns whether there were any.
     private mutating func submitOwnOperations(now: ClockTime) -> Bool {
         guard let own = holder.takeAccountOperations() else { return false }
-        for i in own.operations.indices {
-            if i + 2 < own.operations.count { state.accounts.prefetch(own.operations[i + 2]) }
-            submit(own.operations[i], for: .holder(own.first + UInt64(i)), now: now)
+        let operations: Span<AccountOperation> = own.operations.span
+        operations.forEachInPlace { i, operation in
+            state.accounts.prefetch(operations, at: i, toStore: false)
+            submit(operation, for: .holder(own.first + UInt64(i)), now: now)
         }
         return true
     }
@@ -175,15 +176,18 @@ extension NodeRuntime {
             batch.proposer == owner.processID
             ? accountBatcher.applied(batch.number, outcomes: outcomes, clock: state.accounts.clock, now: now) : []
         holder.expectDecisions(callers.count)
-        for (i, outcome) in outcomes.enumerated() {
-            if case .change(let request, _) = batch.operations[i], case .changed(.done) = outcome {
-                changed(by: request, now: now)
+        for i in outcomes.indices {
+            switch batch.operations[i] {
+            case .change(let request, _): if case .changed(.done) = outcomes[i] { changed(by: request, now: now) }
+            case .end: if case .ended(let ended?) = outcomes[i] { holder.expectRest(of: ended, store: store, now: now) }
+            case .plain(let commands): applied(commands, now: now)
+            default: break
             }
-            if case .ended(let ended?) = outcome { holder.expectRest(of: ended, store: store, now: now) }
-            if case .plain(let commands) = batch.operations[i] { applied(commands, now: now) }
             guard i < callers.count else { continue }
-            deliver(outcome, to: callers[i], now: now)
-            if case .request(let request) = batch.operations[i], case .answer(let answer) = outcome, answer.lent > 0 {
+            deliver(outcomes[i], to: callers[i], now: now)
+            if case .client = callers[i], case .request(let request) = batch.operations[i],
+                case .answer(let answer) = outcomes[i], answer.lent > 0
+            {
                 returnIfUnheard(answer, to: request, of: callers[i], now: now)
             }
         }

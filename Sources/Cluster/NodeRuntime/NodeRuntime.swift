@@ -239,18 +239,16 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// caller.
     public mutating func submit(_ requests: [PendingRequest], sink: Int, now: ClockTime) {
         precondition(sink >= 0, "sinks count from 0: \(Holder.clientSink) is the lender's")
-        // Indexing a `Span` borrows each request instead of copying it.
-        let requests = requests.span
         ownKeys.removeAll(keepingCapacity: true)
         holder.expectDecisions(requests.count)
-        for i in requests.indices {
-            let (id, range) = (requests[i].bucket.id, requests[i].bucket.range)
-            ownKeys.append(
-                owner.isServing(range) ? holder.identity(of: requests[i].bucket, key: requests[i].keyBytes) : nil)
+        requests.span.forEachInPlace { i, request in
+            let (id, range) = (request.bucket.id, request.bucket.range)
+            let isOwn: Bool = !request.bucket.isAccount && owner.isServing(range)
+            ownKeys.append(isOwn ? holder.identity(of: request.bucket, key: request.keyBytes) : nil)
             holder.prefetch(id)
-            owner.prefetch(ownKeys[i]?.id ?? id, in: range, state: state)
+            if isOwn { owner.prefetch(ownKeys[i]?.id ?? id, in: range, state: state) }
         }
-        for i in requests.indices { submit(requests[i], key: ownKeys[i], sink: sink, now: now) }
+        requests.span.forEachInPlace { submit($1, key: ownKeys[$0], sink: sink, now: now) }
     }
 
     mutating func submit(_ request: PendingRequest, key: KeyIdentity?, sink: Int, now: ClockTime) {

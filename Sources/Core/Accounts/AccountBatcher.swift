@@ -37,6 +37,9 @@ package struct AccountBatcher: Sendable {
         var since: ClockTime
         /// The places that it may take in the budget.
         var places: Int = 0
+        /// That of its operation, which is costly to read.
+        var account: BucketID?
+        let inPlace = InPlace()
 
         /// Whether nobody waits for it any more. Returned tokens are never too late.
         func isLate(at now: ClockTime) -> Bool {
@@ -57,6 +60,14 @@ package struct AccountBatcher: Sendable {
         var proposedAt: ClockTime?
         /// Whether one of its callers was told that nobody could decide. Then it is never proposed again.
         var isGivenUp: Bool = false
+
+        var operations: [AccountOperation] { pending.indices.map { pending[$0].operation } }
+
+        func isLate(at now: ClockTime) -> Bool {
+            var isLate: Bool = false
+            pending.span.forEachInPlace { if $1.isLate(at: now) { isLate = true } }
+            return isLate
+        }
     }
 
     private let process: NodeProcessID
@@ -106,44 +117,58 @@ package struct AccountBatcher: Sendable {
         _ operation: AccountOperation, for caller: Caller, table: borrowing AccountTable, context: Context,
         now: ClockTime
     ) -> AccountOutcome? {
-        let operation: AccountOperation = table.knowsCalls ? operation : operation.inFormat11
-        var pending = Pending(operation: operation, caller: caller, since: now)
-        if case .plain(let commands) = operation {
-            let room = table.room(for: commands.all, pending: pendingNewKeys, budget: context.budget)
-            pending.operation = .plain(PlainCommands(commands.all, room: room.allowed))
-            pending.places = room.expected
-        }
         if case .request(var request) = operation {
-            if request.id?.use == .record, !table.hasRoomForID(budget: context.budget) { request.id!.use = .refuse }
-            request.mayOpen = table.hasRoom(for: request.limits, pending: pendingNewKeys, budget: context.budget)
-            let estimate: ClusterClock? = clock(of: table, now: now)
-            table.rule(on: request, at: estimate ?? table.clock, drift: context.drift, into: &ruling)
-            if context.isCurrent, request.call == 0, !request.needsLog, pendingByAccount[request.account] == nil,
-                !table.isPlain(request),
-                let answer = answer(by: ruling, knowsTime: estimate != nil)
-            {
-                return counted(.answer(answer), of: operation)
-            }
-            (pending.operation, pending.places) = (
-                .request(request), ruling.isNew && request.mayOpen ? request.places : 0
-            )
+            if !table.knowsCalls { request.reduceToFormat11() }
+            return submit(&request, for: caller, table: table, context: context, now: now)
         }
-        if case .end(let id, let actual, var call?) = operation, !table.hasRoomForID(budget: context.budget) {
+        var (operation, places): (AccountOperation, Int) = (table.knowsCalls ? operation : operation.inFormat11, 0)
+        switch operation {
+        case .plain(let commands):
+            let room = table.room(for: commands.all, pending: pendingNewKeys, budget: context.budget)
+            (operation, places) = (.plain(PlainCommands(commands.all, room: room.allowed)), room.expected)
+        case .end(let id, let actual, var call?) where !table.hasRoomForID(budget: context.budget):
             call.use = .refuse
-            pending.operation = .end(reservation: id, actual: actual, id: call)
-        }
-        if case .lockOut(_, let rule, _) = operation {
+            operation = .end(reservation: id, actual: actual, id: call)
+        case .lockOut(_, let rule, _):
             guard table.hasRoom(for: .rule(rule, plan: .none), pending: pendingNewKeys, budget: context.budget) else {
                 return .answer(AccountAnswer(.noRoom))
             }
-            pending.places = 1
+            places = 1
+        default: break
         }
-        // Tokens that come back have room of their own.
-        let isReturn: Bool = if case .putBack = operation { true } else { false }
-        guard queue.count < Self.maximumQueued * (isReturn ? 2 : 1) else {
-            return Self.failure(.overloaded, of: operation)
+        return add(
+            Pending(operation: operation, caller: caller, since: now, places: places, account: operation.account))
+    }
+
+    private mutating func submit(
+        _ request: inout AccountRequest, for caller: Caller, table: borrowing AccountTable, context: Context,
+        now: ClockTime
+    ) -> AccountOutcome? {
+        if request.id?.use == .record, !table.hasRoomForID(budget: context.budget) { request.id!.use = .refuse }
+        request.mayOpen = table.hasRoom(for: request.limits, pending: pendingNewKeys, budget: context.budget)
+        let estimate: ClusterClock? = clock(of: table, now: now)
+        table.rule(on: request, at: estimate ?? table.clock, drift: context.drift, into: &ruling)
+        if context.isCurrent, request.call == 0, !request.needsLog, pendingByAccount[request.account] == nil,
+            !table.isPlain(request), ruling.isReadOnly, let answer = answer(by: ruling, knowsTime: estimate != nil)
+        {
+            count(answer.refusal, of: request)
+            return .answer(answer)
         }
-        if let account = operation.account { pendingByAccount.add(1, to: account) }
+        return add(
+            Pending(
+                operation: .request(request), caller: caller, since: now,
+                places: ruling.isNew && request.mayOpen ? request.places : 0, account: request.account))
+    }
+
+    /// Returns a failure if the queue is full.
+    private mutating func add(_ pending: consuming Pending) -> AccountOutcome? {
+        if queue.count >= Self.maximumQueued {
+            // Tokens that come back have room of their own.
+            guard case .putBack = pending.operation, queue.count < 2 * Self.maximumQueued else {
+                return Self.failure(.overloaded, of: pending.operation)
+            }
+        }
+        if let account = pending.account { pendingByAccount.add(1, to: account) }
         pendingNewKeys += pending.places
         queue.append(pending)
         return nil
@@ -158,10 +183,10 @@ package struct AccountBatcher: Sendable {
             steady: max(table.clock.steady, anchor.clock.steady + passed), offset: table.clock.offset)
     }
 
-    /// The answer, if the log would give the same one.
+    /// The answer of a ruling that stores nothing, if the log would give the same one.
     private func answer(by ruling: AccountTable.Ruling, knowsTime: Bool) -> AccountAnswer? {
         var answer: AccountAnswer = ruling.answer
-        guard ruling.isReadOnly, answer.refusal != .notYet, answer.refusal != .noRule else { return nil }
+        guard answer.refusal != .notYet, answer.refusal != .noRule else { return nil }
         guard ruling.dependsOnTime else { return answer }
         guard knowsTime, let delay = anchor?.delay else { return nil }
         if answer.refusal == .noRoom { return answer }
@@ -177,10 +202,9 @@ package struct AccountBatcher: Sendable {
         while !queue.isEmpty, inFlight.count < Self.maximumBatches {
             guard inFlight.isEmpty || isTick || queue.count >= GroupCommit.largeBatch else { break }
             var (count, bytes): (Int, Int) = (0, 0)
-            for pending in queue.prefix(AccountOperation.maximumPerBatch) {
+            queue.span.extracting(first: AccountOperation.maximumPerBatch).forEachInPlace { i, pending in
                 bytes += pending.operation.maximumBytes
-                guard count == 0 || bytes <= Self.maximumBytes else { break }
-                count += 1
+                if i == 0 || bytes <= Self.maximumBytes { count += 1 }
             }
             // The operations of a call stay together.
             let call: UInt32 = count < queue.count ? queue[count].operation.call : 0
@@ -193,8 +217,7 @@ package struct AccountBatcher: Sendable {
         func isDue(_ batch: Batch) -> Bool {
             !batch.isGivenUp && batch.proposedAt.map { now - $0 > Self.proposalTimeout } ?? true
         }
-        for i in inFlight.indices
-        where isDue(inFlight[i]) && inFlight[i].pending.contains(where: { $0.isLate(at: now) }) {
+        for i in inFlight.indices where isDue(inFlight[i]) && inFlight[i].isLate(at: now) {
             (inFlight[i].isGivenUp, needsBatch) = (true, true)
         }
         if needsBatch, inFlight.last?.isGivenUp != false {
@@ -205,7 +228,7 @@ package struct AccountBatcher: Sendable {
         var due: [AccountBatch] = []
         for i in inFlight.indices where isDue(inFlight[i]) {
             inFlight[i].proposedAt = now
-            let operations: [AccountOperation] = inFlight[i].pending.map(\.operation)
+            let operations: [AccountOperation] = inFlight[i].operations
             due.append(
                 AccountBatch(proposer: process, number: inFlight[i].number, after: applied, operations: operations))
         }
@@ -235,11 +258,14 @@ package struct AccountBatcher: Sendable {
         queue.insert(contentsOf: inFlight[..<at].flatMap(\.pending), at: 0)
         hasRequeued = hasRequeued || at > 0
         inFlight.removeSubrange(...at)
-        for (pending, outcome) in zip(batch.pending, outcomes) {
+        var callers: [Caller] = []
+        callers.reserveCapacity(outcomes.count)
+        batch.pending.span.forEachInPlace { i, pending in
             end(pending)
-            _ = counted(outcome, of: pending.operation)
+            count(outcomes[i], of: pending)
+            callers.append(pending.caller)
         }
-        return batch.pending.map(\.caller)
+        return callers
     }
 
     /// Handles a snapshot, which does not say what became of the batches that it contains.
@@ -274,24 +300,27 @@ package struct AccountBatcher: Sendable {
 
     private mutating func end(_ pending: Pending) {
         pendingNewKeys -= pending.places
-        if let account = pending.operation.account { pendingByAccount.add(-1, to: account) }
+        if let account = pending.account { pendingByAccount.add(-1, to: account) }
     }
 
-    private mutating func counted(_ outcome: AccountOutcome, of operation: AccountOperation) -> AccountOutcome {
-        if case .answer(let answer) = outcome, answer.refusal == .noRoom, case .request(let request) = operation {
+    /// Counts refusals for lack of memory.
+    private mutating func count(_ outcome: AccountOutcome, of pending: Pending) {
+        switch outcome {
+        case .answer(let answer) where answer.refusal != .quota:
+            if case .request(let request) = pending.operation { count(answer.refusal, of: request) }
+        case .plain(let results) where results.contains { $0.failure == .noRoom }:
+            refusedKeys += UInt64(results.count { $0.failure == .noRoom })
+            limitWithoutRoom = .plainKeys
+        default: break
+        }
+    }
+
+    private mutating func count(_ refusal: AccountAnswer.Refusal, of request: AccountRequest) {
+        if refusal == .noRoom {
             refusedKeys += UInt64(request.count)
             limitWithoutRoom = BudgetedLimit(request.limits)
         }
-        if case .request(let request) = operation, request.id?.use == .refuse, case .answer(let answer) = outcome,
-            answer.refusal == .overloaded
-        {
-            refusedIDs += 1
-        }
-        if case .plain(let results) = outcome, results.contains(where: { $0.failure == .noRoom }) {
-            refusedKeys += UInt64(results.count { $0.failure == .noRoom })
-            limitWithoutRoom = .plainKeys
-        }
-        return outcome
+        if refusal == .overloaded, request.id?.use == .refuse { refusedIDs += 1 }
     }
 }
 

@@ -23,7 +23,8 @@ extension ByteWriter {
         write(batch.after)
         write(batch.clock.wall)
         write(batch.clock.passed)
-        write(each: batch.operations) { $0.write($1) }
+        write(UInt32(batch.operations.count))
+        batch.operations.span.forEachInPlace { write($1) }
         guard let deadline = batch.deadline else { return }
         write(deadline)
         write(varying: batch.clock.leap)

@@ -30,6 +30,8 @@ public struct AccountRequest: Hashable, Sendable {
     package init(account: BucketID, limits: AccountLimits, purpose: Purpose = .take, cost: Int64, count: UInt32) {
         (self.account, self.limits, self.purpose, self.cost, self.count) = (account, limits, purpose, cost, count)
     }
+
+    mutating func reduceToFormat11() { (key, needsLog) = (nil, false) }
 }
 
 /// Tokens that were counted and not used.
@@ -97,7 +99,7 @@ public enum AccountOperation: Hashable, Sendable {
     package var inFormat11: AccountOperation {
         switch self {
         case .request(var request):
-            (request.key, request.needsLog) = (nil, false)
+            request.reduceToFormat11()
             return .request(request)
         case .lockOut(let account, let rule, _): return .lockOut(account, rule: rule)
         default: return self

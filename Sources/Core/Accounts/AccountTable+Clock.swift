@@ -44,7 +44,8 @@ extension AccountTable {
     /// A counter after the steps that it has not seen. A window that opened too early joins the right one.
     func datedAgain(_ known: Counter, by terms: CounterTerms) -> Counter {
         var counter: Counter = known
-        (counter.era, counter.stamp) = (era, min(1, known.stamp))
+        counter.era = era
+        counter.outdateBill()
         guard terms.isFixed else { return counter }
         let steps: ArraySlice<ClockStep> = clockSteps.suffix(Int(era &- known.era))
         var opened: Int64 = known.start

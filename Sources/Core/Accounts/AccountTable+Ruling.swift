@@ -1,3 +1,4 @@
+import Basics
 package import LimiterCore
 
 // The decision about requests to an account. It changes nothing, so a node can also ask its own replica whether a
@@ -15,6 +16,7 @@ extension AccountTable {
         var block: Block?
         /// Whether the key needs a place that it does not have yet.
         package var isNew: Bool = false
+        private let inPlace = InPlace()
 
         /// Whether nothing is stored.
         package var isReadOnly: Bool {
@@ -72,23 +74,23 @@ extension AccountTable {
         // An answer does not hold beyond any window or block.
         var end: Int64 = answer.blockedUntil > 0 ? answer.blockedUntil : .max
         var (lacksCounter, waitsForLoans, isUnnamed): (Bool, Bool, Bool) = (false, false, false)
-        for i in windows.indices {
-            let (credits, lentUntil): (Int64, Int64) = (
-                windows[i].terms.credits ?? 0, windows[i].stored?.lentUntil ?? 0
-            )
-            options.formUnion(windows[i].terms.options)
-            room = min(room, windows[i].room.map { $0 + credits } ?? .max)
-            end = min(end, windows[i].slide?.firstEnd ?? windows[i].counter.end)
-            if windows[i].isOpen, lentUntil > 0, clock.steady < lentUntil + AccountAnswer.returningTime {
+        var first: (limit: Int64?, used: Int64)?
+        windows.span.forEachInPlace { i, window in
+            if i == 0 { first = (window.limit, window.counter.used) }
+            let (credits, lentUntil): (Int64, Int64) = (window.terms.credits ?? 0, window.stored?.lentUntil ?? 0)
+            options.formUnion(window.terms.options)
+            room = min(room, window.room.map { $0 + credits } ?? .max)
+            end = min(end, window.slide?.firstEnd ?? window.counter.end)
+            if window.isOpen, lentUntil > 0, clock.steady < lentUntil + AccountAnswer.returningTime {
                 answer.mayFall = true
             }
-            if !windows[i].isOpen, clock.steady < lentUntil { waitsForLoans = true }
+            if !window.isOpen, clock.steady < lentUntil { waitsForLoans = true }
             // Borrowed tokens would make others spend credits too early, and have no time to slide by.
-            if credits > 0 || windows[i].slide != nil { mayLend = false }
-            if windows[i].terms.credits != nil || windows[i].slide != nil { isOrdinary = false }
-            if windows[i].stored == nil {
+            if credits > 0 || window.slide != nil { mayLend = false }
+            if window.terms.credits != nil || window.slide != nil { isOrdinary = false }
+            if window.stored == nil {
                 lacksCounter = true
-            } else if windows[i].stored?.stamp == 0 {
+            } else if window.stored?.stamp == 0 {
                 isUnnamed = true
             }
         }
@@ -100,9 +102,7 @@ extension AccountTable {
             ruling.answer = answer
             return
         }
-        count(
-            request, room: room, first: windows.isEmpty ? nil : (windows[0].limit, windows[0].counter.used),
-            options: options, in: &answer)
+        count(request, room: room, first: first, options: options, in: &answer)
         let isRefused: Bool = answer.admitted < request.count
         if mayLend, !isRefused, answer.blockedUntil == 0, !windows.isEmpty, !options.contains(.extends),
             answer.life >= AccountTable.minimumLife
@@ -209,9 +209,8 @@ extension AccountTable {
         ruling: inout Ruling
     ) {
         let (counted, lent, life) = (ruling.answer.counted, ruling.answer.lent, ruling.answer.life)
-        for i in windows.indices {
-            if let figures = windows[i].figures { ruling.answer.windows.append(figures) }
-            guard windows[i].isOpen else { continue }
+        windows.span.forEachInPlace { if let figures = $1.figures { ruling.answer.windows.append(figures) } }
+        for i in windows.indices where windows[i].isOpen {
             ruling.paid += windows[i].count(counted + lent, at: clock.time)
             if lent > 0 {
                 windows[i].counter.lentUntil = max(windows[i].counter.lentUntil, clock.steady + drift.longest(life))

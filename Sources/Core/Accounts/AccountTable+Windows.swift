@@ -64,7 +64,7 @@ extension AccountTable {
             (window.counter.used, window.counter.previousUsed) = (usage.used, 0)
             window.counter.end = min(usage.lastEnd ?? terms.end(ofWindowAt: clock.time), counter.end)
         } else if terms.credits != nil, isOpen {
-            window.fromCredits = storedBill(terms.id, at: clock)?.current.fromCredits ?? 0
+            window.fromCredits = books.bill(terms.id, at: clock)?.current.fromCredits ?? 0
         }
         return window
     }
@@ -94,7 +94,7 @@ extension AccountTable {
             books.store(slide, as: id)
             return nil
         }
-        var bill: Bill? = storedBill(id, at: clock)
+        var bill: Bill? = storedBill(of: counter, id)
         let isLatest: Bool = time >= counter.start
         guard isLatest || isPrevious(time, to: counter, bill, terms) else { return nil }
         let window: WritableKeyPath<Bill, Bill.Window> = isLatest ? \.current : \.previous
@@ -110,7 +110,7 @@ extension AccountTable {
         if freed > 0 {
             bill![keyPath: window].fromCredits -= freed
             books.bills.set(id, to: bill)
-            counter.stamp = min(1, counter.stamp)
+            counter.outdateBill()
         }
         store(counter, as: id)
         return freed

@@ -91,15 +91,14 @@ package struct AccountTable: ~Copyable {
         var outcomes: [AccountOutcome] = []
         var ruling = Ruling()
         outcomes.reserveCapacity(batch.operations.count)
-        while outcomes.count < batch.operations.count {
+        let operations: Span<AccountOperation> = batch.operations.span
+        while outcomes.count < operations.count {
             // Each operation has a time of its own, so a time tells whether tokens were counted before a reset.
             clock.time += 1
-            if outcomes.count + 2 < batch.operations.count {
-                prefetch(batch.operations[outcomes.count + 2])
-            }
-            let call: UInt32 = batch.operations[outcomes.count].call
+            prefetch(operations, at: outcomes.count, toStore: true)
+            let call: UInt32 = operations[outcomes.count].call
             if call == 0 {
-                outcomes.append(apply(batch.operations[outcomes.count], at: index, drift: drift, &ruling))
+                outcomes.append(apply(operations[outcomes.count], at: index, drift: drift, &ruling))
             } else {
                 outcomes += apply(
                     together: batch.operations[outcomes.count...].prefix { $0.call == call }, drift: drift)
@@ -114,7 +113,8 @@ package struct AccountTable: ~Copyable {
         }
         if case .rule(_, let plan) = request.limits { customer?.plan = plan }
         if ruling.bringsName, let customer { updateBooks(of: customer) }
-        for window in ruling.windows where window.isChanged {
+        ruling.windows.span.forEachInPlace { _, window in
+            guard window.isChanged else { return }
             if request.purpose == .reset {
                 store(nil as Counter?, as: window.terms.id)
             } else {
@@ -149,8 +149,8 @@ package struct AccountTable: ~Copyable {
     ) -> AccountOutcome {
         switch operation {
         case .plain(let commands): return execute(commands, drift: drift)
-        case .request(let request) where isPlain(request): return .answer(decide(withoutLending: request, drift: drift))
         case .request(let request):
+            if isPlain(request) { return .answer(decide(withoutLending: request, drift: drift)) }
             rule(on: request, at: clock, drift: drift, into: &ruling)
             store(ruling, about: request)
             if ruling.answer.admitted > 0 { remember(request) }
@@ -191,12 +191,24 @@ package struct AccountTable: ~Copyable {
 
     // MARK: The tables
 
-    /// Makes a request faster that comes a moment later. With many keys, their cells are in no cache.
-    package func prefetch(_ operation: AccountOperation) {
-        guard case .request(let request) = operation else { return }
-        guard let rule = request.limits.rule else { return counters.prefetch(request.account) }
-        guard let period = policies[rule]?.periods.first else { return }
-        counters.prefetch(CounterTerms.id(of: period, in: request.account))
+    /// Makes the requests faster that come from `place` on. With many keys, their cells are in no cache, and the
+    /// processor can wait for several at once.
+    package func prefetch(_ operations: Span<AccountOperation>, at place: Int, toStore: Bool) {
+        if place % 8 == 0, counters.count > 4_096 { prefetch(operations.extracting(droppingFirst: place), toStore) }
+    }
+
+    @inline(never)
+    private func prefetch(_ operations: Span<AccountOperation>, _ toStore: Bool) {
+        var (ids, accounts) = (InlineArray<8, BucketID?>(repeating: nil), InlineArray<8, BucketID?>(repeating: nil))
+        for i in 0..<min(8, operations.count) {
+            guard case .request(let request) = operations[i] else { continue }
+            let period: Period? = request.limits.rule.flatMap { policies[$0]?.periods.first }
+            ids[i] = period.map { CounterTerms.id(of: $0, in: request.account) } ?? request.account
+            if toStore, period != nil { accounts[i] = request.account }
+        }
+        for i in 0..<8 { if let id = ids[i] { counters.prefetch(id) } }
+        // Only a new key needs its name.
+        for i in 0..<8 { if let account = accounts[i], counters[ids[i]!] == nil { books.names.prefetch(account) } }
     }
 
     func counter(_ id: BucketID, at clock: ClusterClock) -> Counter? {

@@ -28,6 +28,14 @@ struct Counter: Hashable, Sendable, BitwiseCopyable {
     /// Whether it can no longer change any decision. Then it does not matter whether a replica still has it.
     func isOver(at clock: ClusterClock) -> Bool { clock.isPast(keptUntil) && clock.steady >= lentUntil }
 
+    /// Where its bill is if it has none of its own.
+    var sharedBill: BucketID? {
+        stamp > 1 ? BucketID(high: (stamp | 1) ^ limit.bits &* 0x9e37_79b9_7f4a_7c15, low: limit.bits) : nil
+    }
+
+    /// Makes its next change write its bill again.
+    mutating func outdateBill() { if stamp != 0 { stamp |= 1 } }
+
     /// Its limit, if an export would miss it.
     var unnamed: LimitNumber? { stamp == 0 && !limit.isOfCaller ? limit : nil }
 }

@@ -1,3 +1,4 @@
+import Basics
 import LimiterCore
 
 /// How a request counts in one of its key's counters.
@@ -15,6 +16,7 @@ struct CounterTerms {
     var credits: Int64?
     /// Whether credits are spent once it is used up: it is the longest quota with windows of a key with terms.
     var takesCredits: Bool = false
+    private let inPlace = InPlace()
 
     /// The account's identity is a keyed hash, so this one is as good.
     static func id(of period: Period, in account: BucketID) -> BucketID {

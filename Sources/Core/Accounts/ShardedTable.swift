@@ -36,9 +36,11 @@ struct ShardedTable<Value: Sendable>: Sendable {
         owedSteps = min(owedSteps + (isClean ? 1 + steps / 8 : steps), count)
         while owedSteps > 0, owedSteps >= min(Self.stepsPerShard, shards[hand].count), count > 0 {
             let before: Int = shards[hand].count
-            shards[hand].sweep(Self.stepsPerShard, where: isRemoved, removed: removed)
-            count -= before - shards[hand].count
-            if before > 0 { isClean = before == shards[hand].count }
+            if before > 0 {
+                shards[hand].sweep(Self.stepsPerShard, where: isRemoved, removed: removed)
+                count -= before - shards[hand].count
+                isClean = before == shards[hand].count
+            }
             owedSteps -= min(Self.stepsPerShard, before)
             hand = (hand + 1) % shards.count
         }

@@ -53,6 +53,7 @@ final class ConnectionMailbox: LoopMailbox, PlainAnswerSink, @unchecked Sendable
 
     override func receive(_ decisions: [(number: UInt64, decision: Decision)]) {
         var touched: [ConnectionHandler] = []
+        touched.reserveCapacity(min(decisions.count, connections.count))
         var last: ConnectionHandler?
         for (number, decision) in decisions {
             if last?.number != UInt32(number >> 32) { last = connections[UInt32(number >> 32)] }

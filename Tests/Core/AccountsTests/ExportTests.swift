@@ -53,6 +53,22 @@ struct ExportTests {
         #expect(found == [])
     }
 
+    @Test func keysShareABillOnlyIfItIsTheSame() throws {
+        var ledger = Ledger(api)
+        ledger.change(.plan("pro"), key: "down")
+        for key in ["a", "b", "down"] { ledger.take(5, key: key) }
+        ledger.wait(32 * day)
+        for key in ["new", "a", "b"] { ledger.take(1, key: key) }
+        ledger.change(.plan(nil), key: "down")
+        ledger.take(1, key: "down")
+        ledger.follow([rule(quota(7))])
+        try ledger.restart()
+        let page = ledger.page { $0.usage = .previous }
+        let limits = Dictionary(uniqueKeysWithValues: zip(page.names, page.keys.map { $0.usage[0].limit }))
+        let bills = ledger.table.books.bills.count
+        #expect(limits == ["a": 100, "b": 100, "down": 1_000] && bills == 4)
+    }
+
     @Test func aPastWindowIsFoundByThePlanThatItHad() throws {
         var ledger = Ledger(api)
         ledger.change(.plan("pro"), .used(500, per: nil), key: "down")

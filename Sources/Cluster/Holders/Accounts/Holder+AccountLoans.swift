@@ -19,7 +19,8 @@ extension Holder {
     mutating func beginLoan(
         _ view: AccountView, _ asked: OpenAccounts.Asked, store: some AllowanceStore, now: ClockTime
     ) {
-        let (id, answer) = (view.account.id, view.answer)
+        let id: BucketID = view.account.id
+        var answer: AccountAnswer { view.answer }
         // The log has counted from a moment after this process asked.
         let until: ClockTime = asked.since + answer.life
         let isTake: Bool =

@@ -14,9 +14,8 @@ extension Holder {
 
     /// Returns a request's account. If the log cannot be asked, it decides the request and returns nil.
     mutating func openAccount(for waiting: Waiting, now: ClockTime) -> BucketID? {
-        let request: PendingRequest = waiting.request
-        if let id = directory?.account(of: request.bucket, key: request.key).id, reachesLog(now: now) {
-            accounts.begin(id, key: request.keyBytes, now: now)
+        if let id = directory?.account(of: waiting.request.bucket, key: waiting.request.key).id, reachesLog(now: now) {
+            accounts.begin(id, key: waiting.request.keyBytes, now: now)
             if waiting.step?.kind ?? .read == .read, !waiting.hasID {
                 accounts.open[known: id].demand.add(requests: 1, tokens: 0, now: now)
             }
@@ -172,13 +171,14 @@ extension Holder {
             return
         }
         let rate: RequestedBucket? = directory.rate(of: bucket, key: accounts.open[at: at].key, plan: answer.plan)
-        let view: AccountView = accounts.spareViews.view(
-            of: account, rate: rate,
+        let view: AccountView = .made(
+            from: &accounts.spareViews, of: account, rate: rate,
             tier: policy.flatMap { policy in policy.index(of: answer.plan).map { policy.tiers[$0] } },
             answer: answer, heardAt: now)
         decide(asked, by: view, now: now)
         if bucket.isAccount { beginLoan(view, asked, store: store, now: now) }
         accounts.spareViews.add(view)
+        for request in asked.requests { retire(request) }
     }
 
     /// Takes an answer that describes no account: about a reservation, or that a count was withheld.
@@ -201,9 +201,8 @@ extension Holder {
         var spent: Int64 = 0
         for k in asked.requests.indices {
             let waiting: Waiting = asked.requests[k]
-            let request: PendingRequest = waiting.request
             let tokens: Int64 =
-                asked.requests.count == 1 ? view.answer.counted : min(request.cost, view.answer.counted - spent)
+                asked.requests.count == 1 ? view.answer.counted : min(waiting.request.cost, view.answer.counted - spent)
             let isAdmitted: Bool = k < view.answer.admitted
             let before: Int64 = spent
             spent += tokens
@@ -211,7 +210,8 @@ extension Holder {
                 take(
                     AccountResult(view: view, spent: before, tokens: tokens, isRefused: !isAdmitted), for: waiting,
                     now: now)
-            } else if isAdmitted, tokens > 0, request.purpose == .take, request.bucket.onIsolation == .deny,
+            } else if isAdmitted, tokens > 0, waiting.request.purpose == .take,
+                waiting.request.bucket.onIsolation == .deny,
                 waiting.id == nil
             {
                 // Its caller was told that nobody could decide. A reservation in the log is ended as a whole.
@@ -249,7 +249,7 @@ extension RequestedBucket {
 
 extension Holder.Waiting {
     /// Whether the log can decide both as one group.
-    fileprivate func isLike(_ other: Self) -> Bool {
+    fileprivate func isLike(_ other: Holder.Waiting) -> Bool {
         let (a, b) = (request, other.request)
         return a.purpose == .take && b.purpose == .take && a.cost > 0 && a.cost == b.cost && a.isDemand == b.isDemand
             && a.bucket.id == b.bucket.id && a.bucket.hasSameAccountLimits(as: b.bucket) && !a.bucket.saturates

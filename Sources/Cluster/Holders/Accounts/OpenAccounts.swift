@@ -1,4 +1,5 @@
 import Accounts
+import Basics
 import LimiterCore
 
 /// The accounts that a holder is asking about or has an allowance of, and its operations on their way to the log.
@@ -17,6 +18,7 @@ struct OpenAccounts {
         var operationsWithRequests: Int = 0
         /// Its allowance in the table; nil if there is none.
         var loan: Loan?
+        let inPlace = InPlace()
     }
 
     struct Loan {
@@ -39,13 +41,14 @@ struct OpenAccounts {
         var since: ClockTime
         /// False if the clock may have stopped since then, so that an allowance would have no known end.
         var mayLend: Bool = true
+        let inPlace = InPlace()
     }
 
     var open = WorkTable<BucketID, Account>()
     /// Accounts that may have something to do. Some are listed twice.
     var due: [BucketID] = []
     var asked = WorkTable<UInt64, Asked>()
-    var spareViews = AccountView.Spares()
+    var spareViews = SpareObjects<AccountView>()
     /// The operations that have not left yet. Their numbers end just before ``nextNumber``.
     var unsent: [AccountOperation] = []
     var nextNumber: UInt64 = 1

@@ -1,3 +1,4 @@
+import Basics
 import LimiterCore
 
 /// The order in which a call meets its limits (design, section 10):
@@ -10,14 +11,15 @@ import LimiterCore
 /// ``next(isKnownShort:now:)``, passes their answers in, and asks again when it has them all.
 struct CallSteps {
     /// The numbers are those of permits.
-    enum Action: Equatable {
+    enum Action {
         case read(Int)
         /// Takes the rate's tokens.
         case take(Int)
         /// Looks at the rate.
         case look(Int)
+        case count(Int)
         /// The accounts of `remembers` have nothing to count, and only keep the idempotency key.
-        case count(ShortList<Int>, remembers: ShortList<Int> = [], reserves: Bool)
+        indirect case countTogether(ShortList<Int>, remembers: ShortList<Int>, reserves: Bool)
         /// Waits until the log has decided all earlier calls, and asks it whether one had the same idempotency key.
         case recall(Int)
         /// Returns all that a permit has got. Like the next two, it has no answer.
@@ -53,6 +55,7 @@ struct CallSteps {
     private var isNew: Bool = false
     /// The log's answer, if that knew its idempotency key.
     private(set) var earlier: AccountAnswer?
+    private let inPlace = InPlace()
 
     /// A call that keeps finding its tokens held by others is refused, and told to retry at once.
     private static let maximumAttempts: Int = 4
@@ -153,7 +156,7 @@ struct CallSteps {
 
     /// What to do next. `isKnownShort` says whether the holder has heard that a bucket lacks so many tokens.
     mutating func next(isKnownShort: (RequestedBucket, Int64) -> Bool, now: ClockTime) -> ShortList<Action> {
-        if earlier != nil, phase != .replay {
+        if hasID, earlier != nil, phase != .replay {
             phase = .replay
             return returns + all { $0.bucket != nil }.mapped(Action.look)
         }
@@ -202,14 +205,14 @@ struct CallSteps {
 
     private func all(where matches: (PermitProgress) -> Bool) -> ShortList<Int> {
         var found = ShortList<Int>()
-        for i in permits.indices where matches(permits[i]) { found.append(i) }
+        permits.span.forEachInPlace { i, permit in if matches(permit) { found.append(i) } }
         return found
     }
 
     private mutating func count() -> ShortList<Action> {
         let due: ShortList<Int> = all(where: \.needsCount)
         // The call may pass without these, so each counts by itself.
-        let apart: ShortList<Int> = all { $0.need != .required && $0.needsCount }
+        let apart: ShortList<Int> = due.isEmpty ? due : all { $0.need != .required && $0.needsCount }
         if needsReservation, permits.contains(where: { $0.alone != nil }) { needsReservation = false }
         guard !due.isEmpty || needsReservation || needsID else {
             return all { $0.outcome != .allowed && $0.taken != nil }.mapped(Action.giveBack) + finish()
@@ -220,8 +223,9 @@ struct CallSteps {
             return [.pause]
         }
         (phase, hasCountedRequired) = (.counts, apart.isEmpty)
-        guard apart.isEmpty else { return apart.mapped { .count([$0], reserves: false) } }
-        return ShortList(one: .count(due, remembers: all { needsID && !$0.needsCount }, reserves: needsReservation))
+        guard apart.isEmpty else { return apart.mapped(Action.count) }
+        if permits.count == 1, due.count == 1, !needsReservation { return [.count(0)] }
+        return [.countTogether(due, remembers: all { needsID && !$0.needsCount }, reserves: needsReservation)]
     }
 
     private var returns: ShortList<Action> { all { $0.taken != nil || $0.isCounted }.mapped(Action.giveBack) }

@@ -18,11 +18,12 @@ extension Holder {
                 failure = .unavailable(.overloaded, limit: request.bucket.burst)
             }
         } else if isAdmitted, !request.gathers {
-            for permit in permits where permit.taken?.span != nil {
-                settle(permit, used: permit.request.cost, as: 0, since: call.steps.askedAt, store: store, now: now)
+            for i in permits.indices where permits[i].taken?.span != nil {
+                settle(
+                    permits[i], used: permits[i].request.cost, as: 0, since: call.steps.askedAt, store: store, now: now)
             }
         }
-        for permit in permits { noteAccount(of: permit, store: store, now: now) }
+        permits.span.forEachInPlace { noteAccount(of: $1, store: store, now: now) }
         guard request.joint != nil else {
             let span: HeldSpan? = request.gathers ? permits[0].taken?.span : nil
             decide(call.waiting, failure ?? permits[0].decision(now: now), span: span)

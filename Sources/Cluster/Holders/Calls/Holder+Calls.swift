@@ -25,7 +25,7 @@ extension Holder {
                 return submitToAccount(waiting, now: now)
             }
             let permit: PermitProgress = progress(request, .required, hasID: hasID)
-            return calls.begin(calls.call(waiting, for: permit, views: &accounts.spareViews))
+            return calls.begin(newCall(waiting, for: permit))
         }
         let reserves: Bool = if case .reserve? = request.joint?.kind { true } else { false }
         let call = OpenCalls.Call(
@@ -38,13 +38,24 @@ extension Holder {
         answer(call, failure, JointAnswer(decisions: decisions))
     }
 
+    /// A new call with one permit, in the memory of an earlier one.
+    private mutating func newCall(_ waiting: Waiting, for permit: consuming PermitProgress) -> OpenCalls.Call {
+        guard let call = calls.spares.take() else {
+            return OpenCalls.Call(waiting, CallSteps([permit], reserves: false, hasID: waiting.hasID))
+        }
+        if let view = call.steps.permits[0].account?.view { accounts.spareViews.add(view) }
+        retire(call.waiting)
+        call.begin(waiting, for: permit)
+        return call
+    }
+
     private func progress(_ request: PendingRequest, _ need: JointCall.Need, hasID: Bool) -> PermitProgress {
-        var request: PendingRequest = request
-        // Its account has its ids, under any rule.
-        if hasID { request.mayBeBlocked = true }
-        return PermitProgress(
+        var permit = PermitProgress(
             request: request, need: need, blockFor: directory?.policy(of: request.bucket)?.blockFor,
             totalCost: request.cost)
+        // Its account has its ids, under any rule.
+        if hasID { permit.request.mayBeBlocked = true }
+        return permit
     }
 
     private func permits(of request: PendingRequest) -> [PermitProgress] {
@@ -83,12 +94,18 @@ extension Holder {
         }
         // An answer that comes at once must not make the call ready.
         call.awaited += 1
-        while call.awaited == 1 {
+        var goesOn: Bool = true
+        while goesOn, call.awaited == 1 {
             let actions: ShortList<CallSteps.Action> = call.steps.next(
                 isKnownShort: { [drift] in store.knownRefusal(of: $1, by: $0, drift: drift, now: now) != nil }, now: now
             )
-            for action in actions { carryOut(action, for: call, store: store, now: now) }
-            if actions.last == .finish || actions.last == .pause { break }
+            for i in 0..<actions.count {
+                carryOut(actions[i], for: call, store: store, now: now)
+                switch actions[i] {
+                case .finish, .pause: goesOn = false
+                default: break
+                }
+            }
         }
         call.awaited -= 1
     }
@@ -101,7 +118,9 @@ extension Holder {
         case .take(let i): askRate(.take, i, of: call, now: now)
         case .look(let i): askRate(.look, i, of: call, now: now)
         case .recall(let i): submitToAccount(step(.recall, i, of: call, now: now), now: now)
-        case .count(let permits, let others, let reserves):
+        case .count(let i):
+            count([step(.count, i, of: call, now: now)], reserves: false, of: call, store: store, now: now)
+        case .countTogether(let permits, let others, let reserves):
             let steps: ShortList<Waiting> =
                 permits.mapped { step(.count, $0, of: call, now: now) }
                 + others.mapped { step(.remember, $0, of: call, now: now) }
@@ -112,7 +131,7 @@ extension Holder {
                 now: now)
             call.steps.gaveBack(i)
         case .drain(let i):
-            var drain: Waiting = waiting(call.steps.permits[i].request, sink: call.waiting.sink, now: now)
+            let drain: Waiting = waiting(call.steps.permits[i].request, sink: call.waiting.sink, now: now)
             drain.request.cost = call.steps.permits[i].totalCost
             drain.step = OpenCalls.Step(.count, of: nil, now: now)
             submitToAccount(drain, now: now)
@@ -128,17 +147,16 @@ extension Holder {
     }
 
     /// A permit's request as a step of its call.
-    private func step(_ kind: OpenCalls.Step.Kind, _ i: Int, of call: OpenCalls.Call, now: ClockTime) -> Waiting {
-        var waiting: Waiting = call.waiting
-        (waiting.request, waiting.step) = (
-            call.steps.permits[i].request, OpenCalls.Step(kind, of: call, permit: i, now: now)
-        )
-        return waiting
+    private mutating func step(_ kind: OpenCalls.Step.Kind, _ i: Int, of call: OpenCalls.Call, now: ClockTime)
+        -> Waiting
+    {
+        waiting(
+            call.steps.permits[i].request, as: OpenCalls.Step(kind, of: call, permit: i, now: now), of: call.waiting)
     }
 
     private mutating func askRate(_ kind: OpenCalls.Step.Kind, _ i: Int, of call: OpenCalls.Call, now: ClockTime) {
         let permit: PermitProgress = call.steps.permits[i]
-        var onward: Waiting = step(kind, i, of: call, now: now)
+        let onward: Waiting = step(kind, i, of: call, now: now)
         // A part that is closed to a client was measured in the rate that the client knows.
         (onward.request.bucket, onward.request.closed) = (permit.bucket!, 0)
         if kind == .look {
@@ -151,7 +169,7 @@ extension Holder {
             // A span comes back whole. A refund loses what has drained, but needs no settlement if the call passes.
             if call.waiting.request.joint != nil || permit.needsCount && !knowsCalls { onward.request.gathers = true }
         }
-        if accept(onward.request, { onward }, now: now) != nil { route(onward, now: now) }
+        if accept(onward.request, { _ in onward }, now: now) != nil { route(onward, now: now) }
     }
 
     private mutating func count(

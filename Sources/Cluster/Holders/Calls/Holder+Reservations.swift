@@ -35,8 +35,8 @@ extension Holder {
 
     /// Sends an operation on a reservation to the log.
     mutating func send(_ operation: AccountOperation, for call: OpenCalls.Call, now: ClockTime) {
-        var waiting: Waiting = call.waiting
-        waiting.step = OpenCalls.Step(.reservation, of: call, now: now)
+        let waiting: Waiting = waiting(
+            call.waiting.request, as: OpenCalls.Step(.reservation, of: call, now: now), of: call.waiting)
         // The rates have admitted it. Only this node could end it, which is enough if no rule says `deny`.
         let isStrict: Bool =
             call.reservation == nil || call.steps.permits.contains { $0.request.bucket.onIsolation == .deny }
@@ -113,7 +113,7 @@ extension Holder {
         let terms = BucketTerms(emissionInterval: 1, tolerance: 1, unit: 1, isExact: false)
         let look = PendingRequest(
             bucket: RequestedBucket(id: part.account, range: rate.range, terms: terms), key: [], cost: 0, number: 0)
-        var waiting: Waiting = waiting(look, sink: 0, now: now)
+        let waiting: Waiting = waiting(look, sink: 0, now: now)
         waiting.step = OpenCalls.Step(.refund, of: call, now: now)
         waiting.step!.refund = Refund(
             key: part.account, bucket: rate.bucket, reservation: reservation, cost: part.cost, unused: part.cost - used,

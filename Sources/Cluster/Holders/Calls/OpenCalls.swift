@@ -6,16 +6,24 @@ struct OpenCalls {
     /// Only the requests that are its steps refer to it, or one of the lists below.
     final class Call {
         /// The call as its caller has made it.
-        @exclusivity(unchecked) fileprivate(set) var waiting: Holder.Waiting
+        @exclusivity(unchecked) private(set) var waiting: Holder.Waiting
         @exclusivity(unchecked) var steps: CallSteps
         /// The number of steps without an answer.
         @exclusivity(unchecked) var awaited: Int = 0
-        @exclusivity(unchecked) fileprivate(set) var id: CallID?
+        @exclusivity(unchecked) private(set) var id: CallID?
         /// How the reservation has ended, if that is what the call asks for.
         var end: JointAnswer.End?
 
         init(_ waiting: Holder.Waiting, _ steps: CallSteps) {
             (self.waiting, self.steps, id) = (waiting, steps, CallID(of: waiting.request))
+        }
+
+        /// Makes a call that has ended into a new one.
+        func begin(_ waiting: Holder.Waiting, for permit: consuming PermitProgress) {
+            var permits: [PermitProgress] = steps.takeList()
+            permits.append(permit)
+            (self.waiting, id, awaited) = (waiting, waiting.hasID ? CallID(of: waiting.request) : nil, 0)
+            steps = CallSteps(permits, reserves: false, hasID: waiting.hasID)
         }
 
         /// The reservation that it makes.
@@ -70,7 +78,7 @@ struct OpenCalls {
     private var copies: [Original: [Call]] = [:]
     private var copyCount: Int = 0
     /// Calls with one permit that have ended. Each can serve a new one, once no step refers to it.
-    private var spares: [Call] = []
+    var spares = SpareObjects<Call>()
     /// The last ``AccountOperation/call``.
     var lastNumber: UInt32 = 0
     /// At an embedded client, before log format 12, and while the node is cut off.
@@ -80,20 +88,6 @@ struct OpenCalls {
     static let pause: Int64 = 25_000_000
 
     var waitingCount: Int { ready.count + paused.count + copyCount }
-
-    /// A new call with one permit. `views` gets what an earlier one no longer needs.
-    mutating func call(_ waiting: Holder.Waiting, for permit: PermitProgress, views: inout AccountView.Spares) -> Call {
-        while var call = spares.popLast() {
-            guard isKnownUniquelyReferenced(&call) else { continue }
-            if let view = call.steps.permits[0].account?.view { views.add(view) }
-            var permits: [PermitProgress] = call.steps.takeList()
-            permits.append(permit)
-            (call.waiting, call.id, call.awaited) = (waiting, CallID(of: waiting.request), 0)
-            call.steps = CallSteps(permits, reserves: false, hasID: waiting.hasID)
-            return call
-        }
-        return Call(waiting, CallSteps([permit], reserves: false, hasID: waiting.hasID))
-    }
 
     mutating func begin(_ call: Call) {
         if let original = Original(call) {
@@ -107,7 +101,7 @@ struct OpenCalls {
     }
 
     mutating func finished(_ call: Call) {
-        if spares.count < 2_048, call.waiting.request.joint == nil { spares.append(call) }
+        if call.waiting.request.joint == nil { spares.add(call) }
         guard let original = Original(call), let waiting = copies.removeValue(forKey: original) else { return }
         copyCount -= waiting.count
         ready += waiting
@@ -143,6 +137,7 @@ extension Holder.Waiting {
 
     /// The id that it takes to its account. A permit that the call can pass without has none: it counts earlier.
     var id: CallID? {
+        guard hasID else { return nil }
         guard let step else { return CallID(of: request) }
         guard var id = step.call?.id, step.kind != .count || step.call!.steps.permits[step.permit].need == .required
         else { return nil }

@@ -10,7 +10,7 @@ struct PermitProgress {
         var terms: BucketTerms
     }
 
-    let request: PendingRequest
+    var request: PendingRequest
     let need: JointCall.Need
     /// How long its rule blocks a key that is over its limit; nil if it blocks nobody.
     let blockFor: Int64?

@@ -20,26 +20,42 @@ extension AccountTable {
         var counter: Counter = isKept ? window.counter : terms.stored(window.counter, keepsEnds: knowsCalls)
         if knowsCalls, let customer {
             let stamp: UInt64 = window.stamp(requested: customer.plan)
+            let isOutdated: Bool = counter.stamp != stamp || !isKept
+            if isOutdated { counter.stamp = name(customer, usedUntil: counter.keptUntil) ? stamp : 0 }
             if let usage = window.slide {
                 books.store(
                     Slide(usage: usage, length: terms.period!.length, keptUntil: counter.keptUntil), as: terms.id)
-            } else if counter.stamp != stamp || !isKept {
-                books.bills.set(terms.id, to: bill(of: window, keptUntil: counter.keptUntil))
+            } else if isOutdated {
+                let bill: Bill = bill(of: window, keptUntil: counter.keptUntil)
+                let isOrdinary: Bool = terms.isFixed && terms.credits == nil && counter.granted == 0
+                books.bills.set(terms.id, to: isOrdinary && share(bill, of: counter) ? nil : bill)
                 if terms.plan != .none, books.planNames[terms.plan] == nil,
                     books.planNames.count < KeyBooks.maximumPlanNames
                 {
                     books.planNames[terms.plan] = policies[customer.rule]?.tiers.first { $0.id == terms.plan }?.name
                 }
             }
-            if counter.stamp != stamp || !isKept {
-                counter.stamp = name(customer, usedUntil: counter.keptUntil) ? stamp : 0
-            }
         }
         store(counter, as: terms.id)
     }
 
-    func storedBill(_ id: BucketID, at clock: ClusterClock) -> Bill? {
-        books.bills[id].flatMap { clock.isPast($0.keptUntil) ? nil : $0 }
+    /// Most keys of a plan have the same bill, so it is stored once. Returns false if this one differs.
+    private mutating func share(_ bill: Bill, of counter: Counter) -> Bool {
+        guard let id = counter.sharedBill else { return false }
+        var own: Bill = bill
+        if counter.previousUsed == 0 { own.previous = own.current }
+        if let shared = books.bill(id, at: clock) {
+            guard shared.current == own.current, shared.keptUntil == own.keptUntil else { return false }
+            if counter.previousUsed == 0 || shared.previous == own.previous { return true }
+            // The first key that has a previous window fills it in.
+            guard shared.previous == shared.current else { return false }
+        }
+        books.bills.set(id, to: own)
+        return true
+    }
+
+    func storedBill(of counter: Counter, _ id: BucketID) -> Bill? {
+        books.bill(id, at: clock) ?? counter.sharedBill.flatMap { books.bill($0, at: clock) }
     }
 
     /// A window's bill. A counter from before log format 12 has none, and gets its dates from its period.
@@ -54,7 +70,7 @@ extension AccountTable {
         current.fromCredits = window.fromCredits
         var bill = Bill(current: current, previous: current, keptUntil: keptUntil, isFixed: terms.isFixed)
         guard let stored = window.stored else { return bill }
-        let known: Bill? = storedBill(terms.id, at: clock).flatMap { $0.current.end == stored.end ? $0 : nil }
+        let known: Bill? = storedBill(of: stored, terms.id).flatMap { $0.current.end == stored.end ? $0 : nil }
         if clock.time < stored.end {
             if let known, !stored.isReset { bill.current.start = known.current.start }
             bill.previous = known?.previous ?? billed(Counter(start: 0, end: 0, limit: terms.limit), end: current.start)
@@ -105,11 +121,12 @@ extension AccountTable {
 }
 
 extension AccountTable.Window {
-    /// A hash of what its bill and its name say. It is never 0.
+    /// A hash of what its bill and its name say. It is even, and never 0.
     fileprivate func stamp(requested: PlanID?) -> UInt64 {
         var state = SipState((terms.plan.rawValue, requested?.rawValue ?? .max))
         state.absorb(UInt64(limit ?? .max))
         state.absorb(UInt64(fromCredits))
-        return state.finish64(rounds: 2) | 2
+        state.absorb(UInt64(counter.end) &+ (terms.period?.counter ?? 0))
+        return state.finish64(rounds: 2) & ~1 | 2
     }
 }

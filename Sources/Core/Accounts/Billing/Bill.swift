@@ -2,7 +2,7 @@ import LimiterCore
 
 /// What an export needs beside a rule's ``Counter``. It changes only with a window, a limit or credits.
 struct Bill: Sendable, BitwiseCopyable {
-    struct Window: Sendable, BitwiseCopyable {
+    struct Window: Equatable, Sendable, BitwiseCopyable {
         var start: Int64
         var end: Int64
         /// -1 if the key's plan has no such quota.

@@ -2,7 +2,7 @@ import LimiterCore
 
 /// What the keys of rules have beside their counters, blocks and plans.
 struct KeyBooks: Sendable {
-    /// These two are found by the account, and the next two by the counter.
+    /// These two are found by the account, and the next two by the counter. See also ``Counter/sharedBill``.
     var names: ShardedTable<AccountName> = ShardedTable()
     var terms: ShardedTable<StoredTerms> = ShardedTable()
     var bills: ShardedTable<Bill> = ShardedTable()
@@ -33,6 +33,10 @@ struct KeyBooks: Sendable {
 
     func name(of account: BucketID, at clock: ClusterClock) -> AccountName? {
         names[account].flatMap { clock.isPast($0.keptUntil) ? nil : $0 }
+    }
+
+    func bill(_ id: BucketID, at clock: ClusterClock) -> Bill? {
+        bills[id].flatMap { clock.isPast($0.keptUntil) ? nil : $0 }
     }
 
     mutating func store(_ name: AccountName?, as account: BucketID) {

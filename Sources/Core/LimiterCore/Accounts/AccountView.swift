@@ -1,6 +1,6 @@
 /// An account as a holder has last heard of it. It turns the log's answer into decisions.
 ///
-/// It is `Sendable` because only ``Spares`` changes one, while nobody else has it.
+/// It is `Sendable` because it changes only while nobody else has it.
 package final class AccountView: @unchecked Sendable {
     /// The account, with the limits that were asked for.
     @exclusivity(unchecked) package private(set) var account: RequestedBucket
@@ -18,25 +18,17 @@ package final class AccountView: @unchecked Sendable {
         (self.account, self.rate, self.tier, self.answer, self.heardAt) = (account, rate, tier, answer, heardAt)
     }
 
-    /// Views that have done their work. Each answer needs one, and most need it only for a moment.
-    package struct Spares {
-        private var views: [AccountView] = []
-
-        package init() {}
-
-        package mutating func add(_ view: AccountView) { if views.count < 2_048 { views.append(view) } }
-
-        package mutating func view(
-            of account: RequestedBucket, rate: RequestedBucket?, tier: AccountPolicy.Tier?, answer: AccountAnswer,
-            heardAt: ClockTime
-        ) -> AccountView {
-            while var view = views.popLast() {
-                guard isKnownUniquelyReferenced(&view) else { continue }
-                (view.account, view.rate, view.tier, view.answer, view.heardAt) = (account, rate, tier, answer, heardAt)
-                return view
-            }
+    /// Each answer needs a view, and most need it only for a moment.
+    package static func made(
+        from spares: inout SpareObjects<AccountView>, of account: RequestedBucket, rate: RequestedBucket?,
+        tier: AccountPolicy.Tier?, answer: AccountAnswer, heardAt: ClockTime
+    ) -> AccountView {
+        guard let view = spares.take() else {
             return AccountView(of: account, rate: rate, tier: tier, answer: answer, heardAt: heardAt)
         }
+        (view.account, view.rate, view.tier, view.heardAt) = (account, rate, tier, heardAt)
+        view.answer = answer
+        return view
     }
 
     /// Whether its requests take tokens from any quota.

@@ -1,13 +1,17 @@
 /// A rule as accounts need it: the limits of each plan, with what the plan does not name filled in.
 package final class AccountPolicy: Sendable {
     /// The limits of the keys that have one plan, or none.
-    package struct Tier: Sendable {
-        package var id: PlanID
-        package var name: String?
+    package final class Tier: Sendable {
+        package let id: PlanID
+        package let name: String?
         /// Nil if there is no rate.
-        package var limit: Limit?
-        package var quotas: [Quota]
-        package var isUnlimited: Bool = false
+        package let limit: Limit?
+        package let quotas: [Quota]
+        package let isUnlimited: Bool
+
+        init(id: PlanID, name: String? = nil, limit: Limit?, quotas: [Quota], isUnlimited: Bool = false) {
+            (self.id, self.name, self.limit, self.quotas, self.isUnlimited) = (id, name, limit, quotas, isUnlimited)
+        }
     }
 
     /// The rule's own limits come first.

@@ -13,12 +13,20 @@ public struct TimeZoneRules: Hashable, Sendable {
         public init(time: Int64, offset: Int32) { (self.time, self.offset) = (time, offset) }
     }
 
+    /// Each request copies its periods, and one word is cheap to copy.
+    private enum Storage: Hashable {
+        case utc
+        indirect case other(name: String, offset: Int32, changes: [Change])
+    }
+
+    private let storage: Storage
+
     /// Such as `Europe/Berlin`.
-    public let name: String
+    public var name: String { if case .other(let name, _, _) = storage { name } else { "UTC" } }
     /// The offset before the first change, in seconds east of UTC.
-    public let offset: Int32
+    public var offset: Int32 { if case .other(_, let offset, _) = storage { offset } else { 0 } }
     /// In ascending order.
-    public let changes: [Change]
+    public var changes: [Change] { if case .other(_, _, let changes) = storage { changes } else { [] } }
 
     /// Coordinated Universal Time.
     public static let utc = try! TimeZoneRules(name: "UTC", offset: 0, changes: [])
@@ -36,14 +44,16 @@ public struct TimeZoneRules: Hashable, Sendable {
             changes.allSatisfy({ offsets.contains($0.offset) && (0...Int64(UInt32.max)).contains($0.time) }),
             zip(changes, changes.dropFirst()).allSatisfy({ $0.time < $1.time })
         else { throw RuleError("'\(name.prefix(80))' is not a valid time zone: write one such as Europe/Berlin") }
-        (self.name, self.offset, self.changes) = (name, offset, changes)
+        let isUTC: Bool = name == "UTC" && offset == 0 && changes.isEmpty
+        storage = isUTC ? .utc : .other(name: name, offset: offset, changes: changes)
     }
 
     /// The offset in force at a time, in seconds.
-    func offset(at time: Int64) -> Int64 { offset(after: changesUp(to: time)) }
+    func offset(at time: Int64) -> Int64 { if case .utc = storage { 0 } else { offset(after: changesUp(to: time)) } }
 
     /// The first time from `time` on at which local clocks show `local` or later. They may skip `local` itself.
     func firstTime(from time: Int64, showing local: Int64) -> Int64 {
+        guard case .other(_, _, let changes) = storage else { return max(time, local) }
         var (passed, earliest) = (changesUp(to: time), time)
         while passed < changes.count, local - offset(after: passed) >= changes[passed].time {
             earliest = changes[passed].time
@@ -55,6 +65,7 @@ public struct TimeZoneRules: Hashable, Sendable {
     private func offset(after passed: Int) -> Int64 { Int64(passed == 0 ? offset : changes[passed - 1].offset) }
 
     private func changesUp(to time: Int64) -> Int {
+        let changes: [Change] = changes
         var (low, high) = (0, changes.count)
         while low < high {
             let middle: Int = (low + high) / 2

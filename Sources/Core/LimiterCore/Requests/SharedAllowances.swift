@@ -1,3 +1,5 @@
+import Basics
+
 import Synchronization
 
 /// A request that the table could not decide, on its way to the node's runtime.
@@ -33,6 +35,7 @@ public struct PendingRequest: Sendable {
     public var joint: JointCall?
     /// The caller's own number for the request, returned with the decision.
     public var number: UInt64
+    private let inPlace = InPlace()
 
     public init(
         bucket: RequestedBucket, key: [UInt8], cost: Int64, purpose: Purpose = .take, maximumWait: Int64 = 0,

@@ -23,9 +23,10 @@ public struct PagedTable<Value: Sendable>: Sendable {
     /// The position at which the next sweep starts.
     @usableFromInline var hand: UInt64 = 0
     @usableFromInline let commonBits: Int
+    private let inPlace = InPlace()
 
     /// An empty table for identities that all begin with the same `commonBits` bits.
-    @inlinable public init(commonBits: Int = 0) { self.commonBits = commonBits }
+    public init(commonBits: Int = 0) { self.commonBits = commonBits }
 
     /// The number of values.
     @inlinable public var count: Int { used }
@@ -202,10 +203,10 @@ public struct PagedTable<Value: Sendable>: Sendable {
         if page.capacity > page.count + growth || page.isEmpty { page = fitted(page[...]) }
     }
 
-    /// The cells in no more memory than they need.
-    @inlinable static func fitted(_ cells: ArraySlice<Cell>, _ more: ArraySlice<Cell> = []) -> [Cell] {
+    /// The cells in no more memory than they need, with `room` for further ones.
+    @inlinable static func fitted(_ cells: ArraySlice<Cell>, _ more: ArraySlice<Cell> = [], room: Int = 0) -> [Cell] {
         var fitted: [Cell] = []
-        fitted.reserveCapacity(cells.count + more.count)
+        fitted.reserveCapacity(cells.count + more.count + (cells.isEmpty ? 0 : room))
         fitted += cells
         fitted += more
         return fitted
@@ -215,8 +216,8 @@ public struct PagedTable<Value: Sendable>: Sendable {
         let page: [Cell] = pages[halves.count / 2]
         let middle: Int = page.firstIndex { (position(of: $0.id) << depth) >> 63 == 1 } ?? page.count
         pages[halves.count / 2] = []
-        halves.append(Self.fitted(page[..<middle]))
-        halves.append(Self.fitted(page[middle...]))
+        halves.append(Self.fitted(page[..<middle], room: Self.growth - 2))
+        halves.append(Self.fitted(page[middle...], room: Self.growth - 2))
         if halves.count == 2 * pages.count { (pages, halves, depth) = (halves, ChunkedArray(), depth + 1) }
     }
 

@@ -12,7 +12,7 @@ extension BucketID: UnchosenKey { @inlinable public var bits: UInt64 { high } }
 /// the processor's cache. Its order follows from the calls alone.
 public struct WorkTable<Key: UnchosenKey, Value> {
     /// A place is on the chain of its key, or on that of the free places. -1 ends a chain.
-    @usableFromInline var links: [(key: Key, next: Int32)] = []
+    @usableFromInline var links: [(key: Key, next: Int32, isTaken: Bool)] = []
     @usableFromInline var values: [Value?] = []
     @usableFromInline var chains: [Int32] = [-1, -1]
     @usableFromInline var firstFree: Int32 = -1
@@ -35,14 +35,22 @@ public struct WorkTable<Key: UnchosenKey, Value> {
         return place >= 0 ? place : nil
     }
 
+    /// Unwrapping a value would copy all of it to read one field. It lies at the address of its optional.
+    @inlinable @inline(__always)
+    func address(at place: Int) -> UnsafePointer<Value> {
+        precondition(links[place].isTaken, "no value is there")
+        return values.withUnsafeBufferPointer { UnsafeRawPointer($0.baseAddress! + place) }
+            .assumingMemoryBound(to: Value.self)
+    }
+
     @inlinable public subscript(at place: Int) -> Value {
-        @inline(__always) _read { yield values[place]! }
+        @inline(__always) unsafeAddress { address(at: place) }
         @inline(__always) _modify { yield &values[place]! }
     }
 
     /// The value of a key that is there.
     @inlinable public subscript(known key: Key) -> Value {
-        @inline(__always) _read { yield self[at: place(of: key)!] }
+        @inline(__always) unsafeAddress { address(at: place(of: key)!) }
         @inline(__always) _modify { yield &self[at: place(of: key)!] }
     }
 
@@ -55,7 +63,7 @@ public struct WorkTable<Key: UnchosenKey, Value> {
         if firstFree < 0 { addPlace(for: key) }
         let (place, chain) = (Int(firstFree), chain(of: key))
         firstFree = links[place].next
-        (links[place], chains[chain]) = ((key, chains[chain]), Int32(place))
+        (links[place], chains[chain]) = ((key, chains[chain], true), Int32(place))
         values[place] = consume value
         used += 1
         return place
@@ -70,7 +78,7 @@ public struct WorkTable<Key: UnchosenKey, Value> {
             }
         }
         firstFree = Int32(links.count)
-        links.append((key, -1))
+        links.append((key, -1, false))
         values.append(nil)
     }
 
@@ -81,7 +89,7 @@ public struct WorkTable<Key: UnchosenKey, Value> {
         while place >= 0, links[place].key != key { (before, place) = (place, Int(links[place].next)) }
         guard place >= 0 else { return nil }
         if before < 0 { chains[chain] = links[place].next } else { links[before].next = links[place].next }
-        (links[place].next, firstFree) = (firstFree, Int32(place))
+        (links[place], firstFree) = ((key, firstFree, false), Int32(place))
         used -= 1
         // A flood must not leave its memory behind.
         defer { if used == 0, links.count > 4_096 { self = WorkTable() } }

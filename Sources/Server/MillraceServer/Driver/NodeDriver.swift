@@ -303,12 +303,11 @@ final class NodeDriver: @unchecked Sendable {
 
     private func readInbox() {
         let (batches, durable, slotRequests, withdrawn, keyRequests) = inbox.withLock { inbox in
-            defer {
-                inbox.batches.removeAll(keepingCapacity: true)
-                inbox.slotRequests.removeAll(keepingCapacity: true)
-                inbox.withdrawnSlots.removeAll(keepingCapacity: true)
-            }
-            return (inbox.batches, inbox.durable, inbox.slotRequests, inbox.withdrawnSlots, inbox.keyRequests.takeAll())
+            (
+                inbox.batches.takeBatch(), inbox.durable, inbox.slotRequests.takeBatch(),
+                inbox.withdrawnSlots.takeAll(),
+                inbox.keyRequests.takeAll()
+            )
         }
         let plainLists = inbox.withLock { $0.plainLists.takeAll() }
         guard !isStopped else {
@@ -440,7 +439,8 @@ final class NodeDriver: @unchecked Sendable {
         // A new reading, so that the latency includes the time that this event has taken.
         let now = SystemClock.now()
         // Owners answer in the order of their keys, which mixes the callers.
-        let order: [(sink: Int, place: Int)] = decided.indices.map { (decided[$0].sink, $0) }.sorted { $0 < $1 }
+        var order: [(sink: Int, place: Int)] = decided.indices.map { (decided[$0].sink, $0) }
+        if zip(order, order.dropFirst()).contains(where: { $0 > $1 }) { order.sort { $0 < $1 } }
         var start = 0
         while start < order.count {
             let id = order[start].sink

@@ -1,0 +1,55 @@
+import Basics
+import LimiterCore
+
+extension Holder {
+    /// A request that waits for its decision. It is in one queue or table at a time, and too large to be copied from
+    /// each to the next.
+    final class Waiting {
+        @exclusivity(unchecked) var request: PendingRequest
+        @exclusivity(unchecked) fileprivate(set) var sink: Int = 0
+        @exclusivity(unchecked) fileprivate(set) var deadline = ClockTime(ns: 0)
+        /// The request is not resent before this time, because the last answer was "not mine".
+        @exclusivity(unchecked) var notBefore = ClockTime(ns: 0)
+        /// The owner that was asked; nil before that.
+        @exclusivity(unchecked) var askedOf: NodeProcessID?
+        /// When the report with this request was first sent.
+        @exclusivity(unchecked) var sent = ClockTime(ns: 0)
+        /// Whether it has skipped a report in order to travel with its bucket's settlement.
+        @exclusivity(unchecked) var wasHeldBack: Bool = false
+        /// Set if it is only a step of a call.
+        @exclusivity(unchecked) var step: OpenCalls.Step?
+
+        fileprivate init(_ request: PendingRequest) { self.request = request }
+
+        /// Readies it to be sent again when the outcome of the first attempt is unknown. Taking tokens twice is safe.
+        /// Giving them back twice is not, so that kind of request becomes read-only.
+        func repeated() -> Waiting {
+            step?.refund?.drainTime = 0
+            if request.purpose == .giveBack { (request.purpose, request.cost) = (.take, 0) }
+            return self
+        }
+    }
+
+    /// The record of a request that has just arrived.
+    mutating func waiting(_ request: PendingRequest, sink: Int, now: ClockTime) -> Waiting {
+        let spare: Waiting? = spareRequests.take()
+        spare?.request = request
+        let waiting: Waiting = spare ?? Waiting(request)
+        (waiting.sink, waiting.deadline, waiting.notBefore) = (sink, now + requestTimeout, now)
+        (waiting.askedOf, waiting.wasHeldBack) = (nil, false)
+        return waiting
+    }
+
+    /// The record of a request that is part of another one, and has its deadline.
+    mutating func waiting(_ request: PendingRequest, as step: OpenCalls.Step, of whole: Waiting) -> Waiting {
+        let waiting: Waiting = waiting(request, sink: whole.sink, now: whole.deadline + -requestTimeout)
+        waiting.step = step
+        return waiting
+    }
+
+    /// Lets a later request have the record of one that is answered.
+    mutating func retire(_ waiting: Waiting) {
+        waiting.step = nil
+        spareRequests.add(waiting)
+    }
+}
