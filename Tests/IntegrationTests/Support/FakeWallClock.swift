@@ -15,6 +15,20 @@ final class FakeWallClock {
         }
         (self.library, folder) = (library, try TemporaryFolder())
         try set(error: 0)
+        FakeWallClock.removeLeftovers()
+    }
+
+    deinit { FakeWallClock.removeLeftovers() }
+
+    /// A killed process leaves the library's shared memory behind, and a later one with its number could not start.
+    private static func removeLeftovers() {
+        let files: FileManager = .default
+        for name in (try? files.contentsOfDirectory(atPath: "/dev/shm")) ?? [] {
+            guard let pid = name.wholeMatch(of: #/(?:sem\.faketime_sem|faketime_shm)_(\d+)/#)?.1,
+                !files.fileExists(atPath: "/proc/\(pid)")
+            else { continue }
+            try? files.removeItem(atPath: "/dev/shm/\(name)")
+        }
     }
 
     var environment: [String: String] {
