@@ -15,7 +15,7 @@ struct MemoryBudgetTests {
         return (UInt64(0)..<20).reduce(0) { $0 + bench.take(1, keys: 50 * $1..<50 * $1 + 50) }
     }
 
-    @Test(arguments: [(1_000, 144), (1, 336)] as [(Double, Int)])
+    @Test(arguments: [(1_000, 144), (30, 336), (1, 336)] as [(Double, Int)])
     func aKeyCountsAsWhatItTakes(seconds: Double, bytes: Int) {
         let bench = OwnerBench(seconds: seconds, burst: 100)
         #expect(flood(bench) == Self.bytes * 8 / 9 / bytes + 1)

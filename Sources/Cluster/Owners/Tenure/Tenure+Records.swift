@@ -165,7 +165,9 @@ extension Tenure {
             let noted: Int = log.bounds.notes.epoch == epoch ? log.bounds.notes.tags.keys(of: tag) : 0
             let keys: Int = max(tags.keys(of: tag) + noted, log.bounds.tags.keys(of: tag))
             let isFast: Bool = tag.emissionInterval <= ClusterParameters.quietTime
-            return KeyBudget.Use(keys: keys, records: isFast ? keys : tags.keys(of: tag))
+            // Its keys must count here for as much as among all, or a flood would leave nothing for the others.
+            let records: Int = min(keys, tags.keys(of: tag) + log.bounds.shortLivedCount)
+            return KeyBudget.Use(keys: keys, records: isFast ? keys : records)
         }
     }
 
@@ -184,13 +186,9 @@ extension Tenure {
             var record: BucketRecord = buckets[at]
             record.lendingPause = 0
             if record.hearsOfSpending { record.loans = .something }
-            if returned.time(of: id, upTo: record.tat, at: axis) == 0 { returned.forget(id) }
-            inheritedSpans[id] = nil
+            if record.spentEnd != record.tat { (record.spentStart, record.spentEnd) = (.never, .never) }
             // A record from an earlier tenure's bound is a margin beyond it.
             if !(0...Tenure.negligibleLookAhead).contains(record.proposed - record.tat) { lowerBound(of: id, &record) }
-            if RecordNote(record, interval: tags[record.tag].emissionInterval, axis: axis) == nil {
-                (record.spentStart, record.spentEnd) = (.never, .never)
-            }
             buckets[at] = record
         }
     }
