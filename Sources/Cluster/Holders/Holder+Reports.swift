@@ -226,10 +226,11 @@ extension [Holder.Waiting] {
     func placesByBucket(ofFirst count: Int) -> [Int] {
         guard count > 1 else { return [Int](0..<count) }
         // Requests are large, so only their keys are sorted.
-        let keys = (0..<count).map { i in
+        var keys = (0..<count).map { i in
             let id = self[i].request.bucket.id
             return (id.high, id.low, self[i].request.bucket.priority == .critical ? 0 : 1, place: i)
         }
-        return keys.sorted { $0 < $1 }.map(\.place)
+        keys.sort { $0 < $1 }
+        return keys.map(\.place)
     }
 }

@@ -163,9 +163,9 @@ extension NodeRuntime {
     private mutating func submitOwnOperations(now: ClockTime) -> Bool {
         guard let own = holder.takeAccountOperations() else { return false }
         let operations: Span<AccountOperation> = own.operations.span
-        operations.forEachInPlace { i, operation in
+        for i in operations.indices {
             state.accounts.prefetch(operations, at: i, toStore: false)
-            submit(operation, for: .holder(own.first + UInt64(i)), now: now)
+            submit(own.operations[i], for: .holder(own.first + UInt64(i)), now: now)
         }
         return true
     }

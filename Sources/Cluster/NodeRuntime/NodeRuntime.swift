@@ -241,14 +241,14 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         precondition(sink >= 0, "sinks count from 0: \(Holder.clientSink) is the lender's")
         ownKeys.removeAll(keepingCapacity: true)
         holder.expectDecisions(requests.count)
-        requests.span.forEachInPlace { i, request in
-            let (id, range) = (request.bucket.id, request.bucket.range)
-            let isOwn: Bool = !request.bucket.isAccount && owner.isServing(range)
-            ownKeys.append(isOwn ? holder.identity(of: request.bucket, key: request.keyBytes) : nil)
+        for i in requests.indices {
+            let (id, range) = (requests[i].bucket.id, requests[i].bucket.range)
+            let isOwn: Bool = !requests[i].bucket.isAccount && owner.isServing(range)
+            ownKeys.append(isOwn ? holder.identity(of: requests[i].bucket, key: requests[i].keyBytes) : nil)
             holder.prefetch(id)
             if isOwn { owner.prefetch(ownKeys[i]?.id ?? id, in: range, state: state) }
         }
-        requests.span.forEachInPlace { submit($1, key: ownKeys[$0], sink: sink, now: now) }
+        for i in requests.indices { submit(requests[i], key: ownKeys[i], sink: sink, now: now) }
     }
 
     mutating func submit(_ request: PendingRequest, key: KeyIdentity?, sink: Int, now: ClockTime) {

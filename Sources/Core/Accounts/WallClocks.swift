@@ -62,9 +62,13 @@ package struct WallClocks: Sendable {
 
     /// What a stamp would say now.
     package func reading(voters: [NodeID], drift: DriftBound, now: ClockTime) -> ClockReading? {
+        var known: [Int64] = []
+        known.reserveCapacity(voters.count)
         func majority(of offsets: [NodeID: Offset]) -> Int64? {
-            var known: [Int64] = voters.compactMap { voter in
-                offsets[voter].flatMap { now - $0.since < 2 * WallClocks.period ? max($0.current, $0.previous) : nil }
+            known.removeAll(keepingCapacity: true)
+            for voter in voters {
+                guard let offset = offsets[voter], now - offset.since < 2 * WallClocks.period else { continue }
+                known.append(max(offset.current, offset.previous))
             }
             known.sort(by: >)
             return known.dropFirst(voters.count / 2).first

@@ -34,12 +34,16 @@ extension Holder {
     /// Does what has become due for calls and accounts. Then ``takeAccountOperations()`` may have new operations.
     package mutating func serveAccounts(store: some AllowanceStore, now: ClockTime) {
         while hasAccountWork {
-            for call in calls.ready.takeBatch() { advance(call, store: store, now: now) }
+            var ready: [OpenCalls.Call] = calls.ready.takeAll()
+            for i in ready.indices { advance(ready[i], store: store, now: now) }
+            calls.ready.reuse(&ready)
             sendUnused(store: store, now: now)
-            for id in accounts.due.takeBatch() {
-                serve(id, store: store, now: now)
-                accounts.closeIfIdle(id)
+            var due: [BucketID] = accounts.due.takeAll()
+            for i in due.indices {
+                serve(due[i], store: store, now: now)
+                accounts.closeIfIdle(due[i])
             }
+            accounts.due.reuse(&due)
         }
     }
 

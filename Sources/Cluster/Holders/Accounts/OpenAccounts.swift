@@ -82,7 +82,7 @@ struct OpenAccounts {
 
     /// Closes an account that has nothing left to do.
     mutating func closeIfIdle(_ id: BucketID) {
-        guard let at = open.place(of: id), open[at: at].isIdle else { return }
+        guard let at = open.place(of: id), open[at: at].operations == 0, open[at: at].isEmpty else { return }
         recent[OpenAccounts.place(of: id)] = (id, open[at: at].demand)
         open.removeValue(forKey: id)
     }
@@ -134,5 +134,5 @@ struct OpenAccounts {
 }
 
 extension OpenAccounts.Account {
-    fileprivate var isIdle: Bool { queue.isEmpty && repeated.isEmpty && operations == 0 && loan == nil }
+    fileprivate var isEmpty: Bool { queue.isEmpty && repeated.isEmpty && loan == nil }
 }

@@ -119,7 +119,8 @@ extension Holder {
         case .look(let i): askRate(.look, i, of: call, now: now)
         case .recall(let i): submitToAccount(step(.recall, i, of: call, now: now), now: now)
         case .count(let i):
-            count([step(.count, i, of: call, now: now)], reserves: false, of: call, store: store, now: now)
+            let steps = ShortList(one: step(.count, i, of: call, now: now))
+            count(steps, reserves: false, of: call, store: store, now: now)
         case .countTogether(let permits, let others, let reserves):
             let steps: ShortList<Waiting> =
                 permits.mapped { step(.count, $0, of: call, now: now) }

@@ -10,7 +10,15 @@ extension Array {
         return taken
     }
 
-    /// The same for a list that will soon be as long again. It would grow there in many steps.
+    /// Takes back the memory of a list from ``takeAll()``, unless a flood has made it large.
+    @inlinable
+    package mutating func reuse(_ taken: inout [Element]) {
+        guard isEmpty, capacity < taken.capacity, taken.capacity <= 2_048 else { return }
+        taken.removeAll(keepingCapacity: true)
+        swap(&taken, &self)
+    }
+
+    /// Takes all of a list that will soon be as long again. It would grow there in many steps.
     @inlinable
     package mutating func takeBatch() -> [Element] {
         guard !isEmpty else { return [] }

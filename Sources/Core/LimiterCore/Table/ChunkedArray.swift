@@ -32,6 +32,7 @@ struct ChunkedArray<Element: Sendable>: Sendable {
 
     @inlinable mutating func append(_ element: Element) {
         if count % Self.chunkSize == 0 { chunks.append([]) }
+        if count % Self.chunkSize == 2 { chunks[chunks.count - 1].reserveCapacity(Self.chunkSize) }
         chunks[chunks.count - 1].append(element)
         count += 1
     }

@@ -38,7 +38,7 @@ public struct PagedTable<Value: Sendable>: Sendable {
     /// insertion moves half of one.
     @inlinable static var valuesPerPage: Int { 32 }
     /// A page grows by this many cells at a time. Large ones take long to move.
-    @inlinable static var growth: Int { MemoryLayout<Cell>.stride > 64 ? 12 : 4 }
+    @inlinable static var growth: Int { MemoryLayout<Cell>.stride > 64 ? 16 : 4 }
 
     // MARK: Finding
 
