@@ -12,7 +12,7 @@ extension Decision.Cause {
                 + "retry with backoff"
         case .overloaded:
             "CLUSTERDOWN too many requests are waiting at this node; retry with backoff, or spread the clients "
-                + "over the nodes"
+                + "over the nodes. With an ID, the memory for ids may be full: raise key-memory"
         case .notUpgraded:
             "CLUSTERDOWN some nodes run an older version, which cannot do this; upgrade all nodes"
         case .starting:

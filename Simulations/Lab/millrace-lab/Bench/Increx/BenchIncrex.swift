@@ -7,7 +7,7 @@ extension Bench {
     /// `millrace bench increx`: three nodes beside Redis's own limiter.
     struct Increx: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "CL.THROTTLE and INCREX against INCREX in Redis 8.8 with two replicas.",
+            abstract: "CL.THROTTLE, INCREX and MR.ACQUIRE against INCREX in Redis 8.8 with two replicas.",
             discussion: """
                 Each load gets three new nodes as processes, and a new Redis with two replicas and append-only files. \
                 Three redis-benchmark processes with 16 connections each drive them in turn. Beside each figure is its \
@@ -43,7 +43,8 @@ extension Bench {
         var rounds: Int = 3
 
         @Option(
-            help: ArgumentHelp("Count the nodes' allocations, and fail if a request takes more.", valueName: "most"))
+            help: ArgumentHelp(
+                "Count all nodes' allocations, and fail if the average request takes more.", valueName: "most"))
         var allocations: Double?
 
         @Flag(help: "Compare with one Redis without replicas or disk.")
@@ -77,7 +78,7 @@ extension Bench {
         func run() async throws {
             try await withExitCodes {
                 let folder: URL = try RedisPeer.folder(of: redis)
-                var most: Double = 0
+                var faults: [String] = []
                 for row in rows {
                     for (driven, depth) in driven.flatMap({ driven in depths.map { (driven, $0) } }) {
                         let title: String = "\(row.title), \(driven == .one ? "one node" : "spread"), \(depth) deep"
@@ -87,15 +88,15 @@ extension Bench {
                             return contenders
                         }
                         say(Increx.table(title, measured))
-                        most = measured.reduce(most) {
-                            max($0, $1.failure == nil ? median($1.samples.map(\.allocations)) : .infinity)
+                        guard let allocations else { continue }
+                        for contender in measured
+                        where contender.failure != nil || median(contender.samples.map(\.allocations)) > allocations {
+                            let fault: String = contender.failure ?? "more than \(allocations) allocations a request"
+                            faults.append("\(contender.name) (\(title)): \(fault)")
                         }
                     }
                 }
-                if let allocations, most > allocations {
-                    throw StartFailure(
-                        .failed, "a load has failed, or takes more than \(allocations) allocations a request")
-                }
+                guard faults.isEmpty else { throw StartFailure(.failed, faults.joined(separator: "; ")) }
             }
         }
     }
