@@ -137,8 +137,17 @@ struct HotKeys {
 
     /// The buckets of a key under the limits that callers have brought. `rule` is 0 if the key belongs to no rule.
     func bucketsOfCallers(_ key: [UInt8], ofRule rule: UInt64, in range: RangeID) -> [BucketID] {
-        ranges.indices.compactMap { cell in
-            guard ranges[cell] == range, let bucket = entries[cell]?.bucket, bucket.isOfCaller, bucket.ruleHash == rule
+        var (cells, next): ([Int], Int) = ([], 0)
+        // One DEL may come here for a thousand keys. In a debug build, iterators would stall the node for seconds.
+        ranges.withUnsafeBufferPointer { ranges in
+            let (first, count, wanted) = (ranges.baseAddress!, ranges.count, range.rawValue)
+            while next < count {
+                if first[next].rawValue == wanted { cells.append(next) }
+                next += 1
+            }
+        }
+        return cells.compactMap { cell in
+            guard let bucket = entries[cell]?.bucket, bucket.isOfCaller, bucket.ruleHash == rule
             else { return nil }
             return entries[cell]!.key.withBytes { $0.elementsEqual(key) } ? ids[cell] : nil
         }
