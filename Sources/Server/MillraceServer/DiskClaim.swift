@@ -12,7 +12,7 @@ final class DiskClaim: Sendable {
 
     /// Nil if another process has claimed the disk. If the system has no such sockets, every claim succeeds.
     init?(disk: UInt64) {
-        descriptor = socket(AF_UNIX, Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        let descriptor: Int32 = socket(AF_UNIX, Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         var address = sockaddr_un()
         address.sun_family = sa_family_t(AF_UNIX)
         // A name that begins with a zero is not a file.
@@ -26,6 +26,8 @@ final class DiskClaim: Sendable {
             close(descriptor)
             return nil
         }
+        // Only now, or `deinit` would close the number again, when another thread may have got it.
+        self.descriptor = descriptor
     }
 
     deinit { close(descriptor) }
