@@ -8,7 +8,7 @@ extension SystemTests {
     @Test("Calls with an id count once, and credits pay for a cost above the quota")
     func idsAndCredits() async throws {
         try await TestCluster.with(nodes: 1, [try rule("api", quota: 10)]) { cluster in
-            try await withPatientClient(of: cluster) { client in
+            try await withClient(of: cluster) { client in
                 #expect(
                     await code { _ = try await client.acquireAll([.init("api", key: "k", cost: 30)]) }
                         == .costAboveBurst)

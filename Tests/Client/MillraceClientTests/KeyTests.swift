@@ -14,8 +14,8 @@ extension SystemTests {
             try rule("rate", 1_000_000, burst: 1_000_000), try rule("scarce", 1, per: 3_600 * second, burst: 2),
         ]
         try await TestCluster.with(rules) { cluster in
-            try await withPatientClient(of: cluster) { caller in
-                try await withPatientClient(of: cluster) { other in
+            try await withClient(of: cluster) { caller in
+                try await withClient(of: cluster) { other in
                     /// Makes a change while both decide locally. Then each must give the expected answer.
                     func expect(
                         _ name: String, after change: () async throws -> Void,
@@ -67,7 +67,7 @@ extension SystemTests {
             try rule("login", quota: 3, blockFor: 3_600 * second), try rule("api", quota: 2, plans: plans(pro: 5)),
         ]
         try await TestCluster.with(nodes: 1, rules) { cluster in
-            try await withPatientClient(of: cluster) { client in
+            try await withClient(of: cluster) { client in
                 for _ in 0..<10 {
                     #expect(try await client.tryAcquire("login", key: "ann").remaining == 2)
                     try await client.reset("login", key: "ann")
@@ -113,7 +113,7 @@ extension SystemTests {
         defer { try? FileManager.default.removeItem(at: file) }
         let rules: [Rule] = [try rule("login", quota: 3), try rule("api", quota: 3)]
         try await TestCluster.with(nodes: 1, rules, options: { $0.tokensFile = file.path }) { cluster in
-            try await withPatientClient(of: cluster, token: "w") { client in
+            try await withClient(of: cluster, { $0.token = "w" }) { client in
                 let decision: MillraceClient.Decision = try await client.tryAcquire("login", key: "k")
                 #expect(decision.isAllowed)
                 let error = await #expect(throws: MillraceClientError.self) {
@@ -122,7 +122,7 @@ extension SystemTests {
                 #expect(error?.code == .refused && error?.message.contains("'keys:login'") == true)
                 #expect(try await client.keyState("login", key: "k").remaining == 2)
             }
-            try await withPatientClient(of: cluster, token: "l") { client in
+            try await withClient(of: cluster, { $0.token = "l" }) { client in
                 #expect(await code { try await client.block("api", key: "k", for: .seconds(60)) } == .refused)
                 try await client.block("login", key: "k", for: .seconds(60))
             }

@@ -14,7 +14,7 @@ import Testing
             try rule("llm", quota: 100, rate: rate), try rule("login", quota: 1, blockFor: 600 * second),
         ]
         try await TestCluster.with(rules) { cluster in
-            try await withPatientClient(of: cluster) { client in
+            try await withClient(of: cluster) { client in
                 try await blocksOnlyTheKeyThatIsOver(client)
                 let result = try await client.reserve("llm", key: "k", cost: 80, for: .seconds(600))
                 guard case .reserved(let reservation) = result else { throw CancellationError() }
@@ -23,7 +23,7 @@ import Testing
                 await cluster.stopNode(Int(node.node.rawValue) - 1)
                 try reservation.commit(30)
             }
-            try await withPatientClient(of: cluster) { client in
+            try await withClient(of: cluster) { client in
                 let isBack: Bool = try await eventually {
                     try await client.keyState("llm", key: "k").limits.map(\.used) == [30, 30]
                 }

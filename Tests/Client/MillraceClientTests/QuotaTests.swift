@@ -30,13 +30,6 @@ func code(of body: () async throws -> Void) async -> MillraceClientError.Code? {
     return nil
 }
 
-/// Runs `body` with a client that stays with its node on a slow machine, so that it repeats no request.
-func withPatientClient(
-    of cluster: TestCluster, token: String? = nil, _ body: (MillraceClient) async throws -> Void
-) async throws {
-    try await withClient(of: cluster, { ($0.silence, $0.token) = (.seconds(8), token) }, body)
-}
-
 /// Makes enough requests at once for their key to be busy, however slow the log is. Returns how many have passed.
 func admissions(of request: @escaping @Sendable () async throws -> Bool) async throws -> Int {
     try await withThrowingTaskGroup(of: Bool.self) { group in
@@ -79,8 +72,8 @@ extension SystemTests {
         let fast = try Limit(tokens: 1_000_000, per: second, burst: 1_000_000)
         let rules: [Rule] = [try rule("quota", quota: 6_000), try rule("both", quota: 6_000, rate: fast)]
         try await TestCluster.with(rules) { cluster in
-            try await withPatientClient(of: cluster) { first in
-                try await withPatientClient(of: cluster) { other in
+            try await withClient(of: cluster) { first in
+                try await withClient(of: cluster) { other in
                     for name in ["quota", "both"] {
                         var (admitted, local): (Int, Int) = (0, 0)
                         // It ends with a refusal until the window's end: no holder has tokens that may come back.
@@ -116,7 +109,7 @@ extension SystemTests {
             try rule("brief", quota: 1, per: .duration(second / 2)),
         ]
         try await TestCluster.with(nodes: 1, rules) { cluster in
-            try await withPatientClient(of: cluster) { client in
+            try await withClient(of: cluster) { client in
                 try await namesPlans(client)
                 try await givesBack(client)
                 // The second call has to wait for the next window, unless the machine is very slow.

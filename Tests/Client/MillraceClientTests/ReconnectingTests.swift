@@ -79,7 +79,7 @@ struct ReconnectingTests {
     @Test func aMoveCountsNoRequestTwice() async throws {
         let rules: [Rule] = [try rule("slow", 1, per: 3_600 * second, burst: 10), try rule("sold", quota: 10)]
         try await TestCluster.with(rules) { cluster in
-            try await withPatientClient(of: cluster) { client in
+            try await withClient(of: cluster) { client in
                 let driver: ClientDriver = client.driver
                 for round in 0..<12 {
                     try await withThrowingTaskGroup(of: Void.self) { group in

@@ -58,9 +58,16 @@ final class TestCluster {
             running.append((services, Task { try await services.run() }))
         }
         do {
-            for (i, node) in nodes.enumerated() where await !node.waitUntilReady() {
-                try await running[i].task.value
-                throw CancellationError()
+            // If one node fails, the others wait for it for ever.
+            try await withThrowingTaskGroup { tasks in
+                for (node, (_, task)) in zip(nodes, running) {
+                    tasks.addTask {
+                        if await node.waitUntilReady() { return }
+                        if !Task.isCancelled { try await task.value }
+                        throw CancellationError()
+                    }
+                }
+                for try await _ in tasks {}
             }
             if !rules.isEmpty { try await put(rules) }
         } catch {
@@ -112,8 +119,10 @@ func withClient<Result>(
 ) async throws -> Result {
     var configuration = MillraceClient.Configuration(nodes: .list(cluster.addresses))
     configuration.startTimeout = .seconds(20)
-    // The machine may be busy.
+    // The machine may be busy. A client that left a slow node would repeat its requests.
     configuration.requestTimeout = .seconds(8)
+    configuration.silence = .seconds(8)
+    configuration.shutdownTimeout = .seconds(8)
     configuration.capacity = 4_096
     change(&configuration)
     let client = try MillraceClient(configuration, logger: quiet)
@@ -140,7 +149,8 @@ func rule(
 
 /// Checks every 10 ms whether `condition` holds; false if it does not within a minute.
 func eventually(_ condition: () async throws -> Bool) async throws -> Bool {
-    for _ in 0..<6_000 {
+    let deadline = ContinuousClock.now + .seconds(60)
+    while ContinuousClock.now < deadline {
         if try await condition() { return true }
         try await Task.sleep(for: .milliseconds(10))
     }

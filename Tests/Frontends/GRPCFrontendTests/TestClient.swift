@@ -119,11 +119,13 @@ final class TestClient: Sendable {
         -> Answer
     {
         let (collector, loop) = (collector, channel.eventLoop)
-        return try await loop.flatSubmit {
+        return try await loop.flatSubmit { [channel] in
             let promise = loop.makePromise(of: Answer.self)
             let id = HTTP2StreamID(stream)
             if let answer = collector.value.answers[id], isEnough(answer) {
                 promise.succeed(answer)
+            } else if !channel.isActive {
+                promise.fail(ChannelError.eof)
             } else {
                 collector.value.waiting.append((id, isEnough, promise))
             }

@@ -2,9 +2,6 @@ import Glibc
 import Synchronization
 
 /// A process that never outlives the test. A watchdog kills it even if the test process itself is killed.
-///
-/// Tests must not use Foundation's `Process` beside it. That class learns of an exit through a socket which the child
-/// inherits. If `closeOnSpawn` marks this socket first, `waitUntilExit` can hang forever.
 final class ChildProcess: Sendable {
     /// How a process ended.
     enum End: Equatable, Sendable {
@@ -31,7 +28,7 @@ final class ChildProcess: Sendable {
         } else {
             posix_spawn_file_actions_addopen(&actions, 2, errors, O_WRONLY | O_CREAT | O_APPEND, 0o644)
         }
-        closeOnSpawn()
+        actions.closeOtherFiles()
         var argv: [UnsafeMutablePointer<CChar>?] = ([executable] + arguments).map { strdup($0) } + [nil]
         defer { for argument in argv { free(argument) } }
         let added = environment.map { "\($0)=\($1)" }.sorted()
@@ -129,13 +126,14 @@ private final class Watchdog: Sendable {
         var ends: [Int32] = [0, 0]
         guard Glibc.pipe(&ends) == 0 else { return nil }
         defer { close(ends[0]) }
+        _ = fcntl(ends[1], F_SETFD, FD_CLOEXEC)
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
         defer { posix_spawn_file_actions_destroy(&actions) }
         posix_spawn_file_actions_adddup2(&actions, ends[0], 0)
         posix_spawn_file_actions_addopen(&actions, 1, "/dev/null", O_WRONLY, 0)
         posix_spawn_file_actions_addopen(&actions, 2, "/dev/null", O_WRONLY, 0)
-        closeOnSpawn()
+        actions.closeOtherFiles()
         var argv: [UnsafeMutablePointer<CChar>?] =
             ["/bin/sh", "-c", Watchdog.script].map { (word: String) in strdup(word) } + [nil]
         defer { for argument in argv { free(argument) } }
@@ -153,10 +151,12 @@ private final class Watchdog: Sendable {
     }
 }
 
-/// Keeps a new process from inheriting this one's open files and sockets. The watchdog's pipe must close when this
-/// process ends.
-private func closeOnSpawn() {
-    for descriptor in 3..<Int32(1024) where fcntl(descriptor, F_GETFD) >= 0 {
-        _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
+extension posix_spawn_file_actions_t {
+    /// Keeps the new process from inheriting the sockets of other tests, which would then stay open. Marking them
+    /// beforehand would miss those that are opened meanwhile. It needs glibc 2.34.
+    fileprivate mutating func closeOtherFiles() {
+        typealias Function = @convention(c) (UnsafeMutablePointer<posix_spawn_file_actions_t>, Int32) -> Int32
+        guard let function = dlsym(nil, "posix_spawn_file_actions_addclosefrom_np") else { return }
+        _ = unsafeBitCast(function, to: Function.self)(&self, 3)
     }
 }

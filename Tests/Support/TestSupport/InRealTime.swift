@@ -31,11 +31,23 @@ public struct InRealTime: TestTrait, SuiteTrait, TestScoping {
         guard testCase != nil else { return try await function() }
         await Turnstile.tests.enter()
         defer { Turnstile.tests.leave() }
+        let alarm: DispatchWorkItem? = Self.alarm(for: test)
+        defer { alarm?.cancel() }
         try await withoutActuallyEscaping(function) { function in
             // Unstructured tasks of the test do not inherit the thread. But they inherit the priority, so they run
             // first.
-            try await Task(executorPreference: OwnThread(), priority: .high) { try await function() }.value
+            let task = Task(executorPreference: OwnThread(), priority: .high) { try await function() }
+            try await withTaskCancellationHandler(operation: { try await task.value }, onCancel: { task.cancel() })
         }
+    }
+
+    /// Ends the process if a quick test hangs. A time limit only cancels, which a wait for an event loop ignores.
+    private static func alarm(for test: Test) -> DispatchWorkItem? {
+        guard Tier.current == .quick else { return nil }
+        let seconds: Int = Int(test.timeLimit?.components.seconds ?? 300) + 30
+        let alarm = DispatchWorkItem { fatalError("\(test.id) has not ended within \(seconds) s") }
+        DispatchQueue(label: "an alarm").asyncAfter(deadline: .now() + .seconds(seconds), execute: alarm)
+        return alarm
     }
 }
 
