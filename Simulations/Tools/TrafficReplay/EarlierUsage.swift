@@ -51,12 +51,12 @@ struct EarlierUsage {
             let granted: Int64 = windows.reduce(0) { max($0, (Amount($1.1.left) - $1.0.tokens).value) }
             for (quota, window) in windows {
                 let used: Int64 = min(Quota.maximumTokens, (Amount(quota.tokens) + granted - window.left).value)
-                var time: Int64 = latest
-                if case .duration(let length) = quota.period, first + window.endsIn < recording.duration {
-                    time = min(latest, max(-Self.longestLead, first + window.endsIn - length))
-                }
-                if used > 0 {
-                    usages.append(Usage(time: time, rule: rule, key: key, period: quota.period, tokens: used))
+                for (tokens, endsIn) in window.parts(of: used) {
+                    var time: Int64 = latest
+                    if quota.period.beginsWithRequest, first + endsIn < recording.duration {
+                        time = min(latest, max(-Self.longestLead, first + endsIn - quota.period.length))
+                    }
+                    usages.append(Usage(time: time, rule: rule, key: key, period: quota.period, tokens: tokens))
                 }
             }
             let soon: Int64 = 50_000 * Int64(number) - preparation
@@ -81,7 +81,6 @@ struct EarlierUsage {
         var periods: [String: Period] = [:]
         let byCounter = Dictionary(grouping: usages, by: \.period.counter)
         for usage in usages {
-            cluster.run(until: max(cluster.time + 20_000, start + usage.time))
             if periods[usage.rule] != usage.period {
                 // One change serves all rules with this period.
                 let rules = Set(
@@ -89,6 +88,7 @@ struct EarlierUsage {
                 try give(usage.period, to: rules.sorted(), in: cluster)
                 for rule in rules { periods[rule] = usage.period }
             }
+            cluster.run(until: max(cluster.time + 20_000, start + usage.time))
             guard let bucket = cluster.bucket(0, rule: usage.rule, key: usage.key) else { continue }
             cluster.charge(0, usage.tokens, to: bucket, key: usage.key)
         }
@@ -110,5 +110,24 @@ struct EarlierUsage {
     func changeKeys(in cluster: SimulatedCluster) {
         cluster.run(until: max(cluster.time, start - preparation))
         for (time, request) in changes { cluster.after(time + preparation) { $0.change(keys: request, at: 0) } }
+    }
+}
+
+extension RecordedAccount.Window {
+    /// Splits its usage by the times at which the tokens come back.
+    fileprivate func parts(of used: Int64) -> [(tokens: Int64, endsIn: Int64)] {
+        let ends: [Int64] = returnsIn.isEmpty ? [endsIn] : returnsIn
+        func tokens(inFirst parts: Int) -> Int64 { Amount(max(0, used)).share(Int64(parts), of: Int64(ends.count)) }
+        return ends.indices.map { (tokens(inFirst: $0 + 1) - tokens(inFirst: $0), ends[$0]) }.filter { $0.tokens > 0 }
+    }
+}
+
+extension Period {
+    /// Whether the time of a request decides when its tokens come back.
+    fileprivate var beginsWithRequest: Bool {
+        switch self {
+        case .duration, .sliding: true
+        case .calendar, .aligned: false
+        }
     }
 }

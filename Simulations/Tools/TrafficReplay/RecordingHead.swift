@@ -128,11 +128,18 @@ struct RecordingHead {
         let example = #"a list such as [{"left":97,"endsIn":3600}]"#
         guard case .list(let items) = node.content else { return wrong(node, "quotas", example) }
         for item in items {
-            guard let fields = reader.fields(of: item, path: "field 'quotas'", known: ["left", "endsIn"]),
+            guard let fields = reader.fields(of: item, path: "field 'quotas'", known: ["left", "endsIn", "returnsIn"]),
                 case .bare(let text)? = fields["left"]?.content, let left = Int64(text),
                 let end = time(fields["endsIn"])
             else { return wrong(item, "quotas", example) }
-            account.windows.append(RecordedAccount.Window(left: left, endsIn: end))
+            var window = RecordedAccount.Window(left: left, endsIn: end)
+            if let node = fields["returnsIn"] {
+                let most: Int = RecordedAccount.Window.maximumParts
+                guard case .list(let times) = node.content, times.count <= most, times.allSatisfy({ time($0) != nil })
+                else { return wrong(node, "returnsIn", "a list of up to \(most) numbers of seconds") }
+                window.returnsIn = times.compactMap(time)
+            }
+            account.windows.append(window)
         }
         return account
     }

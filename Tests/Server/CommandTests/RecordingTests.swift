@@ -109,6 +109,7 @@ private let second: Int64 = 1_000_000_000
     func quotas() throws {
         var keys: [RecordedBatch.Key] = [key("a"), key("a")]
         keys[0].account = RecordedAccount(plan: nil, windows: [.init(left: 2, endsIn: 3 * second)], blockedFor: second)
+        keys[0].account?.windows[0].returnsIn = [second, 3 * second]
         keys[1].account = RecordedAccount(plan: "pro", windows: [])
         let requests: [RecordedBatch.Request] = [0, 1].map { .init(key: $0, age: 0, cost: 1, outcome: .allowed) }
         let sent: RecordedBatch = batch(1, at: 0, keys, requests)
@@ -116,7 +117,8 @@ private let second: Int64 = 1_000_000_000
         var recording = Recording()
         recording.add(sent, of: 1, at: 0)
         let text: [Substring] = try lines(recording).recording
-        let state = #""quotas":[{"left":2,"endsIn":3.000000}],"blockedFor":1.000000,"tokens":10.0"#
+        let window = #"{"left":2,"endsIn":3.000000,"returnsIn":[1.000000,3.000000]}"#
+        let state = #""quotas":[\#(window)],"blockedFor":1.000000,"tokens":10.0"#
         #expect(text[0].hasSuffix(#""keys":[{"key":0,"rule":"api",\#(state)}]}"#))
         #expect(text.map { $0.contains(#""plan":"pro""#) } == [false, false, true])
     }

@@ -37,12 +37,18 @@ import Testing
         return try RuleOutcomes(of: requests, in: schedule).rows[0]
     }
 
-    @Test(arguments: ["rate: 3/1h", "quota: 3/day", "concurrency: 3"])
+    @Test(arguments: ["rate: 3/1h", "quota: 3/day", "quota: {tokens: 3, per: 1h, sliding: true}", "concurrency: 3"])
     func eachTokenTooManyOrTooFewCountsOnce(limits: String) throws {
         for (answers, over, wrong) in [("+++--", 0, 0), ("+++++", 2, 0), ("+-----", 0, 2), ("+??++-", 0, 0)] {
             let row = try row(limits, answers)
             #expect([row.overLimit, row.wronglyRefused] == [over, wrong], "\(answers)")
         }
+    }
+
+    @Test(arguments: [("+   +-+---+-", 0, 0), ("+   +-++--+-", 1, 0), ("+   +-+-----", 0, 1)])
+    func aSlidingQuotasTokensComeBackOneByOne(answers: String, over: Int, wrong: Int) throws {
+        let row = try row("quota: {tokens: 2, per: 550ms, sliding: true}", answers)
+        #expect([row.overLimit, row.wronglyRefused] == [over, wrong])
     }
 
     @Test func aRefusalDuringABlockIsRight() throws {

@@ -96,7 +96,7 @@ extension ReplayTests {
     func quotas() throws {
         let rules = """
             {"name":"api","quota":["10/day","100/month"],"plans":{"pro":{"rate":"20/1h","quota":"1000/month"}}},\
-            {"name":"login","quota":"5/8s"}
+            {"name":"login","quota":"5/8s"},{"name":"sms","quota":{"tokens":3,"per":"8s","sliding":true}}
             """
         // Each key asks four times in the first second, and four times after midnight, in the third.
         let keys: [(state: String, cost: Int, answers: String)] = [
@@ -105,6 +105,8 @@ extension ReplayTests {
             (#""api","quotas":[{"left":15,"endsIn":1.5},{"left":105,"endsIn":9e5}]"#, 5, "+++-++--"),
             (#""api","blockedFor":1.5"#, 1, "----++++"),
             (#""login","quotas":[{"left":1,"endsIn":1.5}]"#, 1, "+---++++"),
+            (#""sms","quotas":[{"left":0,"endsIn":1.5}]"#, 1, "----+++-"),
+            (#""sms","quotas":[{"left":0,"endsIn":7,"returnsIn":[0.3,1.5,7]}]"#, 1, "--+-+---"),
         ]
         let heads: String = keys.indices.map { #"{"key":\#($0),"rule":\#(keys[$0].state)}"# }.joined(separator: ",")
         var text = #"{"recording":1,"started":"2026-12-20T23:59:58.500Z","seconds":3,"nodes":3,"#
@@ -126,7 +128,8 @@ extension ReplayTests {
             }
             return answers
         }
-        #expect(try answers([]) == keys.map(\.answers))
+        let found = try answers([])
+        #expect(found == keys.map(\.answers))
         let larger = try Rule(name: "api", limit: .unlimited).with(quotas: [Quota(tokens: 101, per: .calendar(.month))])
         #expect(try answers([larger])[0] == "++++++--")
     }

@@ -14,7 +14,7 @@ struct IdealKey {
     /// When the callers that have slots will finish.
     private var workEnds: [Int64] = []
 
-    init(wallStart: Int64) { windows = WindowCounts(wallStart: wallStart) }
+    init(wallStart: Int64) { windows = WindowCounts(wallStart: wallStart, doubt: .countAsUsed) }
 
     /// Takes the next request that was admitted or refused. Returns whether it was refused although it fits.
     mutating func isWronglyRefused(_ request: SeenRequest, rule: Rule, quotas: [Quota]) -> Bool {

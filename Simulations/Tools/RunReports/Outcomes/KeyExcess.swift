@@ -15,7 +15,8 @@ struct KeyExcess {
     private static let longestDoubt: Int64 = 100_000_000
 
     init(_ conditions: Schedule.Conditions) {
-        (rho, windows) = (Double(conditions.rho) / 1e9, WindowCounts(wallStart: conditions.wallStart))
+        rho = Double(conditions.rho) / 1e9
+        windows = WindowCounts(wallStart: conditions.wallStart, doubt: .countAsFree)
     }
 
     /// Takes the next admission, in the order of their earliest possible times.

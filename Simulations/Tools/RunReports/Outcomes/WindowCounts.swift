@@ -12,15 +12,39 @@ struct WindowCounts {
     private let wallStart: Int64
     private var used: [Window: Int64] = [:]
     private var latestEnds: [UInt64: Int64] = [:]
+    /// The requests of each sliding quota, with the times between which they were decided.
+    private var slides: [UInt64: [(asked: Int64, heard: Int64, cost: Int64)]] = [:]
+    private let doubt: Doubt
 
-    init(wallStart: Int64) { self.wallStart = wallStart }
+    /// What to do with tokens of a sliding quota that may have come back just before a request, or just after it.
+    enum Doubt { case countAsUsed, countAsFree }
+
+    init(wallStart: Int64, doubt: Doubt) { (self.wallStart, self.doubt) = (wallStart, doubt) }
 
     func haveRoom(for request: SeenRequest, in quotas: [Quota]) -> Bool {
-        quotas.indices.allSatisfy { used[window(of: request, quotas, $0)] ?? 0 <= quotas[$0].tokens - request.cost }
+        quotas.indices.allSatisfy { i in
+            let taken: Int64? =
+                quotas[i].period.isSliding ? usage(of: quotas[i], at: request) : used[window(of: request, quotas, i)]
+            return taken ?? 0 <= quotas[i].tokens - request.cost
+        }
+    }
+
+    /// The tokens of a sliding quota that have not come back.
+    private func usage(of quota: Quota, at request: SeenRequest) -> Int64 {
+        let length: Int64 = quota.period.length
+        let late: Int64 = quota.tokens > SlidingUsage.parts ? length / SlidingUsage.parts : 0
+        return slides[quota.period.counter, default: []].lazy.filter {
+            doubt == .countAsUsed ? $0.heard + length + late > request.asked : $0.asked + length > request.heard
+        }.reduce(Amount.zero) { $0 + $1.cost }.value
     }
 
     mutating func add(_ request: SeenRequest, to quotas: [Quota], where counts: (Quota) -> Bool) {
         for i in quotas.indices where counts(quotas[i]) {
+            if case .sliding(let length) = quotas[i].period {
+                slides[quotas[i].period.counter, default: []].removeAll { $0.heard + 2 * length < request.asked }
+                slides[quotas[i].period.counter, default: []].append((request.asked, request.heard, request.cost))
+                continue
+            }
             let window: Window = window(of: request, quotas, i)
             used[window] = (Amount(used[window] ?? 0) + request.cost).value
             latestEnds[window.counter] = max(latestEnds[window.counter] ?? 0, window.end)

@@ -9,6 +9,11 @@ public struct RecordedAccount: Hashable, Sendable {
         public var left: Int64
         /// Nanoseconds from the request to its end.
         public var endsIn: Int64
+        /// For a sliding quota, the nanoseconds after which equal parts of its usage come back.
+        public var returnsIn: [Int64] = []
+
+        /// The maximum number of such parts.
+        public static let maximumParts: Int = 16
 
         public init(left: Int64, endsIn: Int64) { (self.left, self.endsIn) = (left, endsIn) }
     }
@@ -27,8 +32,11 @@ public struct RecordedAccount: Hashable, Sendable {
     /// The state before a decision; nil if the decision does not show it.
     init?(before decision: Decision) {
         guard let account = decision.account else { return nil }
-        let windows: [Window] = account.limits.filter { $0.kind == .quota }.map {
-            Window(left: (Amount($0.limit) - $0.used + account.tokens).value, endsIn: max(0, $0.resetAfter))
+        let windows: [Window] = account.limits.filter { $0.kind == .quota }.enumerated().map { i, quota in
+            var window = Window(
+                left: (Amount(quota.limit) - quota.used + account.tokens).value, endsIn: max(0, quota.resetAfter))
+            window.returnsIn = account.returnTimes(ofQuota: i, parts: Window.maximumParts)
+            return window
         }
         self.init(plan: account.plan, windows: windows)
         guard let until = account.blockedUntil else { return }
@@ -42,7 +50,11 @@ public struct RecordedAccount: Hashable, Sendable {
         plan = name.isEmpty ? nil : name
         windows = try reader.readEach(limit: Quota.maximumPeriods, bytesEach: 16) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Window in
-            Window(left: try reader.read(), endsIn: try reader.readNotNegative())
+            var window = Window(left: try reader.read(), endsIn: try reader.readNotNegative())
+            for _ in 0..<(try reader.readCount(limit: Window.maximumParts, bytesEach: 1)) {
+                window.returnsIn.append(try reader.readVarying())
+            }
+            return window
         }
         blockedFor = try reader.readNotNegative()
     }
@@ -52,6 +64,7 @@ public struct RecordedAccount: Hashable, Sendable {
         writer.write(each: windows) { writer, window in
             writer.write(window.left)
             writer.write(window.endsIn)
+            writer.write(each: window.returnsIn) { $0.write(varying: $1) }
         }
         writer.write(blockedFor)
     }

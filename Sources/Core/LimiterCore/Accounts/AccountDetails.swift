@@ -30,6 +30,14 @@ public final class AccountDetails: Equatable, Sendable {
         (self.limits, self.blockedUntil, self.tokens, self.view) = (limits, blockedUntil, tokens, view)
     }
 
+    /// The nanoseconds after which equal parts of a sliding quota's earlier usage come back; none for other quotas.
+    package func returnTimes(ofQuota index: Int, parts most: Int) -> [Int64] {
+        guard let answer = view?.answer, let slide = answer.particulars?[index].slide else { return [] }
+        let (used, parts): (Amount, Int64) = (Amount(slide.used), min(slide.used, Int64(most)))
+        return (0..<parts).compactMap { slide.end(ofFirst: used.share($0 + 1, of: parts)) }
+            .map { max(0, $0 - answer.time) }
+    }
+
     public static func == (a: AccountDetails, b: AccountDetails) -> Bool {
         (a.plan, a.isPlanStored, a.limits, a.blockedUntil, a.tokens)
             == (b.plan, b.isPlanStored, b.limits, b.blockedUntil, b.tokens)

@@ -12,7 +12,7 @@ package struct SlidingUsage: Hashable, Sendable {
     /// In the order of their ends.
     private var entries: [Entry] = []
 
-    private static let parts: Int64 = 64
+    package static let parts: Int64 = 64
     /// A step of the clock moves the rounded times off their grid, which can add some.
     private static let maximumCount: Int = 256
 

@@ -55,8 +55,8 @@ struct RecordCommand: AsyncParsableCommand {
             try PrivateFile.write(file, isPrivate: false, files.writeRecording)
             try PrivateFile.write(namesFile, isPrivate: true, files.writeNames)
             say(
-                "\(files.requests) requests for \(files.keys) keys in \(length / 1_000_000_000) s are in \(file), and the names "
-                    + "of the keys in \(namesFile)")
+                "\(files.requests) requests for \(files.keys) key\(files.keys == 1 ? "" : "s") in "
+                    + "\(length / 1_000_000_000) s are in \(file), and the names of the keys in \(namesFile)")
             warn(of: result, members: status.members.map(\.id))
             for rule in later where !rules.contains(rule) && !added.contains(rule) {
                 say("The rule '\(rule.name)' changed meanwhile: a replay starts from its earlier limits")

@@ -123,7 +123,11 @@ extension Recording {
 
     private static func fields(of account: RecordedAccount) -> String {
         var text: String = account.plan.map { ",\"plan\":\(RuleFile.quoted($0))" } ?? ""
-        let windows: [String] = account.windows.map { "{\"left\":\($0.left),\"endsIn\":\(seconds($0.endsIn))}" }
+        let windows: [String] = account.windows.map { window in
+            let times: String = window.returnsIn.map { seconds($0) }.joined(separator: ",")
+            let returns: String = times.isEmpty ? "" : ",\"returnsIn\":[\(times)]"
+            return "{\"left\":\(window.left),\"endsIn\":\(seconds(window.endsIn))\(returns)}"
+        }
         if !windows.isEmpty { text += ",\"quotas\":[\(windows.joined(separator: ","))]" }
         if account.blockedFor > 0 { text += ",\"blockedFor\":\(seconds(account.blockedFor))" }
         return text
