@@ -51,7 +51,8 @@ import Testing
         try await Bench.run { bench in
             #expect(try await charge(bench, #","cost":7205"#).status == 422)
             #expect(try await charge(bench, #","cost":7204"#).status == 200)
-            #expect(try await charge(bench, #","cost":1"#).status == 429)
+            let refused = try await charge(bench, #","cost":2"#)
+            #expect(refused.status == 429 && refused.body.contains(#""retryAfterMs":1000,"#), "\(refused)")
             for fields in [#","cost":0"#, #","waitMs":1"#, #","ttlMs":1"#, #","priority":"critical""#] {
                 #expect(try await charge(bench, fields).status == 400, "\(fields)")
             }

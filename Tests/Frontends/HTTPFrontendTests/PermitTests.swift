@@ -44,7 +44,9 @@ import Testing
     @Test func theSameKeyTwice() async throws {
         try await Bench.run { (bench: Bench) async throws in
             #expect(try await bench.acquire(permits([("a", 2), ("a", 2)])).status == 200)
-            #expect(try await bench.acquire(permits([("b", 3), ("b", 3)])).status == 429)
+            let never = try await bench.acquire(permits([("b", 3), ("b", 3)]))
+            #expect(never.status == 422 && never.body.contains("above the burst of 4 tokens"), "\(never)")
+            #expect(try await bench.acquire(permits([("b", 4)])).status == 200)
         }
     }
 

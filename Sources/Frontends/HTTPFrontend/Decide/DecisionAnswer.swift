@@ -37,11 +37,15 @@ struct DecisionAnswer {
     /// Says why, if a request can never pass: its idempotency key is taken, or it costs more than the key ever has.
     private func impossibility(_ decision: Decision) -> Problem? {
         if decision.isConflict { return .reusedKey }
-        guard decision.outcome == .limited, decision.retryAfter < 0, visitorRefusal == nil,
-            let account = decision.account
+        guard decision.outcome == .limited, decision.retryAfter < 0, visitorRefusal == nil, !decision.isIsolated
         else { return nil }
+        guard let account = decision.account else {
+            return .neverPasses("the cost is above the burst of \(decision.limit) tokens", raise: "the rule's burst")
+        }
         let who: String = account.plan.map { "the plan '\($0)'" } ?? "a key without a plan"
-        let credits: Int64 = account.limits.map(\.credits).max() ?? 0
+        // Credits extend only the longest quota, and another limit may be the one that is too small.
+        let named: [LimitStanding] = account.limits.filter { $0.limit == decision.limit }
+        let credits: Int64 = named.map(\.credits).min() ?? 0
         return .neverPasses(
             "the cost is above the \(decision.limit) tokens that \(who) gets at a time"
                 + (credits > 0 ? " plus \(credits) credits" : ""), raise: "the key's limits")
