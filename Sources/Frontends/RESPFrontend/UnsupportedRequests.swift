@@ -5,7 +5,7 @@ package import LimiterCore
 package struct UnsupportedRequests: Sendable {
     /// The most important one comes first.
     package enum Kind: Comparable, Sendable {
-        case script, arguments, value, command
+        case script, arguments, value, key, command
     }
 
     package struct Entry: Sendable {
@@ -26,6 +26,7 @@ package struct UnsupportedRequests: Sendable {
                 case .script: "the unknown script \(name)"
                 case .arguments: "wrong arguments for the script '\(name)'"
                 case .value: "a value for '\(name)' that is not an integer"
+                case .key: "a key for '\(name)' that is too long"
                 case .command: "the unknown command '\(name)'"
                 }
             return "\(what) from \(client)"

@@ -15,6 +15,7 @@ extension Session {
     /// Whether the arguments at these places can be keys of plain commands. If not, it adds an error.
     mutating func acceptsKeys(_ places: Range<Int>, _ bytes: UnsafeRawBufferPointer) -> Bool {
         for i in places where !isShortEnough(parser.argument(i, in: bytes), prefixBytes: database.prefix.count) {
+            noteUnsupported(.key, Session.text(parser.argument(0, in: bytes)).lowercased())
             return false
         }
         guard directory == nil || !state.takesPlainCommands() else { return true }

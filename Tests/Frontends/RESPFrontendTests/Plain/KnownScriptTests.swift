@@ -109,6 +109,14 @@ import Testing
         }
     }
 
+    @Test func aKeyThatIsTooLongIsReported() throws {
+        let (node, state) = (try TestNode(), ServerState(.alone))
+        var conversation = Conversation(node, state: state)
+        #expect(conversation.send("INCR " + String(repeating: "k", count: 4_097)).contains("4097 bytes long"))
+        let news: [String] = state.unsupported.withLock { $0.takeNew(now: node.clock.now).map(\.text) }
+        #expect(news == ["a key for 'incr' that is too long from 127.0.0.1:1"])
+    }
+
     @Test func whatIsUnknownIsReportedOnceInABoundedList() throws {
         let (node, state) = (try TestNode(), ServerState(.alone))
         var conversation = Conversation(node, state: state)
