@@ -43,6 +43,8 @@ extension SystemTests {
                 #expect(admitted <= 5, "the bucket was refilled: \(admitted) of 5")
                 let future = try Binary.run("rules", "rollback", "999999", "--http", http[0])
                 #expect(future.code == 1 && future.errors.contains("no version 999999 yet"), "\(future)")
+                let guessed = try Binary.run("rules", "rollback", "1", "--http", http[2])
+                #expect(guessed.code == 0 && guessed.errors.contains("this has deleted api"), "\(guessed)")
                 #expect(cluster.fallen.isEmpty)
             }
         }

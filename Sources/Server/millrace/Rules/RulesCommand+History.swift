@@ -60,10 +60,21 @@ extension RulesCommand {
             try await withExitCodes {
                 if let prefix { try checkName(prefix) }
                 let query = "?version=\(version)" + (prefix.map { "&prefix=\($0)" } ?? "")
+                let before: [String]? = await ruleNames()
                 _ = try await HTTPClient(target.http).get("PUT", "/v1/rollback\(query)")
                 let which = prefix.map { "the rules '\($0)…'" } ?? "all rules"
                 print("\(which) are what they were at version \(version)")
+                guard let before, let after = await ruleNames().map(Set.init),
+                    case let deleted = before.filter({ !after.contains($0) }), !deleted.isEmpty
+                else { return }
+                let names: String = deleted.prefix(20).joined(separator: ", ") + (deleted.count > 20 ? ", …" : "")
+                warn("this has deleted \(names): to undo it, roll back to the last version that had them")
             }
+        }
+
+        /// Nil after any failure: a token may be allowed to change rules, but not to read them.
+        private func ruleNames() async -> [String]? {
+            try? rules(in: await HTTPClient(target.http).answer("GET", "/v1/rules")).map(\.name)
         }
     }
 }
