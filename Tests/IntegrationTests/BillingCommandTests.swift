@@ -38,10 +38,33 @@ extension SystemTests {
                 #expect(
                     try run("key", "list", "api", "--plan", "pro").output.hasSuffix(
                         " 950 of 900 used per 30d; 5 credits\n"))
+                #expect(try run("key", "set", "api", "=1+1", "--credits", "2").code == 0)
+                #expect(try run("key", "list", "api", "--plan", "pro").output.hasSuffix("; 2 credits\n"))
                 #expect(try run("key", "reset", "api", "=1+1").code == 0)
                 #expect(try run("key", "history", "--top", "1").output.contains("reset, forgot 950 per 30d"))
                 let without: String = try cluster.folder.write("rules.yaml", "rules: [{name: api, quota: 100/720h}]")
                 #expect(try run("rules", "apply", without, "--dry-run").output.contains("'pro' is stored for 1 key\n"))
+            }
+        }
+
+        @Test func correctionsOfKeys() throws {
+            try ClusterHarness.run(nodes: 1) { cluster in
+                func send(_ line: String, _ body: String, id: String? = nil) throws -> HTTPAnswer {
+                    try HTTPCall.send(
+                        line, port: cluster.nodes[0].httpPort, headers: id.map { ["Idempotency-Key": $0] } ?? [:],
+                        body: body)
+                }
+                try cluster.apply(#"{"rules":[{"name":"api","quota":["9/24h","20/720h"]}]}"#)
+                // A repeated import forgets no later call.
+                let keys: String = #"{"keys":{"j":{"credits":500},"k":{"used":{"24h":5}}}}"#
+                for left in [3, 2] {
+                    #expect(try send("PUT /v1/rules/api/keys", keys, id: "a").status == 200)
+                    #expect(
+                        try send("POST /v1/acquire", #"{"rule":"api","key":"k"}"#).json["remaining"] as? Int == left)
+                }
+                // Credits extend only the longest quota.
+                let never: String = try send("POST /v1/acquire", #"{"rule":"api","key":"j","cost":10}"#).body
+                #expect(never.contains("above the 9 tokens") && !never.contains("credits"), "\(never)")
             }
         }
 

@@ -83,6 +83,7 @@ extension SystemTests {
                 try browser.wait(for: result, in: "#key-result")
             }
             try browser.wait(for: "500 credits left", in: "#followed-terms")
+            try browser.wait(for: "500 credits left", in: "#found")
             try browser.type("\n", into: "#download")
             let table: String = browser.download("usage-api-current.csv")
             #expect(table == "\u{FEFF}" + (try node.get("/v1/rules/api/usage?format=csv").body))

@@ -105,6 +105,7 @@ extension Model.Call: CustomStringConvertible {
             case .block(let seconds): #"PUT \#(path)\#(query) {"blockFor":\#(json(seconds?.text))}"#
             case .grant(let tokens): #"POST \#(path)/grant\#(query) {"tokens":\#(tokens)}"#
             case .credit(let tokens): #"POST \#(path)/grant\#(query) {"tokens":\#(tokens),"lasting":true}"#
+            case .setCredits(let tokens): #"PUT \#(path)\#(query) {"credits":\#(tokens)}"#
             case .startDay(let day): #"PUT \#(path)\#(query) {"startDay":\#(day?.description ?? "null")}"#
             case .timeZone(let zone): #"PUT \#(path)\#(query) {"timeZone":\#(json(zone))}"#
             case .quota(let own):

@@ -101,7 +101,7 @@ package struct ScriptGenerator {
         case .plan: return make(.plan(pick(["a", "b", nil])))
         case .change:
             return make(pick([.reset, .grant(asked.cost), .grant(50), .block(seconds: 20), .block(seconds: nil)]))
-        case .credits: return make(.credit(pick([2, 7, 30])))
+        case .credits: return make(pick([.credit(2), .credit(7), .credit(30), .setCredits(0), .setCredits(4)]))
         case .terms: return make(terms())
         case .export: return call(.usage(rule: asked.rule, key: asked.key))
         case .again where !repeatable.isEmpty:

@@ -75,6 +75,7 @@ extension Model {
         let periods: [Period.Counter] = limits.periods.map(\.period.counter)
         switch change {
         case .credit(let tokens) where periods.contains { !$0.slides }: self[name].credits += tokens
+        case .setCredits(let tokens) where periods.contains { !$0.slides }: self[name].credits = tokens
         case .startDay(let day) where day == nil || periods.contains(.calendar(.month)): self[name].terms.startDay = day
         case .timeZone(let zone) where zone == nil || Unit.allCases.contains { periods.contains(.calendar($0)) }:
             self[name].terms.zone = zone

@@ -19,6 +19,7 @@ extension Model {
         case block(seconds: Double?)
         case grant(Int)
         case credit(Int)
+        case setCredits(Int)
         case startDay(Int?)
         case timeZone(String?)
         case quota(Quota?)

@@ -118,7 +118,7 @@ package struct Model {
                 self[name].windows[quota.period.counter] = window(of: name, quota.period, tokens: quota.tokens)
                 self[name].windows[quota.period.counter]!.granted += tokens
             }
-        case .credit, .startDay, .timeZone, .quota, .used:
+        case .credit, .setCredits, .startDay, .timeZone, .quota, .used:
             guard setTerms(change, of: name, limits) else { return Answer(.invalid) }
         case .reset:
             self[name].blockedUntil = 0

@@ -106,6 +106,7 @@ extension KeyRequest.Action {
         case .block(let seconds): self = .block(seconds.map { Int64($0 * 1e9) })
         case .grant(let tokens): self = .grant(Int64(tokens))
         case .credit(let tokens): self = .credit(Int64(tokens))
+        case .setCredits(let tokens): self = .setCredits(Int64(tokens))
         case .startDay(let day): self = .startDay(day)
         case .timeZone(let name): self = .timeZone(name.flatMap(TimeZoneRules.named))
         case .quota(let own):

@@ -15,11 +15,12 @@ extension AccountTable {
             let id: BucketID = account(of: item.key.span.bytes, rule: rule)
             let name: AccountName? = books.name(of: id, at: clock)
             switch item.action {
-            case .plan(nil), .block(nil), .startDay(nil), .timeZone(nil), .quotas([]), .show, .reset: continue
+            case .plan(nil), .block(nil), .startDay(nil), .timeZone(nil), .quotas([]), .setCredits(0), .show, .reset:
+                continue
             case .plan: places += plans[id] == nil ? 1 : 0
             case .block: places += blocks[id] == nil ? 1 : 0
             case .grant, .used: places += clock.isPast(name?.usedUntil ?? 0) ? 2 : 0
-            case .credit, .startDay, .timeZone, .quotas: places += books.terms[id] == nil ? 1 : 0
+            case .credit, .setCredits, .startDay, .timeZone, .quotas: places += books.terms[id] == nil ? 1 : 0
             }
             if name == nil, named.insert(id).inserted { places += 1 + 2 * item.key.count / AccountTable.bytesPerPlace }
         }
@@ -37,8 +38,9 @@ extension AccountTable {
             return known.refusal == .replayed ? .replayed(nil) : .conflict
         }
         if let refusal = refusal(of: request, rule: rule, policy) { return .refused(refusal) }
-        var (forgotten, isGrant): ([Quota], Bool) = ([], false)
+        var (changes, isGrant): ([(item: KeyRequest.Item, forgotten: [Quota])], Bool) = ([], false)
         for item in request.items {
+            var forgotten: [Quota] = []
             let account: BucketID = account(of: item.key.span.bytes, rule: rule)
             let customer = Customer(account: account, rule: rule, key: KeyBytes(item.key))
             var limits: AccountLimits { self.limits(of: account, item, in: request, rule: rule, policy) }
@@ -56,20 +58,21 @@ extension AccountTable {
                 for terms in allCounters(of: account, by: limits) where terms.hasWindows {
                     grant(tokens, to: customer, in: terms)
                 }
-            case .credit, .startDay, .timeZone, .quotas:
+            case .credit, .setCredits, .startDay, .timeZone, .quotas:
                 if case .credit = item.action { isGrant = true }
                 changeTerms(of: customer, by: item.action, policy)
             case .used(let tokens, let period):
                 let named: UInt64? = period.flatMap(policy.period)?.counter
                 for terms in allCounters(of: account, by: limits)
                 where named == nil ? terms.hasWindows : terms.period?.counter == named {
-                    setUsage(of: customer, in: terms, to: tokens)
+                    if let replaced = setUsage(of: customer, in: terms, to: tokens) { forgotten.append(replaced) }
                 }
             }
             updateBooks(of: customer)
+            changes.append((item, knowsCalls ? forgotten : []))
         }
         if let call { remember(call, in: first, rule: rule, result: 0, isGrant: isGrant) }
-        history.add(request, by: origin, version: index, forgotten: knowsCalls ? forgotten : [])
+        history.add(changes, ofRule: request.rule, by: origin, version: index)
         return .done(nil)
     }
 
@@ -129,9 +132,7 @@ extension AccountTable {
         for terms in own where counter(terms.id, at: clock) != nil {
             var window: Window = window(terms, at: clock)
             var counter: Counter = window.counter
-            if counter.used > 0 {
-                forgotten.append(try! Quota(tokens: min(counter.used, Quota.maximumTokens), per: terms.period!.plain))
-            }
+            if let usage = window.usage { forgotten.append(usage) }
             (counter.used, counter.granted, counter.start, counter.isReset) = (0, 0, clock.time, knowsCalls)
             if knowsCalls { counter.lentUntil = 0 }
             (window.counter, window.fromCredits) = (counter, 0)

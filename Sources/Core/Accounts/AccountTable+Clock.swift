@@ -52,17 +52,33 @@ extension AccountTable {
         for step in steps.reversed() {
             (opened, counter.end) = (opened.moved(by: -step.by), counter.end.moved(by: -step.by))
         }
-        for step in steps where terms.end(ofWindowAt: step.to) <= opened {
+        for step in steps {
+            // The right window may have had another calendar, and grants.
+            let right: Bill.Window? = previousWindow(of: counter, terms).flatMap {
+                $0.start <= step.to && step.to < $0.end ? $0 : nil
+            }
+            let end: Int64 = right?.end ?? terms.end(ofWindowAt: step.to)
+            guard end <= opened else { continue }
             // What was counted in the window before must now come back to this one.
             let length: Int64 = terms.end(ofWindowAt: counter.end) - counter.end
             if counter.previousUsed > 0 {
                 counter.start = counter.start.moved(by: min(0, counter.end - opened - 2 * length))
             }
             (counter.used, counter.previousUsed) = ((Amount(counter.used) + counter.previousUsed).value, 0)
-            (opened, counter.end, counter.minutes) = (step.to, terms.end(ofWindowAt: step.to), 0)
-            counter.isReset = false
+            (opened, counter.end, counter.minutes, counter.isReset) = (step.to, end, 0, false)
+            guard let right else { continue }
+            counter.granted = min(Quota.maximumTokens, counter.granted + right.granted)
+            terms.shorten(&counter, toBeginAt: right.start)
         }
         return counter
+    }
+
+    /// The window before a counter's, if the key has used it or got a grant for it.
+    private func previousWindow(of counter: Counter, _ terms: CounterTerms) -> Bill.Window? {
+        guard let bill = storedBill(of: counter, terms.id), bill.current.end == counter.end,
+            bill.previous.end < counter.end, counter.previousUsed > 0 || bill.previous.granted > 0
+        else { return nil }
+        return bill.previous
     }
 }
 

@@ -18,6 +18,12 @@ extension AccountTable {
         /// What is left of its quota, without credits.
         var room: Int64? { limit.map { max(0, $0 - max(0, counter.used - fromCredits)) } }
 
+        /// What a rule's window has used, for the history; nil if that is nothing.
+        var usage: Quota? {
+            counter.used > 0
+                ? try! Quota(tokens: min(counter.used, Quota.maximumTokens), per: terms.period!.plain) : nil
+        }
+
         /// Whether this window or a later one can have so many tokens. A prepaid key is only ever short of credits.
         func mayEverHave(_ cost: Int64, afterPaying paid: Int64) -> Bool {
             terms.tokens.map { $0 == 0 || cost <= max($0, limit ?? 0) + max(0, (terms.credits ?? 0) - paid) } ?? true
@@ -64,7 +70,7 @@ extension AccountTable {
             (window.counter.used, window.counter.previousUsed) = (usage.used, 0)
             window.counter.end = min(usage.lastEnd ?? terms.end(ofWindowAt: clock.time), counter.end)
         } else if terms.credits != nil, isOpen {
-            window.fromCredits = books.bill(terms.id, at: clock)?.current.fromCredits ?? 0
+            window.fromCredits = storedBill(of: counter, terms.id)?.current.fromCredits ?? 0
         }
         return window
     }

@@ -126,7 +126,7 @@ struct CounterTerms {
 
     /// Gives a window of the calendar its part of the tokens if the last one has ended within it. A part that is too
     /// small joins the next window, and adds nothing.
-    private func shorten(_ counter: inout Counter, toBeginAt last: Int64) {
+    func shorten(_ counter: inout Counter, toBeginAt last: Int64) {
         guard let period, period.unit != nil else { return }
         let begin: Int64 = start(ofWindowEnding: counter.end)
         guard begin < last else { return }

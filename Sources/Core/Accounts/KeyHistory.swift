@@ -13,11 +13,14 @@ struct KeyHistory: Sendable {
         lists.flatMap { $0.suffix(PastKeyChange.maximumCount) }.sorted { $0.version < $1.version }
     }
 
-    mutating func add(_ request: KeyRequest, by origin: ChangeOrigin, version: UInt64, forgotten: [Quota]) {
-        let items: [KeyRequest.Item] = request.items.filter { $0.action != .show }
-        let others: Int = items.count > KeyHistory.fewChanges ? items.count - 1 : 0
-        for item in items.dropLast(others) {
-            var change = PastKeyChange(version: version, rule: request.rule, item: item, others: others, origin: origin)
+    /// Takes the changes of one request.
+    mutating func add(
+        _ changes: [(item: KeyRequest.Item, forgotten: [Quota])], ofRule rule: String, by origin: ChangeOrigin,
+        version: UInt64
+    ) {
+        let others: Int = changes.count > KeyHistory.fewChanges ? changes.count - 1 : 0
+        for (item, forgotten) in changes.dropLast(others) {
+            var change = PastKeyChange(version: version, rule: rule, item: item, others: others, origin: origin)
             change.forgotten = forgotten
             if case .timeZone(let zone) = item.action { change.action = .timeZone(zone?.withoutOffsets) }
             add(change)

@@ -40,6 +40,9 @@ extension ByteWriter {
         case .credit(let tokens):
             write(UInt8(5))
             write(varying: tokens)
+        case .setCredits(let tokens):
+            write(UInt8(12))
+            write(varying: tokens)
         case .startDay(let day):
             write(UInt8(6))
             write(varying: Int64(day ?? 0))
@@ -134,6 +137,7 @@ extension ByteReader {
         case 9: return KeyRequest.Item(key: key, action: .quotas(try readPlainQuotas()))
         case 10: return KeyRequest.Item(key: key, action: .used(try readVarying(), per: nil))
         case 11: return KeyRequest.Item(key: key, action: .used(try readVarying(), per: try readPlainPeriod()))
+        case 12: return KeyRequest.Item(key: key, action: .setCredits(try readVarying()))
         case let kind: throw DecodingFailure("an unknown change \(kind) of a key")
         }
     }

@@ -50,6 +50,8 @@ package struct KeyStatus: Codable, Equatable, Sendable {
         /// The part of `used` that credits have paid for, and the part of `remaining` that is credits. Nil for none.
         package var fromCredits: Int64?
         package var credits: Int64?
+        /// True for a sliding quota, and nil for others.
+        package var sliding: Bool?
 
         package init(kind: Kind, limit: Int64, used: Int64, remaining: Int64, resetAfterMs: Int64) {
             (self.kind, self.limit, self.used, self.remaining) = (kind, limit, used, remaining)

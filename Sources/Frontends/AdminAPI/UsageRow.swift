@@ -48,10 +48,10 @@ package struct UsageRow: Codable, Equatable, Sendable {
             separator: " "
         ).flatMap { [String($0), String($0.prefix(3))] })
 
-    /// Whether a spreadsheet would take it for a formula, or change it as a number or a date: `007`, `1e5`, `3-4`.
+    /// Whether a spreadsheet would take it for a formula, or change it as a number or a date: `007`, `$5`, `3-4`.
     private static func needsApostrophe(_ text: String) -> Bool {
         guard let first = text.unicodeScalars.first else { return false }
-        if "=+-@'＝＋－＠".unicodeScalars.contains(first) || first.properties.isWhitespace { return true }
+        if "=+-@'.(#$€£¥＝＋－＠".unicodeScalars.contains(first) || first.properties.isWhitespace { return true }
         let word: String = String(
             decoding: text.utf8.prefix(24).filter { !"0123456789 .,-/".utf8.contains($0) }, as: UTF8.self
         ).lowercased()

@@ -47,6 +47,9 @@ struct ExportTests {
         }
         let (current, forgotten) = (ledger.usage(.current), ledger.table.pastChanges[1].forgotten)
         #expect(found == Array(repeating: january, count: 5) && forgotten == [quota(7)])
+        ledger.take(1)
+        ledger.change(.plan("pro"), .used(0, per: nil))
+        #expect(ledger.table.pastChanges.prefix(2).flatMap(\.forgotten) == [quota(1)])
         #expect(current.map(\.plan) == ["pro"] && current[0].limit == 1_001 && !current[0].isFinal)
         ledger.wait(27 * day)
         found = ledger.usage(.previous)

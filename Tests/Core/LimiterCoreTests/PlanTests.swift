@@ -61,6 +61,8 @@ struct PlanTests {
         #expect(fault { try Plan(name: "pro", quotas: [], isUnlimited: true) }.contains("is unlimited"))
         #expect(fault { try plain.with(plans: [pro, Plan(name: "a"), pro]) }.contains("two plans called 'pro'"))
         #expect(fault { try plain.with(quotas: [monthly, other]) }.contains("the same period"))
+        let twins = try [Period.sliding(1_000_000), .duration(1_000_000)].map { try Quota(tokens: 5, per: $0) }
+        #expect(fault { try plain.with(quotas: twins) }.contains("a sliding and a fixed quota"))
         #expect(fault { try plain.with(blockFor: 0) }.contains("'blockFor' must be"))
         #expect(fault { try plain.with(planHeader: "X-Plan") }.contains("needs plans"))
         #expect(fault { try plain.with(plans: [pro], planHeader: "a b") }.contains("not the name of a header"))

@@ -54,6 +54,7 @@ import Testing
                 ("PUT", "", #"{"plan":"pro", "blockFor":"1h"}"#, [.plan("pro"), .block(Self.hour)]),
                 ("PUT", "", #"{"blockFor":null,"plan":null}"#, [.plan(nil), .block(nil)]),
                 ("POST", "/grant", #"{"lasting":true,"tokens":5}"#, [.credit(5)]),
+                ("PUT", "", #"{"credits":0}"#, [.setCredits(0)]),
                 (
                     "PUT", "", #"{"used":{"day":3},"quota":"0/day","timeZone":"UTC","startDay":17}"#,
                     [
@@ -85,6 +86,7 @@ import Testing
             for (method, path, body, status, text): (String, String, String, Int, String) in [
                 ("PUT", "/k", "{}", 400, "or 'blockFor' is missing"),
                 ("PUT", "/k", #"{"used":-1}"#, 400, "negative"), ("PUT", "/k", #"{"used":{}}"#, 400, "name a period"),
+                ("PUT", "/k", #"{"credits":-1}"#, 400, "negative"), ("PUT", "/k", #"{"credits":null}"#, 400, "write 0"),
                 ("PUT", "/k", #"{"startDay":32}"#, 422, "day 1 to 31"),
                 ("PUT", "/k", #"{"quota":5}"#, 400, "50000/month"),
                 ("PUT", "/k", #"{"quota":[]}"#, 400, "write null"),

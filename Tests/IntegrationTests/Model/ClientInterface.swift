@@ -24,6 +24,7 @@ final class ClientInterface: ModelInterface {
     func canMake(_ call: Model.Call) -> Bool {
         switch call {
         case .key(_, _, _, .startDay), .key(_, _, _, .timeZone), .key(_, _, _, .quota), .key(_, _, _, .used): false
+        case .key(_, _, _, .setCredits): false
         // Its other results do not say whether they are replays.
         case .once(_, .acquire(_, isCritical: false)), .key(_, _, _, .credit): true
         case .acquire, .reserve, .charge, .key(_, _, nil, _), .key(_, _, _, .look), .key(_, _, _, .grant): true
@@ -87,7 +88,8 @@ final class ClientInterface: ModelInterface {
             case .block(nil): try await client.unblock(rule, key: key)
             case .grant(let tokens): try await client.grant(rule, key: key, plan: plan, tokens: tokens)
             case .credit(let tokens): try await client.grant(rule, key: key, plan: plan, tokens: tokens, lasting: true)
-            case .startDay, .timeZone, .quota, .used: preconditionFailure("the client has no call for \(call)")
+            case .setCredits, .startDay, .timeZone, .quota, .used:
+                preconditionFailure("the client has no call for \(call)")
             }
             return Model.Answer(.ok, state: Model.State(try await client.keyState(rule, key: key, plan: plan)))
         case .put, .delete, .throttle, .count, .usage: preconditionFailure("the client has no call for \(call)")

@@ -39,7 +39,7 @@ import Testing
         ("\"a\"b,pro", 1, "follows a closing quote"), ("a,pro\n,pro", 2, "a key must have"),
         ("a,pro\nb,pro\na,free", 3, "another plan in line 1"), ("Id,Tier\na,pro", 1, "--plan-column"),
         ("a,pro\nb,\u{1B}[2J", 2, #"'\u{1b}[2J' cannot be a plan"#),
-        ((0...64).map { "\($0),p\($0)\n" }.joined(), 65, "at most 64"),
+        ("key,plan\na,Pro", 2, "did you mean 'pro'?"), ((0...64).map { "\($0),p\($0)\n" }.joined(), 65, "at most 64"),
     ])
     func aMistakeNamesItsLine(text: String, line: Int, message: String) throws {
         let fault: CSVReader.Fault = try #require(throws: CSVReader.Fault.self) { try KeyTable(text) }

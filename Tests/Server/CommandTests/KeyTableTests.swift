@@ -23,6 +23,11 @@ struct KeyTableTests {
         #expect(try KeyTable("key,used\ntotal,1\nb,2").rowOfSums == nil)
     }
 
+    @Test func roundedKeysAreNoticed() throws {
+        let table = try KeyTable("key;plan\n1.23457E+19;pro\n1,2E+11;pro\n1E5;pro\na+b;pro")
+        #expect(table.rowsWithRoundedKeys.map(\.line) == [2, 3])
+    }
+
     @Test func aNamedColumnMustExistOnce() {
         func message(_ text: String, key: String? = nil, plan: String? = nil) -> String {
             #expect(throws: CSVReader.Fault.self) { try KeyTable(text, keyColumn: key, planColumn: plan) }?.message

@@ -1,4 +1,5 @@
 import AdminAPI
+import Foundation
 import LimiterCore
 import RuleFiles
 import Testing
@@ -11,6 +12,34 @@ struct KeyTermTests {
         let old: [Rule] = try RuleFile.parse("rules: [{name: a, quota: [1/day, 9/month]}]", file: "old")
         let new: [Rule] = try RuleFile.parse("rules: [{name: a, quota: [], plans: {b: {quota: 2/day}}}]", file: "new")
         #expect(RulesCommand.Apply.lostPeriods(of: old, in: new).map { $0.contains("per month leaves") } == [true])
+    }
+
+    @Test func aDryRunSaysThatASlidingQuotaCountsApart() throws {
+        let rules: [[Rule]] = try ["3/1h", "{tokens: 3, per: 1h, sliding: true}"].map {
+            try RuleFile.parse("rules: [{name: a, quota: \($0)}]", file: "r")
+        }
+        for (old, new) in zip(rules, rules.reversed()) {
+            #expect(RulesCommand.Apply.lostPeriods(of: old, in: new).map { $0.contains("starts from zero") } == [true])
+        }
+    }
+
+    @Test func anExportComesBackOnlyWhileItsWindowsAreOpen() throws {
+        let rows: [UsageRow] = [("day", "02", 3), ("month", "31", 40)].map {
+            UsageRow(key: "a", per: $0, start: "1970-01-01T00:00:00Z", end: "1970-01-\($1)T00:00:00Z", used: $2)
+        }
+        let export: String = UsageRow.heading + "\n" + rows.map(\.line).joined()
+        let table = try KeyTable(export, now: Date(timeIntervalSince1970: 86_399))
+        #expect(table.rows.map { KeyTerm.json($0.actions) } == [#"{"plan":null,"used":{"day":3,"month":40}}"#])
+        let late = #expect(throws: CSVReader.Fault.self) {
+            try KeyTable(export, now: Date(timeIntervalSince1970: 86_400))
+        }
+        #expect(late?.line == 2 && late?.message.contains("has ended") == true)
+    }
+
+    @Test(arguments: ["key,used\na,1\na,2", "key,used\na,1/day\na,2/day", "key,used\na,1\na,2/day"])
+    func rowsOfOneKeyMustAgree(text: String) {
+        let fault = #expect(throws: CSVReader.Fault.self) { try KeyTable(text) }
+        #expect(fault?.line == 3)
     }
 
     @Test func columnsBecomeFields() throws {
@@ -49,6 +78,7 @@ struct KeyTermTests {
     @Test(arguments: [
         ("=1+1", "'=1+1"), ("@a", "'@a"), ("'a", "''a"), (" +1", #""' +1""#), ("a;=\"", #""a;=""""#), ("007", "'007"),
         ("1e5", "'1e5"), ("1234567890123456", "'1234567890123456"), ("42", "42"), ("TRUE", "'TRUE"), ("MAR1", "'MAR1"),
+        ("$5", "'$5"), ("(5)", "'(5)"), (".5", "'.5"), ("#N/A", "'#N/A"),
         ("1-Sept", "'1-Sept"), ("may", "may"), ("mark1", "mark1"), ("10.0.0.1", "10.0.0.1"),
         ("a\r\n=1\u{1B}", #"a\x0d\x0a=1\x1b"#),
     ])

@@ -38,6 +38,15 @@ struct BillingTests {
                 && run.disagreement == nil)
     }
 
+    @Test func creditsCanBeTakenBack() {
+        let run = ModelRun(Model.Rule("r", quotas: monthly(0)))
+        run.change(.credit(500))
+        run.take(20)
+        #expect(run.change(.setCredits(5), at: 1).state?.credits == 5)
+        #expect([6, 5, 1].map { run.take($0).status } == [.refused, .ok, .refused])
+        #expect(run.call(.usage(rule: "r", key: "k")).lines == [[25, 25]] && run.disagreement == nil)
+    }
+
     @Test func callsAtOnceSeeTheCreditsThatTheFirstHasSpent() {
         let run = ModelRun(Model.Rule("r", quotas: monthly(3), blockFor: hour))
         run.change(.credit(2))

@@ -68,6 +68,35 @@ struct WrongClockTests {
         #expect(run.look()?.quotas.map(\.used) == [80])
     }
 
+    @Test(arguments: [0, 120]) func aGrantComesBackWithItsWindow(used: Int) {
+        let run = ModelRun(Model.Rule("r", quotas: [Model.Quota(100, per: .calendar(.day))]))
+        run.change(.grant(50))
+        run.take(used)
+        run.visitTomorrow()
+        #expect(run.look()?.quotas.map { [$0.used, $0.limit] } == [[used + 1, 150]])
+        #expect([run.take(149 - used).status, run.take(1).status] == [.ok, .refused])
+    }
+
+    @Test func creditsHavePaidForJoinedWindowsOnce() {
+        let run = ModelRun(Model.Rule("r", quotas: [Model.Quota(100, per: .calendar(.day))]))
+        run.change(.credit(50))
+        run.take(120)
+        run.visitTomorrow()
+        #expect(run.call(.usage(rule: "r", key: "k")).lines == [[121, 20]])
+        run.take(2)
+        #expect(run.call(.usage(rule: "r", key: "k")).lines == [[123, 22]] && run.look()?.credits == 28)
+    }
+
+    @Test func theRightWindowKeepsItsCalendar() {
+        let rule = Model.Rule("r", quotas: monthly(100), plans: ["b": Model.Plan(quotas: monthly(100, startDay: 15))])
+        let run = ModelRun(rule, start: december29 + 2 * 86_400)
+        run.take(100)
+        let end = run.change(.plan("b")).state?.quotas.first?.end
+        run.visitTomorrow()
+        #expect(run.look()?.quotas == [Model.State.Quota(limit: 100, used: 101, previousUsed: 0, end: end)])
+        #expect(run.take(1).status == .refused)
+    }
+
     @Test func anOperatorCanFollowALeap() {
         let run = ModelRun(Model.Rule("r", quotas: monthly(100)))
         run.take(100)
@@ -88,6 +117,13 @@ extension ModelRun {
         for node in 0..<3 { cluster.jumpWallClock(of: node, by: Int64(seconds * 1e9)) }
         cluster.run(for: 3_000_000_000)
         _ = look()
+    }
+
+    /// The cluster follows a leap of a day, counts one token, and is set back.
+    fileprivate func visitTomorrow() {
+        for step in [day, -day] { moveWallClocks(by: step) }
+        #expect(take(1).status == .ok)
+        setClock()
     }
 
     fileprivate func setClock() {

@@ -27,7 +27,8 @@ extension AccountTable {
                     Slide(usage: usage, length: terms.period!.length, keptUntil: counter.keptUntil), as: terms.id)
             } else if isOutdated {
                 let bill: Bill = bill(of: window, keptUntil: counter.keptUntil)
-                let isOrdinary: Bool = terms.isFixed && terms.credits == nil && counter.granted == 0
+                let isOrdinary: Bool =
+                    terms.isFixed && terms.credits == nil && counter.granted == 0 && bill.previous.granted == 0
                 books.bills.set(terms.id, to: isOrdinary && share(bill, of: counter) ? nil : bill)
                 if terms.plan != .none, books.planNames[terms.plan] == nil,
                     books.planNames.count < KeyBooks.maximumPlanNames
@@ -55,7 +56,8 @@ extension AccountTable {
     }
 
     func storedBill(of counter: Counter, _ id: BucketID) -> Bill? {
-        books.bill(id, at: clock) ?? counter.sharedBill.flatMap { books.bill($0, at: clock) }
+        let bill: Bill? = books.bill(id, at: clock) ?? counter.sharedBill.flatMap { books.bill($0, at: clock) }
+        return bill?.joined(ifEnding: counter.end)
     }
 
     /// A window's bill. A counter from before log format 12 has none, and gets its dates from its period.
@@ -64,7 +66,7 @@ extension AccountTable {
         func billed(_ counter: Counter, end: Int64) -> Bill.Window {
             Bill.Window(
                 start: terms.start(ofWindowEnding: end), end: end, limit: terms.limit(of: counter) ?? -1,
-                plan: terms.plan)
+                plan: terms.plan, granted: counter.granted)
         }
         var current: Bill.Window = billed(window.counter, end: window.counter.end)
         current.fromCredits = window.fromCredits

@@ -19,7 +19,8 @@ extension AccountTable {
             var (plan, terms) = drafts[id] ?? (storedPlan(of: id), books.terms(of: id) ?? KeyTerms())
             switch item.action {
             case .plan(let name): plan = name.map(PlanID.init(name:))
-            case .credit where policy.periods.allSatisfy(\.isSliding):
+            case .credit where policy.periods.allSatisfy(\.isSliding),
+                .setCredits where policy.periods.allSatisfy(\.isSliding):
                 return lacking("with windows for credits to follow")
             case .credit(let tokens) where terms.credits + tokens > Quota.maximumTokens:
                 return "a key can have \(Quota.maximumTokens) credits in all: grant fewer"
@@ -42,7 +43,7 @@ extension AccountTable {
                 guard count != 1 else { break }
                 return
                     "key '\(String(decoding: item.key.prefix(80), as: UTF8.self))' has \(count) quotas with windows: "
-                    + "name the period of its usage, as in {\"month\":1234}"
+                    + "name the period of its usage, as in {\"month\":1234} or --used 1234/month"
             default: break
             }
             terms.apply(item.action, policy)
@@ -60,10 +61,11 @@ extension AccountTable {
         books.store(own.hasHadCredits || own.terms != KeyTerms() ? own : nil, as: customer.account)
     }
 
-    /// Sets the usage of a window. What was lent or reserved before does not come back to it.
-    mutating func setUsage(of customer: Customer, in terms: CounterTerms, to used: Int64) {
+    /// Sets the usage of a window, and returns the one that it replaces. What was lent or reserved before does not come
+    /// back to it.
+    mutating func setUsage(of customer: Customer, in terms: CounterTerms, to used: Int64) -> Quota? {
         var window: Window = window(terms, at: clock)
-        let opened: Int64 = window.counter.start
+        let (opened, replaced): (Int64, Quota?) = (window.counter.start, window.usage)
         reservations.update(of: customer.account) { reserved in
             for i in reserved.parts.indices where reserved.parts[i].time >= opened {
                 reserved.parts[i].counters = reserved.parts[i].counters.map { $0 == terms.id ? nil : $0 }
@@ -73,6 +75,7 @@ extension AccountTable {
             used, clock.time, min(used, window.fromCredits)
         )
         store(window, of: customer)
+        return replaced
     }
 }
 
@@ -80,6 +83,7 @@ extension KeyTerms {
     fileprivate mutating func apply(_ action: KeyRequest.Action, _ policy: AccountPolicy) {
         switch action {
         case .credit(let tokens): credits += tokens
+        case .setCredits(let tokens): credits = tokens
         case .startDay(let day): startDay = day
         case .timeZone(let zone): timeZone = zone?.withoutOffsets
         case .quotas(let own):

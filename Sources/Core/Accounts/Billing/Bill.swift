@@ -9,6 +9,8 @@ struct Bill: Sendable, BitwiseCopyable {
         var limit: Int64
         var plan: PlanID
         var fromCredits: Int64 = 0
+        /// The part of ``limit`` that was granted.
+        var granted: Int64 = 0
     }
 
     var current: Window
@@ -18,6 +20,15 @@ struct Bill: Sendable, BitwiseCopyable {
     var keptUntil: UInt32
     /// Whether its dates stay when an operator sets the clock.
     var isFixed: Bool
+
+    /// The bill of a counter with this end. If that is the previous window's, a step of the clock has joined the two.
+    func joined(ifEnding end: Int64) -> Bill {
+        guard isFixed, current.end > end, previous.end == end else { return self }
+        var bill: Bill = self
+        bill.current = previous
+        bill.current.fromCredits = (Amount(previous.fromCredits) + current.fromCredits).value
+        return bill
+    }
 }
 
 /// The key behind an account.

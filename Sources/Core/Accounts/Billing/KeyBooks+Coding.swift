@@ -52,7 +52,7 @@ extension KeyBooks {
                 StoredTerms(terms: reader.readKeyTerms(), rule: reader.read(), hasHadCredits: reader.readBool()), as: id
             )
         }
-        for _ in 0..<(try reader.readCount(bytesEach: 73, for: &bills)) {
+        for _ in 0..<(try reader.readCount(bytesEach: 75, for: &bills)) {
             try bills.set(
                 reader.readBucketID(),
                 to: Bill(
@@ -77,6 +77,7 @@ extension ByteWriter {
         write(varying: window.limit + 1)
         write(window.plan.rawValue)
         write(varying: window.fromCredits)
+        write(varying: window.granted)
     }
 
     mutating func write(_ key: KeyBytes) {
@@ -107,7 +108,7 @@ extension ByteReader {
     fileprivate mutating func readBilled() throws(DecodingFailure) -> Bill.Window {
         try Bill.Window(
             start: readTime(), end: readTime(), limit: readVarying() - 1, plan: PlanID(rawValue: read()),
-            fromCredits: readVarying())
+            fromCredits: readVarying(), granted: readVarying(upTo: Quota.maximumTokens))
     }
 
     mutating func readKey() throws(DecodingFailure) -> KeyBytes {

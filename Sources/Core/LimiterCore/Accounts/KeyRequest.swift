@@ -14,6 +14,8 @@ public struct KeyRequest: Hashable, Sendable {
         case grant(Int64)
         /// Adds to the key's ``KeyTerms/credits``.
         case credit(Int64)
+        /// Replaces them, as after a refund.
+        case setCredits(Int64)
         /// Nil removes the key's own.
         case startDay(Int?)
         case timeZone(TimeZoneRules?)
@@ -36,7 +38,7 @@ public struct KeyRequest: Hashable, Sendable {
     public var items: [Item]
     /// The plan that the key's requests name. It counts for grants and in the answer, unless the key has a stored one.
     public var plan: String?
-    /// With it, the changes of one key happen once, however often they are asked for.
+    /// With it, the changes happen once, however often they are asked for. The first item's key remembers it.
     public var idempotencyKey: IdempotencyKey?
     /// Set if it has no items, and lists keys. Embedded clients cannot ask that.
     public private(set) var query: KeyQuery?
@@ -67,7 +69,7 @@ public struct KeyRequest: Hashable, Sendable {
             && items.allSatisfy { item in
                 switch item.action {
                 case .show, .reset, .block, .plan, .grant: true
-                case .credit, .startDay, .timeZone, .quotas, .used: false
+                case .credit, .setCredits, .startDay, .timeZone, .quotas, .used: false
                 }
             }
     }
@@ -105,7 +107,6 @@ public struct KeyRequest: Hashable, Sendable {
             return "a request can have 1 to \(KeyRequest.maximumItems) changes, with "
                 + "\(KeyRequest.maximumKeyBytes >> 10) KiB of keys and plans: split it"
         }
-        if idempotencyKey != nil, onlyKey == nil { return "an idempotency key belongs to one key: omit it" }
         for item in items {
             guard (1...Rule.maximumKeyBytes).contains(item.key.count) else {
                 return "a key must have 1 to \(Rule.maximumKeyBytes) bytes"
@@ -118,6 +119,8 @@ public struct KeyRequest: Hashable, Sendable {
             case .grant(let tokens) where !(1...Quota.maximumTokens).contains(tokens),
                 .credit(let tokens) where !(1...Quota.maximumTokens).contains(tokens):
                 return "a grant must have 1 to \(Quota.maximumTokens) tokens, not \(tokens)"
+            case .setCredits(let tokens) where !(0...Quota.maximumTokens).contains(tokens):
+                return "a key can have 0 to \(Quota.maximumTokens) credits, not \(tokens)"
             case .startDay(let day?) where !(1...31).contains(day):
                 return "a month can start on day 1 to 31, not on day \(day): write 31 for its last day"
             case .quotas(let quotas)

@@ -40,7 +40,7 @@ public struct PastKeyChange: Hashable, Sendable {
     /// How many more changes the same request made. Only the first of a long list is remembered.
     public var others: Int
     public var origin: ChangeOrigin
-    /// For a reset, the usage that it forgot: the tokens of each period that had any.
+    /// For a reset or an import, the usage that it forgot: the tokens of each period that had any.
     public var forgotten: [Quota] = []
 
     /// How much of a key is remembered.

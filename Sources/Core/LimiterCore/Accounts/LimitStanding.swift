@@ -25,6 +25,8 @@ public struct LimitStanding: Hashable, Sendable {
     public var fromCredits: Int64 = 0
     /// The key's credits, if they are spent once this quota is used up.
     public var credits: Int64 = 0
+    /// Whether it is a sliding quota. Its window ends when its last token is back. Embedded clients are not told.
+    public var isSliding: Bool = false
 
     public init(kind: Kind, limit: Int64, used: Int64, resetAfter: Int64, window: Int64) {
         (self.kind, self.limit, self.used, self.resetAfter, self.window) = (kind, limit, used, resetAfter, window)
@@ -44,6 +46,7 @@ public struct LimitStanding: Hashable, Sendable {
             resetAfter: max(0, quota.end - time), window: quota.length)
         (unit, previousUsed, endsAt) = (quota.unit, quota.previousUsed, quota.end > 0 ? quota.end : nil)
         guard let known else { return }
+        isSliding = known.slide != nil
         let room: Int64 = max(0, (Amount(quota.limit) - quota.used + known.fromCredits).value)
         let paid: Int64 = min(known.credits, max(0, max(0, spent) - room))
         (fromCredits, credits) = ((Amount(known.fromCredits) + paid).value, known.credits - paid)

@@ -36,13 +36,12 @@ extension Rule {
     /// quotas only say which costs they may ask for.
     public var inFormat11: Rule {
         func known(_ quotas: [Quota]) -> [Quota] {
-            var seen: Set<UInt64> = []
-            return quotas.map { quota in
+            quotas.map { quota in
                 try! Quota(
                     tokens: quota.tokens == 0 ? Quota.maximumTokens : quota.tokens,
                     per: quota.period.isSliding ? .duration(quota.period.length) : quota.period,
                     countsRefused: quota.countsRefused)
-            }.filter { seen.insert($0.period.counter).inserted }
+            }
         }
         var rule: Rule = self
         (rule.quotas, rule.rememberIdsFor) = (known(quotas), IdempotencyKey.defaultLife)
@@ -106,8 +105,14 @@ extension Rule {
                 return "the plans '\(other)' and '\(plan.name)' both have the addresses \(range): keep them in one"
             }
         }
-        for list in [quotas] + plans.compactMap(\.quotas) where Set(list.map(\.period.counter)).count < list.count {
-            return "two quotas have the same period: keep the smaller one"
+        for list in ([quotas] + plans.compactMap(\.quotas)).map({ $0.map(\.period) }) {
+            if Set(list.map(\.counter)).count < list.count {
+                return "two quotas have the same period: keep the smaller one"
+            }
+            // Answers and a key's own quotas name such periods by their length alone.
+            if list.contains(where: { $0.unit == nil && !$0.isSliding && list.contains(.sliding($0.length)) }) {
+                return "a sliding and a fixed quota have the same period: keep one, or use a unit of the calendar"
+            }
         }
         if periods.contains(where: \.isSliding),
             (quotas + plans.flatMap { $0.quotas ?? [] }).contains(where: \.countsRefused)

@@ -65,7 +65,7 @@ enum KeyBody {
     }
 
     /// The fields of a change in the order in which they act. A usage belongs to the window that the others choose.
-    private static let fields: [String] = ["plan", "startDay", "timeZone", "quota", "used", "blockFor"]
+    private static let fields: [String] = ["plan", "startDay", "timeZone", "quota", "used", "credits", "blockFor"]
 
     /// `zones` are those that the body has named so far. Finding one reads a file.
     private static func actions(_ json: inout JSONScanner, _ body: Span<UInt8>, zones: inout [String: TimeZoneRules])
@@ -87,6 +87,9 @@ enum KeyBody {
         switch name {
         case "plan": return .plan(isNull ? nil : try json.string(body, field: "plan").string(in: body))
         case "startDay": return .startDay(isNull ? nil : Int(clamping: try json.integer(body, field: "startDay")))
+        case "credits":
+            if isNull { throw ScanError(offset: start, message: "field 'credits': write 0 to remove them") }
+            return .setCredits(try json.integer(body, field: "credits"))
         case "quota": return .quotas(isNull ? [] : try quotas(&json, body))
         case "timeZone":
             if isNull { return .timeZone(nil) }

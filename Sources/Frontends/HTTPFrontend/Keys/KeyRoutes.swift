@@ -44,22 +44,21 @@ struct KeyRoutes: Sendable {
             }
         request.items = actions.map { KeyRequest.Item(key: target.key, action: $0) }
         let answer: KeyAnswer = try await submit(request, by: caller)
-        let isReplayed: Bool = if case .replayed = answer { true } else { false }
         switch answer {
         case .done(let state?), .replayed(let state?):
             var status = KeyStatus(state)
             status.visitorKey = await visitorKey(meantBy: target.key, inRule: rule)
-            return AdminRoutes.ok(encoding: status).marked(replayed: isReplayed)
+            return AdminRoutes.ok(encoding: status).marked(replayed: answer.isReplayed)
         case _ where request.isReadOnly:
             throw Problem.unavailable("the state of the key could not be read in time", remedy: "try again")
         // An error would make the caller repeat a change that is done.
-        default: return AdminRoutes.ok(encoding: ["changed": 1]).marked(replayed: isReplayed)
+        default: return AdminRoutes.ok(encoding: ["changed": 1]).marked(replayed: answer.isReplayed)
         }
     }
 
     /// Answers `PUT /v1/rules/{rule}/keys`.
     func changeMany(
-        rule: String, _ query: [(name: String, value: String)], by caller: Caller,
+        rule: String, _ query: [(name: String, value: String)], id: IdempotencyKey?, by caller: Caller,
         body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
         try caller.need(.keys(prefix: rule))
@@ -70,8 +69,10 @@ struct KeyRoutes: Sendable {
                 try Self.scan(bytes, like: #"{"keys":{"ann":{"plan":"pro"},"bob":{"plan":null}}}"#, KeyBody.items)
             }
         }.get()
-        _ = try await submit(KeyRequest(rule: rule, items: items), by: caller)
-        return AdminRoutes.ok(encoding: ["changed": keys])
+        var request = KeyRequest(rule: rule, items: items)
+        request.idempotencyKey = id
+        let answer: KeyAnswer = try await submit(request, by: caller)
+        return AdminRoutes.ok(encoding: ["changed": keys]).marked(replayed: answer.isReplayed)
     }
 
     /// Answers `GET /v1/keys/history`.
@@ -141,4 +142,8 @@ struct KeyRoutes: Sendable {
             throw error.isOfMeaning ? refusal(detail) : .malformed(detail, remedy: "send JSON such as \(example)")
         }
     }
+}
+
+extension KeyAnswer {
+    fileprivate var isReplayed: Bool { if case .replayed = self { true } else { false } }
 }

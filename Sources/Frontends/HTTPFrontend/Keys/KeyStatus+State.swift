@@ -21,6 +21,7 @@ extension KeyStatus {
                 (limit.resetsAt, limit.previousUsed) = (standing.endsAt.map(KeyStatus.time), standing.previousUsed)
                 limit.fromCredits = standing.fromCredits > 0 ? standing.fromCredits : nil
                 limit.credits = standing.credits > 0 ? standing.credits : nil
+                limit.sliding = standing.isSliding ? true : nil
             } else if standing.resetAfter > 0 {
                 limit.resetsAt = KeyStatus.time((Amount(now) + standing.resetAfter).value)
             }
@@ -53,6 +54,7 @@ extension KeyHistory.Change {
         case .plan(nil): action = "removePlan"
         case .grant(let granted): (action, tokens) = ("grant", granted)
         case .credit(let granted): (action, tokens) = ("credit", granted)
+        case .setCredits(let credits): (action, tokens) = ("setCredits", credits)
         case .startDay(let day): (action, startDay) = ("startDay", day)
         case .timeZone(let zone): (action, timeZone) = ("timeZone", zone?.name)
         case .quotas(let quotas): (action, quota) = ("quota", quotas.isEmpty ? nil : quotas.map(TermsText.render))

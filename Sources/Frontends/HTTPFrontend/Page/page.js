@@ -520,13 +520,15 @@ function showKeyStatus() {
   ), (row, limit) => {
     const [name, used, left, before] = row.children, isRate = limit.kind === 'rate';
     const tokens = exact(limit.limit);
-    set(name.firstChild, isRate ? `Rate, burst ${tokens}` : `${tokens} per ${period(limit.per)}`);
-    set(name.lastChild, !limit.resetsAt ? isRate ? 'full' : 'begins with the next request'
-      : isRate ? 'full in ' + span(limit.resetAfterMs)
+    const hasWindows = !isRate && !limit.sliding;
+    set(name.firstChild, isRate ? `Rate, burst ${tokens}`
+      : `${tokens} per ${period(limit.per)}${limit.sliding ? ', sliding' : ''}`);
+    set(name.lastChild, !limit.resetsAt ? hasWindows ? 'begins with the next request' : 'full'
+      : !hasWindows ? 'full in ' + span(limit.resetAfterMs)
       : `ends in ${span(limit.resetAfterMs)}, ${dayAndClock(limit.resetsAt)}`);
     set(used, exact(limit.used));
     set(left, exact(limit.remaining), limit.remaining > 0 ? 'n' : 'n refused');
-    set(before, isRate ? '–' : exact(limit.previousUsed));
+    set(before, hasWindows ? exact(limit.previousUsed) : '–');
   });
   followed.wasUsed ||= Boolean(status) && !isBlank(status);
   put('followed-hint', hintAbout(status));
@@ -700,7 +702,10 @@ async function changeKey(method, suffix, body, done) {
     if (response.ok) unconfirmed.delete(call);
     if ([401, 403].includes(response.status) && token) $('key-token-form').hidden = false;
     if (!response.ok) result = ['That did not work: ' + shown(answer.detail), 'wrong'];
-    else if (answer.limits) Object.assign(subject, {status: answer, changes: (subject.changes ?? 0) + 1});
+    else if (answer.limits) {
+      Object.assign(subject, {status: answer, changes: (subject.changes ?? 0) + 1});
+      updateFound(subject);
+    }
   } catch {
     result = ['This node did not answer. '
       + (body?.lasting ? 'Try again: the credits are added only once.' : 'The change may have happened.'), 'wrong'];
@@ -820,6 +825,17 @@ function showFound() {
       make('td', status.remaining === 0 ? 'n refused' : 'n',
         status.remaining === null ? '–' : count(status.remaining)));
   });
+}
+
+// Gives a listed key its state after a change. Lists have no rates.
+function updateFound({rule, key, status}) {
+  const place = found?.rule === rule ? found.keys.findIndex(listed => listed.key === key) : -1;
+  if (place < 0) return;
+  const limits = status.limits.filter(limit => limit.kind === 'quota');
+  const remaining = status.blockedUntil ? 0 : limits.length ? Math.min(...limits.map(limit => limit.remaining)) : null;
+  found.keys[place] = {...status, key, limits, remaining};
+  $('found').children[place].remove();
+  showFound();
 }
 
 async function loadPage(path, after) {

@@ -82,7 +82,9 @@ struct Router: Sendable {
         case .ruleKeys where method == .get, .usage:
             return try await keys.list(route, rule: parameter, target.query, for: caller)
         case .plans: return try await keys.plans(ofRule: parameter, for: caller)
-        case .ruleKeys: return try await keys.changeMany(rule: parameter, target.query, by: caller, body: body)
+        case .ruleKeys:
+            let id: IdempotencyKey? = try IdempotencyKey(of: head)
+            return try await keys.changeMany(rule: parameter, target.query, id: id, by: caller, body: body)
         case .keyHistory: return try await keys.history(target.query, for: caller)
         case .domain:
             try caller.need(.rules(prefix: Domain.ruleNamePrefix(of: parameter)))

@@ -1,4 +1,5 @@
 import AdminAPI
+import Foundation
 import LimiterCore
 import RuleFiles
 import TerminalOutput
@@ -11,8 +12,8 @@ struct KeyColumns {
     private(set) var terms: [(term: KeyTerm, place: Int)] = []
     /// The headings of the columns that it skips.
     private(set) var others: [String] = []
-    /// Whether `millrace usage` has written the table, whose keys are escaped.
-    private var isExport: Bool = false
+    /// The places of a row's period and of its window's end, if `millrace usage` has written the table.
+    private var export: (per: Int, end: Int)?
     /// Finding a zone reads a file.
     private var zones: [String: [KeyRequest.Action]] = [:]
 
@@ -48,17 +49,25 @@ struct KeyColumns {
         }
         guard haveHeadings else { return }
         (key, plan) = (keyAt ?? (planAt == 0 ? 1 : 0), planAt)
-        let known: [Int?] = [key, plan] + terms.map(\.place)
+        if names.joined(separator: ",") == UsageRow.heading.lowercased() {
+            export = (names.firstIndex(of: "per")!, names.firstIndex(of: "end")!)
+        }
+        let known: [Int?] = [key, plan, export?.per, export?.end] + terms.map(\.place)
         others = names.indices.filter { !known.contains($0) }.map { names[$0] }.filter { !$0.isEmpty }
-        isExport = names.joined(separator: ",") == UsageRow.heading.lowercased()
     }
 
-    mutating func row(_ cells: [[UInt8]], line: Int) throws(CSVReader.Fault) -> KeyTable.Row {
+    mutating func row(_ cells: [[UInt8]], line: Int, now: Date) throws(CSVReader.Fault) -> KeyTable.Row {
         func text(_ place: Int, upTo bytes: Int) -> String {
             String(decoding: cells[place].prefix(bytes), as: UTF8.self)
         }
         var row = KeyTable.Row(key: cells[key], actions: [], line: line)
-        if isExport {
+        if let export {
+            if let end = try? Date(text(export.end, upTo: 80), strategy: .iso8601), end <= now {
+                throw CSVReader.Fault(
+                    line: line,
+                    message: "this window has ended, and its usage would count again in the current one: export the "
+                        + "current windows, or remove the column 'used'")
+            }
             let escaped: ArraySlice<UInt8> = row.key.dropFirst(row.key.first == UInt8(ascii: "'") ? 1 : 0)
             row.key = KeyText.key(of: String(decoding: escaped, as: UTF8.self))
             guard String(validating: row.key, as: UTF8.self) != nil else {
@@ -67,7 +76,8 @@ struct KeyColumns {
         }
         if let plan { row.actions = [.plan(cells[plan].isEmpty ? nil : text(plan, upTo: 80))] }
         for (term, place) in terms {
-            let value: String = text(place, upTo: 1_024)
+            var value: String = text(place, upTo: 1_024)
+            if let export, !value.isEmpty { value += "/" + text(export.per, upTo: 80) }
             do {
                 let actions: [KeyRequest.Action] =
                     if term == .timeZone, let known = zones[value] { known } else { try term.actions(value) }

@@ -89,6 +89,12 @@ extension KeyCommand {
                     "\(text.name):\(first.line): a blank inside the quotes is part of the key "
                         + "(\(KeyStatusText.count(odd.count, "such key")))")
             }
+            let rounded: [KeyTable.Row] = table.rowsWithRoundedKeys
+            if let first = rounded.first {
+                warn(
+                    "\(text.name):\(first.line): a spreadsheet seems to have rounded this key: format the column "
+                        + "as text (\(KeyStatusText.count(rounded.count, "such key")))")
+            }
             return (text.name, table)
         }
 

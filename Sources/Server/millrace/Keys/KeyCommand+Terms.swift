@@ -7,7 +7,7 @@ extension KeyCommand {
     /// `millrace key set`.
     struct SetTerms: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "set", abstract: "Set a key's own billing day, time zone or quota, or its usage.",
+            commandName: "set", abstract: "Set a key's own billing day, time zone or quota, its usage or its credits.",
             discussion: "They hold under any plan. The value 'none' removes one.")
 
         @OptionGroup var subject: Subject
@@ -24,6 +24,9 @@ extension KeyCommand {
         @Option(help: ArgumentHelp("The usage of the current window, such as 1234 or 1234/month.", valueName: "tokens"))
         var used: String?
 
+        @Option(help: ArgumentHelp("In place of the credits that it has left, as after a refund.", valueName: "tokens"))
+        var credits: UInt64?
+
         func validate() throws { _ = try actions() }
 
         func run() async throws { try await subject.send("PUT", body: KeyTerm.json(actions()), done: "set") }
@@ -33,7 +36,8 @@ extension KeyCommand {
             for case (let term, let text?) in zip(KeyTerm.allCases, [startDay, timeZone, quota, used]) {
                 do { actions += try term.actions(text) } catch { throw ValidationError(error.message.visible) }
             }
-            if actions.isEmpty { throw ValidationError("write --start-day, --time-zone, --quota or --used") }
+            if let credits { actions.append(.setCredits(Int64(clamping: credits))) }
+            if actions.isEmpty { throw ValidationError("write --start-day, --time-zone, --quota, --used or --credits") }
             return actions
         }
     }

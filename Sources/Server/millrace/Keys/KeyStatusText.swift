@@ -43,8 +43,9 @@ enum KeyStatusText {
         for limit in status.limits {
             let left: String = "\(number(limit.remaining &- (limit.credits ?? 0))) of \(number(limit.limit)) left"
             let wait: String = span(seconds: Double(limit.resetAfterMs) / 1000)
-            guard limit.kind == .quota else {
-                rows.append(["rate", left + (limit.resetAfterMs > 0 ? ", full in \(wait)" : "")])
+            guard limit.kind == .quota, limit.sliding != true else {
+                let name: String = limit.per.map { "sliding \($0)" } ?? "rate"
+                rows.append([name, left + (limit.resetAfterMs > 0 ? ", full in \(wait)" : "")])
                 continue
             }
             let end: String =
@@ -83,10 +84,12 @@ enum KeyStatusText {
         guard !history.changes.isEmpty else { return ["no such change is remembered"] }
         let rows: [[String]] = history.changes.map { change in
             let at: String = time(Date(timeIntervalSince1970: Double(change.atMs) / 1000).ISO8601Format())
+            let forgotten: String = (change.forgotten ?? [:]).sorted { $0.key < $1.key }
+                .map { ", forgot \(number($1)) per \($0)" }.joined()
             let others: String = change.others > 0 ? ", and \(count(change.others, "more change"))" : ""
             return [
                 at, change.by.isEmpty ? "unknown" : change.by,
-                "\(name(of: change.key, in: change.rule)): \(action(of: change))\(others)",
+                "\(name(of: change.key, in: change.rule)): \(action(of: change))\(forgotten)\(others)",
             ]
         }
         return TextTable(rows: rows).lines + (rows.count >= top ? ["… --top shows more than these \(top) changes"] : [])
@@ -100,14 +103,11 @@ enum KeyStatusText {
         case "removePlan": "plan removed"
         case "grant": "granted \(count(change.tokens ?? 0, "token"))"
         case "credit": "granted \(count(change.tokens ?? 0, "credit"))"
+        case "setCredits": "credits set to \(number(change.tokens ?? 0))"
         case "startDay": change.startDay.map { "start day \($0) set" } ?? "start day removed"
         case "timeZone": change.timeZone.map { "time zone \($0) set" } ?? "time zone removed"
         case "quota": change.quota.map { "quota \($0.joined(separator: " and ")) set" } ?? "own quota removed"
         case "used": "usage set to \(number(change.tokens ?? 0))" + (change.per.map { " per \($0)" } ?? "")
-        case "reset":
-            "reset"
-                + (change.forgotten ?? [:]).sorted { $0.key < $1.key }.map { ", forgot \(number($1)) per \($0)" }
-                .joined()
         default: change.action
         }
     }

@@ -1,3 +1,4 @@
+import Foundation
 import LimiterCore
 import RuleFiles
 import TerminalOutput
@@ -12,6 +13,20 @@ struct KeyTable {
 
         /// Nil unless it stores one.
         var plan: String? { if case .plan(let name) = actions.first { name } else { nil } }
+
+        /// Takes the usage of further periods from another row of its key, as an export has one row for each period.
+        /// Returns false if the rows disagree.
+        fileprivate mutating func join(_ other: Row) -> Bool {
+            let further: [KeyRequest.Action] = other.actions.filter { !actions.contains($0) }
+            let periods: [Period?] = actions.compactMap { if case .used(_, let per) = $0 { .some(per) } else { nil } }
+            for action in further {
+                guard case .used(_, let period?) = action, !periods.contains(period), !periods.contains(nil) else {
+                    return false
+                }
+            }
+            actions += further
+            return true
+        }
     }
 
     /// Each key once, in the file's order.
@@ -25,7 +40,9 @@ struct KeyTable {
     /// The maximum number of changes in one request. All other changes of the cluster wait while it is applied.
     static let batchSize: Int = KeyRequest.maximumItems / 2
 
-    init(_ text: String, keyColumn: String? = nil, planColumn: String? = nil) throws(CSVReader.Fault) {
+    init(_ text: String, keyColumn: String? = nil, planColumn: String? = nil, now: Date = Date())
+        throws(CSVReader.Fault)
+    {
         var reader = CSVReader(text, headings: [planColumn ?? "plan", keyColumn ?? "key"])
         guard let first = try reader.next() else { return }
         columns = try KeyColumns(first, line: reader.line, key: keyColumn, plan: planColumn)
@@ -38,7 +55,7 @@ struct KeyTable {
                     message: "expected \(first.count) cells as in the first row, not \(cells.count): put a cell in "
                         + "quotes if it contains the separator")
             }
-            try add(columns.row(cells, line: reader.line), places: &places)
+            try add(columns.row(cells, line: reader.line, now: now), places: &places)
             next = try reader.next()
         }
     }
@@ -50,15 +67,19 @@ struct KeyTable {
         }
         guard !row.actions.isEmpty else { return }
         if let place = places[row.key] {
-            if rows[place].actions == row.actions { return }
+            if rows[place].join(row) { return }
             let what: String = rows[place].plan == row.plan ? "other terms" : "another plan"
             throw fault("the same key has \(what) in line \(rows[place].line): keep one")
         }
         if let plan = row.plan, !firstOfPlans.contains(where: { $0.plan == plan }) {
             guard Rule.isName(plan), firstOfPlans.count < Plan.maximumCount else {
+                let isMiswritten: Bool = !Rule.isName(plan) && Rule.isName(plan.lowercased())
+                let hint: String =
+                    (isMiswritten ? ": did you mean '\(plan.lowercased())'?" : ".")
+                    + (row.line == 1 ? " " + KeyTable.headingHint : "")
                 throw fault(
                     "'\(plan.visible)' cannot be a plan: a rule has at most \(Plan.maximumCount), with names of a-z, "
-                        + "0-9, '.', '_' and '-'" + (rows.isEmpty ? ". " + KeyTable.headingHint : ""))
+                        + "0-9, '.', '_' and '-'" + hint)
             }
             firstOfPlans.append(row)
         }
@@ -81,7 +102,15 @@ struct KeyTable {
         rows.last.flatMap { ["total", "totals", "grand total", "sum"].contains(CSVReader.heading($0.key)) ? $0 : nil }
     }
 
-    static let headingHint: String = "If this line has headings, name the plans' with --plan-column"
+    /// Rows whose keys are long numbers that a spreadsheet has rounded, such as `1.23457E+19`.
+    var rowsWithRoundedKeys: [Row] {
+        rows.filter { row in
+            row.key.contains(UInt8(ascii: "+"))
+                && String(decoding: row.key, as: UTF8.self).wholeMatch(of: /\d([.,]\d+)?E\+\d\d/) != nil
+        }
+    }
+
+    static let headingHint: String = "If this line has headings, name them with --key-column and --plan-column"
 
     /// The rows in parts that each fit into one request.
     var batches: [ArraySlice<Row>] {

@@ -37,6 +37,7 @@ enum KeyTerm: String, CaseIterable {
                 fields.append(#""quota":[\#(quotas.map { "\"\(TermsText.render($0))\"" }.joined(separator: ","))]"#)
             case .used(let tokens, nil): fields.append(#""used":\#(tokens)"#)
             case .used(let tokens, let period?): usage.append(#""\#(QuotaText.render(period))":\#(tokens)"#)
+            case .setCredits(let tokens): fields.append(#""credits":\#(tokens)"#)
             case .show, .reset, .block, .grant, .credit: break
             }
         }

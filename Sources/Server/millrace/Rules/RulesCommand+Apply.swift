@@ -83,8 +83,12 @@ extension RulesCommand {
             return current.flatMap { old -> [String] in
                 guard let next = new.first(where: { $0.name == old.name }) else { return [] }
                 var seen = Set(periods(next).map(\.counter))
-                return periods(old).filter { !$0.isSliding && seen.insert($0.counter).inserted }.map {
-                    "! \(old.name): the usage per \(QuotaText.render($0)) leaves the export: run 'millrace usage' first"
+                return periods(old).filter { seen.insert($0.counter).inserted }.compactMap { lost in
+                    let usage: String = "! \(old.name): the usage per \(QuotaText.render(lost))"
+                    let isReplaced: Bool = periods(next).contains { $0.length == lost.length }
+                    guard !lost.isSliding else { return isReplaced ? "\(usage) starts from zero" : nil }
+                    return "\(usage) \(isReplaced ? "starts from zero, and " : "")leaves the export: "
+                        + "run 'millrace usage' first"
                 }
             }
         }
