@@ -18,6 +18,9 @@ package struct Histories {
 
     package init(precision: Double) { judges = [Judge(precision: precision)] }
 
+    /// Whether there are few enough for another race, which multiplies them.
+    package var areFew: Bool { judges.count <= 32 }
+
     package func isNearAnEnd(_ time: Double) -> Bool { judges.contains { $0.isNearAnEnd(time) } }
 
     package mutating func restarted(at time: Double, afterCrash: Bool) {

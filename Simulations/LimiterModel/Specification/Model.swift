@@ -123,6 +123,10 @@ package struct Model {
         case .reset:
             self[name].blockedUntil = 0
             if rule.hasRates { self[name].bucket.reset() }
+            // Envoy's requests may bring a month of their own, so a reset reaches that under any rule.
+            if !limits.periods.contains(where: { $0.period.counter == .calendar(.month) }) {
+                self[name].windows[.calendar(.month)] = nil
+            }
             for (period, tokens) in limits.periods {
                 self[name].windows[period.counter] = window(of: name, period, tokens: tokens).afterReset()
             }

@@ -65,7 +65,8 @@ package final class ModelRun {
         case .call(.commit(let id, _), _, _) where unconfirmed.contains(id),
             .call(.once(_, .commit(let id, _)), _, _) where unconfirmed.contains(id):
             break
-        case .race(let calls, let fault): race(calls, fault)
+        case .race(let calls, let fault) where judge.areFew: race(calls, fault)
+        case .race(let calls, _): for (node, call) in calls.enumerated() { perform(.call(call, node: node)) }
         case .call(let call, let node, let times):
             let answers: [Model.Answer] = judged(call, at: node, times: times)
             cluster.run(for: times > 1 ? 2 * ModelRun.second : 3 * ModelRun.second / 100)

@@ -17,6 +17,16 @@ struct GeneratedScriptTests {
         #expect(ModelRun.report(seed: 36, steps: 50, shrinks: false) == nil)
     }
 
+    @Test func aResetReachesAMonthThatItsRuleHasLost() {
+        let monthlyRule = Model.Rule("r", quotas: monthly(10))
+        let run = ModelRun(monthlyRule)
+        run.take(5)
+        run.call(.put(Model.Rule("r", rate: daily(10))))
+        run.change(.reset)
+        run.call(.put(monthlyRule))
+        #expect(run.take(10).status == .ok && run.disagreement == nil)
+    }
+
     @Test func theGeneratorDrawsEveryFieldOfARule() throws {
         var generator = ScriptGenerator(seed: 1)
         let rules = try (0..<200).flatMap { try RuleFile.parse(generator.rule("r\($0)").file, file: "rules.yaml") }
