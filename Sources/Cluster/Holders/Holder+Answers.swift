@@ -197,8 +197,7 @@ extension Holder {
         let time = request.time ?? 0
         guard number < UInt64(verdict.admitted) else {
             var decision = bucket.decision(allowed: false, cost: request.cost, tat: verdict.tat, at: verdict.axis)
-            let room: Int64 = bucket.room + (request.purpose == .charge ? bucket.terms.maximumDebt : 0)
-            decision.retryAfter = max(0, (Amount(verdict.refusalTat - verdict.axis) + time - room).value)
+            decision.retryAfter = max(0, (Amount(verdict.refusalTat - verdict.axis) + time - bucket.room).value)
             if verdict.hasNoRoom { (decision.hasNoRoom, decision.remaining) = (true, 0) }
             keys.update(bucket.id) { $0.traffic.count(decision, cost: request.cost, now: now) }
             return decision

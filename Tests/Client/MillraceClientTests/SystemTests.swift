@@ -417,6 +417,11 @@ struct SystemTests {
                 #expect(try await client.tryAcquire("llm", key: "k").outcome == .limited)
                 // A bucket can owe as much as it holds, and not more.
                 #expect(try await debt(2) == nil)
+                var wait = Duration.zero
+                if case .refused(let refusal) = try await client.charge("llm", key: "k", cost: 3) {
+                    wait = refusal.retryAfter ?? .zero
+                }
+                #expect(wait > .seconds(3_600) && wait <= .seconds(2 * 3_600))
                 await #expect(throws: MillraceClientError.self) { try await client.charge("llm", key: "k", cost: -1) }
             }
         }

@@ -183,7 +183,8 @@ extension Owner {
             var verdict = Verdict(
                 firstTicket: group.firstTicket, count: UInt32(decided), outcome: .decided,
                 admitted: UInt32(ruling.admitted), axis: axis, tat: tat)
-            verdict.refusalTat = decided > ruling.admitted ? standing + closed : standing
+            let debt: Int64 = group.purpose == .charge ? bucket.terms.maximumDebt : 0
+            verdict.refusalTat = decided > ruling.admitted ? max(.never, standing + closed - debt) : standing
             verdict.epoch = group.gathers && ruling.admitted > 0 ? tenures[range].epoch : 0
             give(verdict, to: waiter.conversation)
         }
