@@ -36,6 +36,15 @@ struct LongestWaitTests {
         #expect(Int((answer.retryAfter / 1_000).rounded()) == costs[0] + costs[1] - 2)
     }
 
+    /// The node must not borrow 6 tokens for requests of 25 when they look at the rate again.
+    @Test func callsThatLoseAtTheQuotaLengthenNoWait() {
+        let run = ModelRun(Model.Rule("r", rate: daily(100), quotas: quota(99, in: hour)))
+        for node in 0..<3 {
+            let call: Model.Call = .acquire([Model.Permit("r", "k\(node)", cost: 25)])
+            #expect(run.perform(.call(call, node: node, times: 30)).allSatisfy { $0.retryAfter <= hour })
+        }
+    }
+
     @Test func aNodeKeepsNoRefusalOfAQuietKey() {
         let run = ModelRun(seed: 1, start: february20)
         for (node, cost) in [(0, 3), (0, 1), (1, -1)] {

@@ -35,9 +35,9 @@ public struct WaitingGroup: Hashable, Sendable, BitwiseCopyable {
 
 extension Collection<WaitingGroup> {
     /// Updates `known`, the virtual time of a typical request, with the groups of one report. The estimate leans
-    /// towards larger requests.
+    /// towards larger requests. Looks do not count.
     package func typicalRequest(after known: Int64) -> Int64 {
-        isEmpty ? known : reduce(known - known / 8) { Swift.max($0, $1.time) }
+        allSatisfy { $0.time == 0 } ? known : reduce(known - known / 8) { Swift.max($0, $1.time) }
     }
 }
 
