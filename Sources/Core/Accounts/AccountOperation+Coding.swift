@@ -55,11 +55,12 @@ extension ByteWriter {
             if let key = request.key { write(key) }
             request.id?.encode(into: &self)
         case .putBack(let returned):
-            write(UInt8(2))
+            write(UInt8(returned.overdraft == 0 ? 2 : 13))
             write(returned.account)
             write(returned.limits)
             write(varying: returned.tokens)
             write(returned.time)
+            if returned.overdraft > 0 { write(varying: returned.overdraft - 1) }
         case .lockOut(let account, let rule, let key):
             write(UInt8(key == nil ? 3 : 10))
             write(account)
@@ -194,11 +195,11 @@ extension ByteReader {
             if parts.contains(.key) { request.key = try readKey() }
             if parts.contains(.id) { request.id = try CallID(from: &self) }
             return .request(request)
-        case 2:
+        case let kind where kind == 2 || kind == 13:
             return .putBack(
                 AccountReturn(
                     account: try readBucketID(), limits: try readAccountLimits(), tokens: try readVarying(),
-                    time: try readTime()))
+                    time: try readTime(), overdraft: kind == 2 ? 0 : try readVarying(upTo: .max - 1) + 1))
         case 3: return .lockOut(try readBucketID(), rule: try read())
         case 4: return .change(try readKeyRequest(), by: try readOrigin())
         case 5: return .reserve(try readReserved(), call: try read())

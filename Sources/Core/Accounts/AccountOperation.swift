@@ -41,9 +41,11 @@ public struct AccountReturn: Hashable, Sendable {
     package var tokens: Int64
     /// The ``AccountAnswer/time`` at which they were counted.
     package var time: Int64
+    /// The overdraft that their window had before, if the key had credits. They do not pay that off.
+    package var overdraft: Int64
 
-    package init(account: BucketID, limits: AccountLimits, tokens: Int64, time: Int64) {
-        (self.account, self.limits, self.tokens, self.time) = (account, limits, tokens, time)
+    package init(account: BucketID, limits: AccountLimits, tokens: Int64, time: Int64, overdraft: Int64 = 0) {
+        (self.account, self.limits, self.tokens, self.time, self.overdraft) = (account, limits, tokens, time, overdraft)
     }
 
     /// Tokens that an answer has counted. `limits` are those of its request, which may have named another plan.
@@ -51,6 +53,9 @@ public struct AccountReturn: Hashable, Sendable {
         var limits: AccountLimits = limits
         if case .rule(let rule, _) = limits { limits = .rule(rule, plan: answer.plan) }
         self.init(account: account, limits: limits, tokens: tokens, time: answer.time)
+        for (window, known) in zip(answer.windows, answer.particulars ?? []) where known.credits > 0 {
+            overdraft = max(0, (Amount(window.used) - known.fromCredits - window.limit).value)
+        }
     }
 }
 
@@ -88,7 +93,7 @@ public enum AccountOperation: Hashable, Sendable {
     var isOfFormat11: Bool {
         switch self {
         case .request(let request): call == 0 && !request.needsLog && request.key == nil && request.id == nil
-        case .putBack: true
+        case .putBack(let returned): returned.overdraft == 0
         case .lockOut(_, _, let key): key == nil
         case .change(let request, _): request.isOfFormat11
         case .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs: false
@@ -101,6 +106,9 @@ public enum AccountOperation: Hashable, Sendable {
         case .request(var request):
             request.reduceToFormat11()
             return .request(request)
+        case .putBack(var returned):
+            returned.overdraft = 0
+            return .putBack(returned)
         case .lockOut(let account, let rule, _): return .lockOut(account, rule: rule)
         default: return self
         }

@@ -75,23 +75,26 @@ extension AccountTable {
         return window
     }
 
-    /// Takes back the rest of an allowance, or the tokens of a call that has not passed. Credits come back first.
+    /// Takes back the rest of an allowance, or the tokens of a call that has not passed. They make up for what
+    /// charges have overdrawn since, then for credits, and then for the quota.
     mutating func putBack(_ returned: AccountReturn) {
         // The clock was set back since, so nobody knows their window.
         if knowsCalls, returned.time > clock.time { return }
         for terms in allCounters(of: returned.account, by: returned.limits) {
             let most: Int64 = terms.takesCredits ? returned.tokens : 0
             let credits: Int64? = putBack(
-                returned.tokens, credits: most, countedAt: returned.time, to: terms.id, terms, isReserved: false)
+                returned.tokens, credits: most, countedAt: returned.time, to: terms.id, terms,
+                earlierOverdraft: returned.overdraft)
             books.addCredits(credits ?? 0, to: returned.account)
         }
     }
 
     /// Takes tokens off the window in which they were counted, if that is the latest one or the one before. Returns
     /// how many of `credits` it had; nil if it is gone. Without `terms`, the rule has lost the period.
+    /// `earlierOverdraft` is nil for a reservation, which knows its credits.
     mutating func putBack(
         _ tokens: Int64, credits: Int64, countedAt time: Int64, to id: BucketID, _ terms: CounterTerms?,
-        isReserved: Bool
+        earlierOverdraft: Int64?
     ) -> Int64? {
         guard var counter = counter(id, at: clock) else { return nil }
         if let terms, counter.era != era { counter = datedAgain(counter, by: terms) }
@@ -104,8 +107,13 @@ extension AccountTable {
         let isLatest: Bool = time >= counter.start
         guard isLatest || isPrevious(time, to: counter, bill, terms) else { return nil }
         let window: WritableKeyPath<Bill, Bill.Window> = isLatest ? \.current : \.previous
-        if !isReserved, let bill, terms?.isClosed(isLatest ? counter.end : bill.previous.end, at: clock.time) == true {
-            return nil
+        var credits: Int64 = credits
+        if let earlierOverdraft, let billed = bill?[keyPath: window] {
+            if terms?.isClosed(isLatest ? counter.end : billed.end, at: clock.time) == true { return nil }
+            let used = Amount(isLatest ? counter.used : counter.previousUsed)
+            if billed.limit >= 0 {
+                credits -= max(0, (used - billed.fromCredits - billed.limit - earlierOverdraft).value)
+            }
         }
         if isLatest {
             counter.used = max(0, counter.used - tokens)

@@ -113,6 +113,28 @@ struct ExportTests {
         #expect(lines.map(\.used) == [30, 24] && lines.map(\.isFinal) == [false, true])
     }
 
+    @Test(arguments: [(earlier: 0, later: 0), (7, 0), (0, 2), (7, 2), (0, 9)] as [(Int64, Int64)])
+    func returnedTokensLeaveTheBillOfACallThatNeverHappened(earlier: Int64, later: Int64) {
+        func bill(withCall: Bool) -> [Int64] {
+            var ledger = Ledger(api)
+            func charge(_ cost: Int64) {
+                var request = ledger.named(cost)
+                request.purpose = .charge
+                _ = ledger.apply(.request(request))
+            }
+            charge(100 + earlier)
+            ledger.change(.credit(5))
+            let answer = ledger.take(withCall ? 5 : 0)
+            charge(later)
+            let returned = AccountReturn(answer.counted, of: ledger.account("k"), ledger.limits(), countedBy: answer)
+            _ = ledger.apply(.putBack(returned))
+            let credits = ledger.take(0).particulars?[0].credits ?? 0
+            return ledger.usage(.current).flatMap { [$0.used, $0.fromCredits, credits] }
+        }
+        let expected = [100 + earlier + later, min(5, later), 5 - min(5, later)]
+        #expect(bill(withCall: true) == expected && bill(withCall: false) == expected)
+    }
+
     @Test func olderAccountsGetTheirNamesEvenFromARefusal() {
         var ledger = Ledger(api)
         ledger.table.knowsCalls = false
