@@ -25,9 +25,8 @@ extension Holder {
     /// Nearly all requests are decided in time. A new heap is cheaper than taking their deadlines out one by one.
     private mutating func dropDecidedDeadlines() {
         guard deadlines.count > 4 * tickets.count + 64 else { return }
-        var open = Deadlines()
-        for ticket in tickets.keys() { open.insert(ticket, at: tickets[known: ticket].deadline) }
-        deadlines = open
+        deadlines.removeAll()
+        for ticket in tickets.keys() { deadlines.insert(ticket, at: tickets[known: ticket].deadline) }
     }
 
     mutating func expire(now: ClockTime) {

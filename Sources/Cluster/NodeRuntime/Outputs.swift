@@ -133,7 +133,7 @@ public struct Outputs: Sendable {
     public init() {}
 
     /// Removes everything. The arrays keep their capacity for the next batch.
-    mutating func removeAll() {
+    public mutating func removeAll() {
         writes.clear()
         image = nil
         snapshot = nil
@@ -161,6 +161,6 @@ public struct Outputs: Sendable {
 }
 
 extension Array {
-    /// Skips an empty array, as most of them are after a batch.
-    fileprivate mutating func clear() { if !isEmpty { removeAll(keepingCapacity: true) } }
+    /// Skips an empty array, as most of them are after a batch. A flood must not leave its memory behind.
+    fileprivate mutating func clear() { if !isEmpty { removeAll(keepingCapacity: capacity <= 2_048) } }
 }

@@ -36,6 +36,8 @@ package struct AccountTable: ~Copyable {
     /// The number of each rule's counters whose keys have no name.
     private(set) var unnamedByLimit = WorkTable<LimitNumber, Int>()
     private(set) var keysByPlan = WorkTable<StoredPlan, Int>()
+    /// No part of the state: it is kept for its memory.
+    private var spareRuling: Ruling?
 
     /// The maximum number of nodes whose last batch is remembered.
     static let maximumProposers: Int = 256
@@ -89,7 +91,8 @@ package struct AccountTable: ~Copyable {
             return nil
         }
         var outcomes: [AccountOutcome] = []
-        var ruling = Ruling()
+        var ruling: Ruling = spareRuling.take() ?? Ruling()
+        defer { spareRuling = ruling }
         outcomes.reserveCapacity(batch.operations.count)
         let operations: Span<AccountOperation> = batch.operations.span
         while outcomes.count < operations.count {

@@ -24,6 +24,7 @@ public struct LogStore: Sendable {
     private var snapshotsAreDurable = true
     /// Whether something was written after the last sync.
     private var needsSync = false
+    private var lastSegment: (number: UInt32, name: String)?
     /// The error after which nothing is written any more.
     public private(set) var failure: DiskError?
 
@@ -120,14 +121,19 @@ public struct LogStore: Sendable {
     private mutating func flush() throws(DiskError) {
         guard let piece = appender.takePending() else { return }
         needsSync = true
-        let file = FileName.segment(piece.position.segment)
-        try disk.write(piece.bytes, to: file, at: Int(piece.position.offset))
+        try disk.write(piece.bytes, to: name(ofSegment: piece.position.segment), at: Int(piece.position.offset))
         bytesWritten += UInt64(piece.bytes.count)
+    }
+
+    /// Each write needs it, and making it allocates.
+    private mutating func name(ofSegment number: UInt32) -> String {
+        if lastSegment?.number != number { lastSegment = (number, FileName.segment(number)) }
+        return lastSegment!.name
     }
 
     private mutating func syncSegment() throws(DiskError) {
         guard needsSync else { return }
-        try disk.sync(FileName.segment(appender.end.segment))
+        try disk.sync(name(ofSegment: appender.end.segment))
         syncs += 1
         needsSync = false
         snapshotsAreDurable = true

@@ -14,7 +14,8 @@ extension Owner {
         sweptAt = now
         var mayClear: Bool = true
         let budget = KeyBudget(state)
-        var removed: [Tenure.Removed] = []
+        var removed: [Tenure.Removed] = spareRemoved.takeAll()
+        defer { spareRemoved.reuse(&removed) }
         for range in RangeMask(served) {
             // Clearing an earlier tenure's notes takes time, so the ranges take turns.
             if state[range].bounds.notes.epoch != tenures[range].epoch, mayClear {

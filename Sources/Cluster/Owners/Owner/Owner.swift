@@ -37,6 +37,8 @@ public struct Owner: ~Copyable {
     var waitingCount = 0
     /// An empty list whose memory takes the place of the waiters that are being served.
     var spareWaiters: [Tenure.Waiter] = []
+    /// The same for what a sweep removes.
+    var spareRemoved: [Tenure.Removed] = []
     /// When records were last swept.
     var sweptAt = ClockTime(ns: 0)
     /// Requests that give back more than is known to be spent. They wait for the holders' next reports.

@@ -85,6 +85,8 @@ final class NodeDriver: @unchecked Sendable {
     private var nextKeyCaller: UInt64 = 0
     private var survey = ClusterSurvey()
     private var ticker: Ticker
+    /// Empty, and kept for its memory. Nil while it is in use.
+    private var spareOutputs: Outputs?
     private var clockJump = ClockJump()
     private var watchdog: DiskWatchdog
     private var observer: NodeObserver
@@ -346,7 +348,12 @@ final class NodeDriver: @unchecked Sendable {
 
     private func finish(_ now: ClockTime) {
         guard !isStopped else { return }
-        let outputs = runtime.finish(now: now)
+        var outputs: Outputs = spareOutputs.take() ?? Outputs()
+        runtime.finish(now: now, into: &outputs)
+        defer {
+            outputs.removeAll()
+            spareOutputs = outputs
+        }
         if ticker.follow(ticksAtOnce: outputs.ticksAtOnce) { setTicker() }
         if let cluster = runtime.cluster { transport.join(cluster: cluster) }
         transport.acceptsUnknownMembers = runtime.mayHaveMissedMembers
