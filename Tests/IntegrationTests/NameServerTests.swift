@@ -64,7 +64,8 @@ extension SystemTests {
         func slowAndFailing() throws {
             let folder = try TemporaryFolder()
             // The nodes end with the script, because it is the first process of their namespace.
-            let namespaces: [String] = ["--map-root-user", "--net", "--mount", "--pid", "--kill-child"]
+            // Dispatch traps if it does not find its threads in /proc.
+            let namespaces: [String] = ["--map-root-user", "--net", "--mount-proc", "--pid", "--kill-child"]
             let result: Binary.Result = try Binary.run(
                 program: Tool.path("unshare"),
                 namespaces + [Tool.path("python3"), "-c", Self.script, Binary.path(), folder.path], within: 200)
