@@ -55,12 +55,14 @@ extension ByteWriter {
             if let key = request.key { write(key) }
             request.id?.encode(into: &self)
         case .putBack(let returned):
-            write(UInt8(returned.overdraft == 0 ? 2 : 13))
+            write(UInt8(returned.earlier == AccountReturn.Earlier() ? 2 : 13))
             write(returned.account)
             write(returned.limits)
             write(varying: returned.tokens)
             write(returned.time)
-            if returned.overdraft > 0 { write(varying: returned.overdraft - 1) }
+            guard returned.earlier != AccountReturn.Earlier() else { break }
+            write(varying: returned.earlier.overdraft)
+            write(varying: returned.earlier.fromCredits)
         case .lockOut(let account, let rule, let key):
             write(UInt8(key == nil ? 3 : 10))
             write(account)
@@ -196,10 +198,15 @@ extension ByteReader {
             if parts.contains(.id) { request.id = try CallID(from: &self) }
             return .request(request)
         case let kind where kind == 2 || kind == 13:
-            return .putBack(
-                AccountReturn(
-                    account: try readBucketID(), limits: try readAccountLimits(), tokens: try readVarying(),
-                    time: try readTime(), overdraft: kind == 2 ? 0 : try readVarying(upTo: .max - 1) + 1))
+            var returned = AccountReturn(
+                account: try readBucketID(), limits: try readAccountLimits(), tokens: try readVarying(),
+                time: try readTime())
+            guard kind == 13 else { return .putBack(returned) }
+            (returned.earlier.overdraft, returned.earlier.fromCredits) = (try readVarying(), try readVarying())
+            guard returned.earlier != AccountReturn.Earlier() else {
+                throw DecodingFailure("returned tokens at offset \(consumed) spell out figures that they do not have")
+            }
+            return .putBack(returned)
         case 3: return .lockOut(try readBucketID(), rule: try read())
         case 4: return .change(try readKeyRequest(), by: try readOrigin())
         case 5: return .reserve(try readReserved(), call: try read())

@@ -41,11 +41,20 @@ public struct AccountReturn: Hashable, Sendable {
     package var tokens: Int64
     /// The ``AccountAnswer/time`` at which they were counted.
     package var time: Int64
-    /// The overdraft that their window had before, if the key had credits. They do not pay that off.
-    package var overdraft: Int64
+    package var earlier: Earlier
 
-    package init(account: BucketID, limits: AccountLimits, tokens: Int64, time: Int64, overdraft: Int64 = 0) {
-        (self.account, self.limits, self.tokens, self.time, self.overdraft) = (account, limits, tokens, time, overdraft)
+    /// What their window had before them, and keeps when they return.
+    package struct Earlier: Hashable, Sendable {
+        /// Its overdraft, if the key had credits.
+        package var overdraft: Int64 = 0
+        /// The tokens that credits had paid for, if it had room again.
+        package var fromCredits: Int64 = 0
+
+        package init() {}
+    }
+
+    package init(account: BucketID, limits: AccountLimits, tokens: Int64, time: Int64, earlier: Earlier = Earlier()) {
+        (self.account, self.limits, self.tokens, self.time, self.earlier) = (account, limits, tokens, time, earlier)
     }
 
     /// Tokens that an answer has counted. `limits` are those of its request, which may have named another plan.
@@ -53,8 +62,10 @@ public struct AccountReturn: Hashable, Sendable {
         var limits: AccountLimits = limits
         if case .rule(let rule, _) = limits { limits = .rule(rule, plan: answer.plan) }
         self.init(account: account, limits: limits, tokens: tokens, time: answer.time)
-        for (window, known) in zip(answer.windows, answer.particulars ?? []) where known.credits > 0 {
-            overdraft = max(0, (Amount(window.used) - known.fromCredits - window.limit).value)
+        for (window, known) in zip(answer.windows, answer.particulars ?? []) {
+            let excess: Int64 = (Amount(window.used) - known.fromCredits - window.limit).value
+            if known.credits > 0 { earlier.overdraft = max(0, excess) }
+            if excess < 0 { earlier.fromCredits = max(earlier.fromCredits, known.fromCredits) }
         }
     }
 }
@@ -93,7 +104,7 @@ public enum AccountOperation: Hashable, Sendable {
     var isOfFormat11: Bool {
         switch self {
         case .request(let request): call == 0 && !request.needsLog && request.key == nil && request.id == nil
-        case .putBack(let returned): returned.overdraft == 0
+        case .putBack(let returned): returned.earlier == AccountReturn.Earlier()
         case .lockOut(_, _, let key): key == nil
         case .change(let request, _): request.isOfFormat11
         case .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs: false
@@ -107,7 +118,7 @@ public enum AccountOperation: Hashable, Sendable {
             request.reduceToFormat11()
             return .request(request)
         case .putBack(var returned):
-            returned.overdraft = 0
+            returned.earlier = AccountReturn.Earlier()
             return .putBack(returned)
         case .lockOut(let account, let rule, _): return .lockOut(account, rule: rule)
         default: return self

@@ -84,7 +84,7 @@ extension AccountTable {
                 guard let id else { continue }
                 let had: Int64? = putBack(
                     part.cost - actual, credits: i == 0 ? credits : 0, countedAt: part.time, to: id,
-                    terms.first { $0.id == id }, earlierOverdraft: nil)
+                    terms.first { $0.id == id }, earlier: nil)
                 // Other tokens that came back to the window may have freed these credits already.
                 if i == 0, let had { credits = had }
             }

@@ -84,17 +84,17 @@ extension AccountTable {
             let most: Int64 = terms.takesCredits ? returned.tokens : 0
             let credits: Int64? = putBack(
                 returned.tokens, credits: most, countedAt: returned.time, to: terms.id, terms,
-                earlierOverdraft: returned.overdraft)
+                earlier: returned.earlier)
             books.addCredits(credits ?? 0, to: returned.account)
         }
     }
 
     /// Takes tokens off the window in which they were counted, if that is the latest one or the one before. Returns
     /// how many of `credits` it had; nil if it is gone. Without `terms`, the rule has lost the period.
-    /// `earlierOverdraft` is nil for a reservation, which knows its credits.
+    /// `earlier` is nil for a reservation, which knows its credits.
     mutating func putBack(
         _ tokens: Int64, credits: Int64, countedAt time: Int64, to id: BucketID, _ terms: CounterTerms?,
-        earlierOverdraft: Int64?
+        earlier: AccountReturn.Earlier?
     ) -> Int64? {
         guard var counter = counter(id, at: clock) else { return nil }
         if let terms, counter.era != era { counter = datedAgain(counter, by: terms) }
@@ -108,12 +108,13 @@ extension AccountTable {
         guard isLatest || isPrevious(time, to: counter, bill, terms) else { return nil }
         let window: WritableKeyPath<Bill, Bill.Window> = isLatest ? \.current : \.previous
         var credits: Int64 = credits
-        if let earlierOverdraft, let billed = bill?[keyPath: window] {
+        if let earlier, let billed = bill?[keyPath: window] {
             if terms?.isClosed(isLatest ? counter.end : billed.end, at: clock.time) == true { return nil }
             let used = Amount(isLatest ? counter.used : counter.previousUsed)
             if billed.limit >= 0 {
-                credits -= max(0, (used - billed.fromCredits - billed.limit - earlierOverdraft).value)
+                credits -= max(0, (used - billed.fromCredits - billed.limit - earlier.overdraft).value)
             }
+            credits = min(credits, billed.fromCredits - earlier.fromCredits)
         }
         if isLatest {
             counter.used = max(0, counter.used - tokens)
