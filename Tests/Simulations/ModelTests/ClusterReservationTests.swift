@@ -16,6 +16,15 @@ struct ClusterReservationTests {
         #expect(run.reserve(99, as: 3) == .refused && run.disagreement == nil)
     }
 
+    @Test func theIDOfAnEndBelongsToItsKeyAlsoUnderAShadowRule() {
+        var rule = Model.Rule("r", quotas: quota(3, in: day))
+        rule.isShadow = true
+        let run = ModelRun(rule)
+        run.reserve(8, as: 1)
+        #expect(run.call(.once(id: "a", .commit(id: 1, actual: 2))).status == .ok)
+        #expect(run.call(.once(id: "a", .acquire([Model.Permit("r", "k")]))).status == .neverPasses)
+    }
+
     @Test(arguments: [ScriptStep.restart([0]), .crash([0, 1, 2])])
     func anyNodeEndsItOnce(after fault: ScriptStep) {
         let run = ModelRun(Model.Rule("r", rate: .init(10_000, per: 30 * 86_400), quotas: quota(10_000, in: 30 * day)))

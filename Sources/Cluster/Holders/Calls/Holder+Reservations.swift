@@ -8,16 +8,24 @@ package import LimiterCore
 extension Holder {
     func reserved(by call: OpenCalls.Call) -> Reserved {
         let (id, life, caller) = call.reservation!
+        let parts: [Reserved.Part] = call.steps.permits.filter { $0.takes && $0.outcome == .allowed }.map {
+            part(for: $0)
+        }
+        // Under a shadow rule it may hold nothing. The idempotency key of its end still belongs to its key.
         return Reserved(
             id: id, life: min(life, JointCall.maximumLife), caller: caller,
             cost: call.steps.permits.map(\.request.cost).max() ?? 0,
-            parts: call.steps.permits.filter { $0.takes && $0.outcome == .allowed }.map { part(for: $0) })
+            parts: parts.isEmpty ? call.steps.permits.prefix(1).map { part(for: $0.request, cost: 0) } : parts)
+    }
+
+    private func part(for request: PendingRequest, cost: Int64) -> Reserved.Part {
+        let account: BucketID = directory?.account(of: request.bucket, key: request.key).id ?? request.bucket.id
+        return Reserved.Part(account: account, rule: request.bucket.ruleHash, cost: cost)
     }
 
     func part(for permit: PermitProgress) -> Reserved.Part {
         let (bucket, key, cost) = (permit.request.bucket, permit.request.key, permit.request.cost)
-        var part = Reserved.Part(
-            account: directory?.account(of: bucket, key: key).id ?? bucket.id, rule: bucket.ruleHash, cost: cost)
+        var part: Reserved.Part = part(for: permit.request, cost: cost)
         if let view = permit.account?.view, view.hasQuotas {
             (part.limits, part.time) = (limits(of: bucket, key: KeyBytes(key)), permit.isCounted ? view.answer.time : 0)
             if permit.isCounted, let spent = permit.account?.spent {
