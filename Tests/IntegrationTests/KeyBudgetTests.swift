@@ -49,7 +49,8 @@ extension SystemTests {
                 try #require(try eventually(within: 20) { try node.metric("millrace_account_budget") == 16_384 })
                 let keys = numberedKeys("made-up", 9_000)
                 let answers = try node.client().decide(all: keys.map { ["MR.ACQUIRE", "trial", $0] })
-                #expect(answers.contains { !$0.isAllowed })
+                let refusals = answers.filter { !$0.isAllowed }.map { [$0.remaining, $0.retryAfter, $0.resetAfter] }
+                #expect(Set(refusals) == [[0, 10, 0]])
                 try expectShortage(of: "the rule 'trial'", in: cluster)
                 // The budget stays nearly used when the refusals have ended.
                 let warning = "The memory for keys is 89 % used"

@@ -109,7 +109,9 @@ package final class AccountView: @unchecked Sendable {
             decision.retryAfter = cost > largestCost(in: i, after: spent) ? -1 : wait
         }
         if answer.mayFall { decision.retryAfter = min(decision.retryAfter, AccountAnswer.maximumLife) }
-        if answer.refusal == .noRoom { (decision.hasNoRoom, decision.retryAfter) = (true, AccountView.roomPause) }
+        if answer.refusal == .noRoom {
+            (decision.hasNoRoom, decision.retryAfter, decision.resetAfter) = (true, AccountView.roomPause, 0)
+        }
         if answer.blockedUntil > 0 { decision.wait(atLeast: time(until: answer.blockedUntil, now: now)) }
         if decision.hasNoRoom || answer.blockedUntil > 0 { decision.remaining = 0 }
         return decision
