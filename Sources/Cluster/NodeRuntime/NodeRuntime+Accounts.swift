@@ -121,14 +121,17 @@ extension NodeRuntime {
 
     mutating func submit(_ operation: AccountOperation, for caller: AccountBatcher.Caller, now: ClockTime) {
         guard state.format >= .keys else { return deliver(.answer(AccountAnswer(.notUpgraded)), to: caller, now: now) }
-        let context = AccountBatcher.Context(
-            budget: accountBudget, drift: state.parameters.drift,
-            isCurrent: raft.leader != nil && state.applied >= raft.commitIndex)
         if let outcome = accountBatcher.submit(
-            operation, for: caller, table: state.accounts, context: context, now: now)
+            operation, for: caller, table: state.accounts, context: accountContext, now: now)
         {
             deliver(outcome, to: caller, now: now)
         }
+    }
+
+    private var accountContext: AccountBatcher.Context {
+        AccountBatcher.Context(
+            budget: accountBudget, drift: state.parameters.drift,
+            isCurrent: raft.leader != nil && state.applied >= raft.commitIndex && state.format >= .keys)
     }
 
     /// Passes the holder's operations on, and proposes the batches that are due. Returns whether there were any.
@@ -148,7 +151,12 @@ extension NodeRuntime {
         preparePlainLists(now: now)
         let hasReturned: Bool = !plainLists.ready.isEmpty && submitOwnOperations(now: now)
         sendPlainLists(now: now)
-        holder.serveAccounts(store: store, now: now)
+        if holder.hasAccountWork {
+            let context: AccountBatcher.Context = accountContext
+            holder.serveAccounts(store: store, now: now) {
+                accountBatcher.answer(&$0, from: state.accounts, context: context, now: now)
+            }
+        }
         let hasAsked: Bool = submitOwnOperations(now: now)
         var batches: [AccountBatch] = accountBatcher.flush(applied: state.applied, now: now, isTick: isTick)
         for i in batches.indices where state.format >= .calls { batches[i].deadline = deadline(now: now) }

@@ -133,7 +133,7 @@ public struct Outputs: Sendable {
     public init() {}
 
     /// Removes everything. The arrays keep their capacity for the next batch.
-    public mutating func removeAll() {
+    package mutating func removeAll() {
         writes.clear()
         image = nil
         snapshot = nil
@@ -158,9 +158,4 @@ public struct Outputs: Sendable {
         clientAdmissions.clear()
         passedOn.clear()
     }
-}
-
-extension Array {
-    /// Skips an empty array, as most of them are after a batch. A flood must not leave its memory behind.
-    fileprivate mutating func clear() { if !isEmpty { removeAll(keepingCapacity: capacity <= 2_048) } }
 }

@@ -118,8 +118,11 @@ package struct AccountBatcher: Sendable {
         now: ClockTime
     ) -> AccountOutcome? {
         if case .request(var request) = operation {
-            if !table.knowsCalls { request.reduceToFormat11() }
-            return submit(&request, for: caller, table: table, context: context, now: now)
+            if let answer = answer(&request, from: table, context: context, now: now) { return .answer(answer) }
+            return add(
+                Pending(
+                    operation: .request(request), caller: caller, since: now,
+                    places: ruling.isNew && request.mayOpen ? request.places : 0, account: request.account))
         }
         var (operation, places): (AccountOperation, Int) = (table.knowsCalls ? operation : operation.inFormat11, 0)
         switch operation {
@@ -140,24 +143,21 @@ package struct AccountBatcher: Sendable {
             Pending(operation: operation, caller: caller, since: now, places: places, account: operation.account))
     }
 
-    private mutating func submit(
-        _ request: inout AccountRequest, for caller: Caller, table: borrowing AccountTable, context: Context,
-        now: ClockTime
-    ) -> AccountOutcome? {
+    /// Answers a request from the replica. If only the log can, it readies the request for that, and returns nil.
+    package mutating func answer(
+        _ request: inout AccountRequest, from table: borrowing AccountTable, context: Context, now: ClockTime
+    ) -> AccountAnswer? {
+        if !table.knowsCalls { request.reduceToFormat11() }
         if request.id?.use == .record, !table.hasRoomForID(budget: context.budget) { request.id!.use = .refuse }
         request.mayOpen = table.hasRoom(for: request.limits, pending: pendingNewKeys, budget: context.budget)
         let estimate: ClusterClock? = clock(of: table, now: now)
         table.rule(on: request, at: estimate ?? table.clock, drift: context.drift, into: &ruling)
-        if context.isCurrent, request.call == 0, !request.needsLog, pendingByAccount[request.account] == nil,
-            !table.isPlain(request), ruling.isReadOnly, let answer = answer(by: ruling, knowsTime: estimate != nil)
-        {
-            count(answer.refusal, of: request)
-            return .answer(answer)
-        }
-        return add(
-            Pending(
-                operation: .request(request), caller: caller, since: now,
-                places: ruling.isNew && request.mayOpen ? request.places : 0, account: request.account))
+        guard context.isCurrent, request.call == 0, !request.needsLog, ruling.isReadOnly,
+            pendingByAccount[request.account] == nil, !table.isPlain(request),
+            let answer = answer(by: ruling, knowsTime: estimate != nil)
+        else { return nil }
+        count(answer.refusal, of: request)
+        return answer
     }
 
     /// Returns a failure if the queue is full.

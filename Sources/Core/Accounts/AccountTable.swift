@@ -200,6 +200,12 @@ package struct AccountTable: ~Copyable {
         if place % 8 == 0, counters.count > 4_096 { prefetch(operations.extracting(droppingFirst: place), toStore) }
     }
 
+    /// Makes a later request to a rule's account faster.
+    package func prefetch(_ account: BucketID, ofRule rule: UInt64) {
+        guard counters.count > 4_096, let period = policies[rule]?.periods.first else { return }
+        counters.prefetch(CounterTerms.id(of: period, in: account))
+    }
+
     @inline(never)
     private func prefetch(_ operations: Span<AccountOperation>, _ toStore: Bool) {
         var (ids, accounts) = (InlineArray<8, BucketID?>(repeating: nil), InlineArray<8, BucketID?>(repeating: nil))

@@ -1,3 +1,4 @@
+import Basics
 import LimiterCore
 
 /// A ``PagedTable`` in 64 parts, so that no list of pages gets long. A copy shares its memory.
@@ -14,10 +15,12 @@ struct ShardedTable<Value: Sendable>: Sendable {
     private static func shard(of id: BucketID) -> Int { Int(id.high >> 58) }
     private static var stepsPerShard: Int { 256 }
 
-    subscript(id: BucketID) -> Value? { count > 0 ? shards[Self.shard(of: id)][id] : nil }
+    subscript(id: BucketID) -> Value? { count > 0 ? shards.span.inPlace(at: Self.shard(of: id)) { $0[id] } : nil }
 
     /// Makes a later look-up faster.
-    func prefetch(_ id: BucketID) { if count > 4_096 { shards[Self.shard(of: id)].prefetch(id) } }
+    func prefetch(_ id: BucketID) {
+        if count > 4_096 { shards.span.inPlace(at: Self.shard(of: id)) { $0.prefetch(id) } }
+    }
 
     /// Makes room for this many values.
     mutating func reserve(_ count: Int) { for i in shards.indices { shards[i].reserve(count / shards.count) } }

@@ -13,4 +13,8 @@ extension Span where Element: ~Copyable {
     /// Calls `body` with each index and element. A loop would copy the elements, which is slow for large ones.
     @inlinable @inline(__always)
     package func forEachInPlace(_ body: (Int, borrowing Element) -> Void) { for i in indices { body(i, self[i]) } }
+
+    /// The same for one element.
+    @inlinable @inline(__always)
+    package func inPlace<Result>(at index: Int, _ body: (borrowing Element) -> Result) -> Result { body(self[index]) }
 }

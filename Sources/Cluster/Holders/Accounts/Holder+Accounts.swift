@@ -26,16 +26,33 @@ extension Holder {
         return nil
     }
 
+    /// Reads a quiet account without opening it. Nil if the read must take its turn in the account's queue.
+    mutating func read(_ request: PendingRequest, from replica: Replica, now: ClockTime) -> AccountView? {
+        let (bucket, key): (RequestedBucket, KeyBytes) = (request.bucket, request.keyBytes)
+        guard !role.isClient, bucket.isAccount, reachesLog(now: now), let policy = directory?.policy(of: bucket),
+            var demand = accounts.demand(ofClosed: bucket.id, now: now)
+        else { return nil }
+        demand.add(requests: 1, tokens: 0, now: now)
+        var read = AccountRequest(account: bucket.id, limits: limits(of: bucket, key: key), cost: 0, count: 1)
+        read.key = key
+        guard !demand.isBusy, let answer = replica(&read), answer.admitted > 0 else { return nil }
+        accounts.keep(demand, ofClosed: bucket.id)
+        return view(of: bucket, asked: bucket, key: key, policy, answer, now: now)
+    }
+
     func reachesLog(now: ClockTime) -> Bool { now - (accounts.unansweredSince ?? now) <= isolationAfter }
 
     /// Whether ``serveAccounts(store:now:)`` has something to do.
     package var hasAccountWork: Bool { !accounts.due.isEmpty || !accounts.unused.isEmpty || !calls.ready.isEmpty }
 
+    /// A node's copy of the accounts. It answers nil if the log must decide.
+    package typealias Replica = (inout AccountRequest) -> AccountAnswer?
+
     /// Does what has become due for calls and accounts. Then ``takeAccountOperations()`` may have new operations.
-    package mutating func serveAccounts(store: some AllowanceStore, now: ClockTime) {
+    package mutating func serveAccounts(store: some AllowanceStore, now: ClockTime, replica: Replica = { _ in nil }) {
         while hasAccountWork {
             var ready: [OpenCalls.Call] = calls.ready.takeAll()
-            for i in ready.indices { advance(ready[i], store: store, now: now) }
+            for i in ready.indices { advance(ready[i], store: store, replica: replica, now: now) }
             calls.ready.reuse(&ready)
             sendUnused(store: store, now: now)
             var due: [BucketID] = accounts.due.takeAll()
@@ -174,15 +191,23 @@ extension Holder {
             for request in waiting { fail(request, cause, now: now) }
             return
         }
-        let rate: RequestedBucket? = directory.rate(of: bucket, key: accounts.open[at: at].key, plan: answer.plan)
-        let view: AccountView = .made(
-            from: &accounts.spareViews, of: account, rate: rate,
-            tier: policy.flatMap { policy in policy.index(of: answer.plan).map { policy.tiers[$0] } },
-            answer: answer, heardAt: now)
+        let view: AccountView = view(
+            of: account, asked: bucket, key: accounts.open[at: at].key, policy, answer, now: now)
         decide(asked, by: view, now: now)
         if bucket.isAccount { beginLoan(view, asked, store: store, now: now) }
         accounts.spareViews.add(view)
         for request in asked.requests { retire(request) }
+    }
+
+    @inline(__always)
+    private mutating func view(
+        of account: RequestedBucket, asked: RequestedBucket, key: KeyBytes, _ policy: AccountPolicy?,
+        _ answer: AccountAnswer, now: ClockTime
+    ) -> AccountView {
+        .made(
+            from: &accounts.spareViews, of: account, rate: directory?.rate(of: asked, key: key, plan: answer.plan),
+            tier: policy.flatMap { policy in policy.index(of: answer.plan).map { policy.tiers[$0] } },
+            answer: answer, heardAt: now)
     }
 
     /// Takes an answer that describes no account: about a reservation, or that a count was withheld.

@@ -74,16 +74,24 @@ struct OpenAccounts {
 
     /// Opens an account, unless it is open.
     mutating func begin(_ id: BucketID, key: KeyBytes, now: ClockTime) {
-        guard open.place(of: id) == nil else { return }
+        if let demand = demand(ofClosed: id, now: now) { open.insert(Account(key: key, demand: demand), as: id) }
+    }
+
+    /// What was asked of an account lately; nil if it is open.
+    mutating func demand(ofClosed id: BucketID, now: ClockTime) -> AccountDemand? {
+        guard open.place(of: id) == nil else { return nil }
         if recent.isEmpty { recent = Array(repeating: nil, count: OpenAccounts.recentCount) }
-        let known: AccountDemand? = recent[OpenAccounts.place(of: id)].flatMap { $0.id == id ? $0.demand : nil }
-        open.insert(Account(key: key, demand: known ?? AccountDemand(now: now)), as: id)
+        return recent[OpenAccounts.place(of: id)].flatMap { $0.id == id ? $0.demand : nil } ?? AccountDemand(now: now)
+    }
+
+    mutating func keep(_ demand: AccountDemand, ofClosed id: BucketID) {
+        recent[OpenAccounts.place(of: id)] = (id, demand)
     }
 
     /// Closes an account that has nothing left to do.
     mutating func closeIfIdle(_ id: BucketID) {
         guard let at = open.place(of: id), open[at: at].operations == 0, open[at: at].isEmpty else { return }
-        recent[OpenAccounts.place(of: id)] = (id, open[at: at].demand)
+        keep(open[at: at].demand, ofClosed: id)
         open.removeValue(forKey: id)
     }
 

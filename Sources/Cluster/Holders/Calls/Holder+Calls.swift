@@ -88,7 +88,7 @@ extension Holder {
     // MARK: Actions
 
     /// Carries out a call's next steps, until it must wait for an answer.
-    mutating func advance(_ call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime) {
+    mutating func advance(_ call: OpenCalls.Call, store: some AllowanceStore, replica: Replica, now: ClockTime) {
         if case .end(let id, let actual)? = call.waiting.request.joint?.kind {
             return end(reservation: id, actual: max(0, actual), for: call, store: store, now: now)
         }
@@ -100,7 +100,7 @@ extension Holder {
                 isKnownShort: { [drift] in store.knownRefusal(of: $1, by: $0, drift: drift, now: now) != nil }, now: now
             )
             for i in 0..<actions.count {
-                carryOut(actions[i], for: call, store: store, now: now)
+                carryOut(actions[i], for: call, store: store, replica: replica, now: now)
                 switch actions[i] {
                 case .finish, .pause: goesOn = false
                 default: break
@@ -111,10 +111,15 @@ extension Holder {
     }
 
     private mutating func carryOut(
-        _ action: CallSteps.Action, for call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime
+        _ action: CallSteps.Action, for call: OpenCalls.Call, store: some AllowanceStore, replica: Replica,
+        now: ClockTime
     ) {
         switch action {
-        case .read(let i): submitToAccount(step(.read, i, of: call, now: now), now: now)
+        case .read(let i):
+            if call.id == nil, let view = read(call.steps.permits[i].request, from: replica, now: now) {
+                return call.steps.read(i, AccountResult(view: view, spent: 0))
+            }
+            submitToAccount(step(.read, i, of: call, now: now), now: now)
         case .take(let i): askRate(.take, i, of: call, now: now)
         case .look(let i): askRate(.look, i, of: call, now: now)
         case .recall(let i): submitToAccount(step(.recall, i, of: call, now: now), now: now)

@@ -10,7 +10,7 @@ enum CivilMonth {
 
     /// The day with this number in a month, or the month's last day if it has fewer.
     static func day(_ number: Int64, of month: Int64) -> Int64 {
-        min(firstDay(of: month) + number, firstDay(of: month + 1)) - 1
+        min(firstDay(of: month) + number, number > 28 ? firstDay(of: month + 1) : .max) - 1
     }
 
     private static func firstDay(of month: Int64) -> Int64 {

@@ -10,8 +10,7 @@ package struct Deadlines: Sendable {
 
     package var count: Int { heap.count }
 
-    /// Keeps its memory, unless a flood has made that large.
-    package mutating func removeAll() { heap.removeAll(keepingCapacity: heap.capacity <= 4_096) }
+    package mutating func removeAll() { heap.clear() }
 
     package mutating func insert(_ ticket: UInt64, at deadline: ClockTime) {
         var place = heap.count

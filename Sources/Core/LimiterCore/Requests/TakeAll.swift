@@ -10,11 +10,15 @@ extension Array {
         return taken
     }
 
-    /// Takes back the memory of a list from ``takeAll()``, unless a flood has made it large.
+    /// Removes all elements. It keeps its memory, unless a flood has made that large.
+    @inlinable
+    package mutating func clear() { if !isEmpty { removeAll(keepingCapacity: capacity <= 2_048) } }
+
+    /// Takes back the memory of a list from ``takeAll()``.
     @inlinable
     package mutating func reuse(_ taken: inout [Element]) {
-        guard isEmpty, capacity < taken.capacity, taken.capacity <= 2_048 else { return }
-        taken.removeAll(keepingCapacity: true)
+        guard isEmpty, capacity < taken.capacity else { return }
+        taken.clear()
         swap(&taken, &self)
     }
 

@@ -24,7 +24,7 @@ extension Bench {
             case one, spread
         }
 
-        @Option(parsing: .upToNextOption, help: "The loads to measure. \(Row.legend).")
+        @Option(parsing: .upToNextOption, help: "The loads to measure, with spaces between them. \(Row.legend).")
         var rows: [Row] = Row.allCases
 
         @Option(parsing: .upToNextOption, help: "Whether one node gets the load, or all three.")
@@ -70,6 +70,7 @@ extension Bench {
             guard (0.01...60).contains(seconds) else { throw ValidationError("--seconds must be from 0.01 to 60") }
             guard (0...60).contains(warmUp) else { throw ValidationError("--warm-up must be from 0 to 60") }
             guard (1...100).contains(rounds) else { throw ValidationError("--rounds must be from 1 to 100") }
+            guard allocations ?? 0 >= 0 else { throw ValidationError("--allocations must be at least 0") }
             guard depths.allSatisfy((1...1_000).contains) else {
                 throw ValidationError("--depths must be from 1 to 1,000")
             }
