@@ -21,6 +21,8 @@ package struct Histories {
     /// Whether there are few enough for another race, which multiplies them.
     package var areFew: Bool { judges.count <= 32 }
 
+    package var hasBusyKeys: Bool { judges[0].hasBusyKeys }
+
     package func isNearAnEnd(_ time: Double) -> Bool { judges.contains { $0.isNearAnEnd(time) } }
 
     package mutating func restarted(at time: Double, afterCrash: Bool) {

@@ -10,6 +10,8 @@ package struct Judge {
         var more: Double = 0
         /// What crashes have cost, in seconds of whichever rate is in force.
         var seconds: Double = 0
+        /// Whether nodes may have borrowed some of it.
+        var wasBusy: Bool = false
     }
 
     private var model = Model()
@@ -19,24 +21,33 @@ package struct Judge {
     private var crashedAt: Double = -.infinity
     /// The tokens that keys have taken of their rates.
     private var recent: [(name: Model.Name, tokens: Double, time: Double)] = []
+    /// The calls of the last ``shortLife`` seconds that came one by one.
+    private var lastCalls: [(name: Model.Name, time: Double)] = []
     /// How far a call's time may be from the one that the judge is told, in seconds.
     private let precision: Double
 
     /// What a crash may cost a quiet key, and how long it can hold back returned tokens, in seconds of refill.
     private static let crashCost: Double = 6
     private static let crashDoubt: Double = 15
-    /// Allowances that end this soon expire unused.
+    /// Allowances that end this soon expire unused. The others are back by then.
     private static let shortLife: Double = 2
+    /// Nodes may have borrowed tokens of a key with so many ``lastCalls``.
+    private static let busyCalls: Int = 5
 
     package init(precision: Double) { self.precision = precision }
+
+    package var hasBusyKeys: Bool { lastCalls.contains { isBusy($0.name) } }
+
+    private func isBusy(_ name: Model.Name) -> Bool { lastCalls.count { $0.name == name } >= Judge.busyCalls }
 
     /// Whether a window, a block or a reservation ends too near to say what a call at this time must get.
     package func isNearAnEnd(_ time: Double) -> Bool {
         let margin: Double = 4 * precision
         let ends: [Double] = model.keys.values.flatMap { key in
-            key.windows.flatMap { period, window in window.taken?.keys.map { $0 + period.length } ?? [window.end] } + [
-                key.blockedUntil
-            ]
+            // A look shows a window until the next one would end.
+            key.windows.flatMap { period, window in
+                window.taken?.keys.map { $0 + period.length } ?? [window.end, window.end + period.length]
+            } + [key.blockedUntil]
         }
         // Reservations and ids age by steady time, which stands still while no node leads.
         return (ends + [(time / 60).rounded() * 60]).contains { abs($0 - time) < margin }
@@ -68,6 +79,8 @@ package struct Judge {
     {
         advance(to: time)
         for name in names(of: call) { doubts[name] = doubt(of: name) }
+        let isBusy: Bool = names(of: call).contains(where: isBusy)
+        if isAlone, answers.count == 1 { lastCalls += names(of: call).map { ($0, time) } }
         // Calls at once have no order, so the judge takes the one that is easiest to explain.
         let ordered: [Model.Answer] = answers.sorted { $0.rank < $1.rank }
         for (number, answer) in ordered.enumerated() {
@@ -81,15 +94,22 @@ package struct Judge {
                 answer.blocked = permits.map { blocked.contains($0.name) }
             }
             let before: Model = model
-            guard let expected = follow(call, answer, isAlone: isAlone && answers.count == 1) else {
+            guard let expected = follow(call, answer, isAlone: isAlone && answers.count == 1 && !isBusy) else {
                 addDoubts(after: call, before: before)
+                continue
+            }
+            // Borrowed tokens may be missing until they are back, but block nobody.
+            if isBusy, answer.status == .refused, expected.status != .neverPasses, !answer.blocked.contains(true),
+                (0...Judge.shortLife).contains(answer.retryAfter)
+            {
                 continue
             }
             let which: String = answers.count > 1 ? "answer \(number + 1) of \(answers.count)" : "the answer"
             return "at @\(Int(time)), \(which) is: \(answer)\nthe model says: \(expected)"
         }
-        for name in names(of: call) where answers.count > 1 {
+        for name in names(of: call) where answers.count > 1 || !isBusy && self.isBusy(name) {
             doubts[name]!.more += Judge.shortLife * model[name].bucket.perSecond
+            if answers.count == 1 { doubts[name]!.wasBusy = true }
         }
         return nil
     }
@@ -149,7 +169,9 @@ package struct Judge {
             Set(model.keys.keys).union(other.model.keys.keys).allSatisfy({ model[$0] == other.model[$0] })
         else { return false }
         doubts.merge(other.doubts) {
-            Doubt(fewer: max($0.fewer, $1.fewer), more: max($0.more, $1.more), seconds: max($0.seconds, $1.seconds))
+            Doubt(
+                fewer: max($0.fewer, $1.fewer), more: max($0.more, $1.more), seconds: max($0.seconds, $1.seconds),
+                wasBusy: $0.wasBusy || $1.wasBusy)
         }
         return true
     }
@@ -220,6 +242,7 @@ package struct Judge {
 
     mutating func advance(to time: Double) {
         guard time > model.now else { return }
+        lastCalls.removeAll { $0.time < time - Judge.shortLife }
         for (name, doubt) in doubts {
             let bucket: Model.Bucket = model[name].bucket
             guard bucket.perSecond > 0 else {
@@ -230,7 +253,8 @@ package struct Judge {
             let spilled: Double = max(0, (time - model.now) * bucket.perSecond - bucket.used)
             doubts[name] = Doubt(
                 fewer: spilled > 0 ? 0 : doubt.fewer, more: max(0, doubt.more - spilled),
-                seconds: max(0, doubt.seconds - max(0, spilled - doubt.more) / bucket.perSecond))
+                seconds: max(0, doubt.seconds - max(0, spilled - doubt.more) / bucket.perSecond),
+                wasBusy: doubt.wasBusy && spilled == 0)
         }
         model.advance(to: time)
     }
@@ -244,6 +268,9 @@ package struct Judge {
             let tokens: Double = precision * (old.perSecond + new.perSecond) + doubts[name]!.seconds * old.perSecond
             doubts[name]!.fewer += tokens
             doubts[name]!.more += tokens
+            // Nor does the owner know whether allowances near the axis were spent. They take no key into debt.
+            guard doubts[name]!.wasBusy, let rate = model.limits(of: name, plan: new.plan)?.rate else { continue }
+            doubts[name]!.fewer += min(Judge.crashCost * old.perSecond, max(0, new.used - Double(rate.burst)))
         }
         for (id, reservation) in model.reservations {
             fastest[id] = max(fastest[id] ?? 0, model[reservation.permit.name].bucket.perSecond)

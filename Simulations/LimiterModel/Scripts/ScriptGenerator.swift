@@ -29,7 +29,8 @@ package struct ScriptGenerator {
         let looks: [ScriptStep] = ["r", "s"].map { .call(.key(rule: $0, key: "k", .look)) }
         let middle: [ScriptStep] = (0..<steps).flatMap { _ in
             if hasRaces { return chance(12) ? [race()] + looks : [step(pick(kinds))] }
-            return chance(15) && !isInRealTime ? echo(around: pick(kinds)) : [step(pick(kinds))]
+            guard chance(18), !isInRealTime else { return [step(pick(kinds))] }
+            return chance(18) ? rush() : echo(around: pick(kinds))
         }
         return first + middle + looks
     }
@@ -41,6 +42,31 @@ package struct ScriptGenerator {
             return [outer, inner]
         }
         return [.hurriedCall(call, node: node), .hurriedCall(other, node: otherNode), outer]
+    }
+
+    /// Calls that make a node borrow tokens, and then one that needs about all that is left.
+    private mutating func rush() -> [ScriptStep] {
+        let (name, times): (String, Int) = (pick(["r", "s"]), pick([7, 15, 22]))
+        var rule: Model.Rule = rules[name]!
+        // No answer of a shadow rule says whether borrowed tokens were missing.
+        rule.isShadow = false
+        // Small limits lend nothing.
+        if chance(70) {
+            rule.rate?.burst = 100
+            for i in rule.quotas.indices where !rule.quotas[i].period.slides {
+                rule.quotas[i].tokens = pick([100, 500])
+            }
+        }
+        rules[name] = rule
+        let small = Model.Permit(name, pick(["k", "busy"]), plan: permit(name).plan)
+        let limits: Model.Limits = rule.limits(of: small.key, plan: small.plan)
+        var large: Model.Permit = small
+        large.cost = max(1, (limits.rate?.burst ?? limits.quotas.first?.tokens ?? 0) - times + pick([0, 0, 0, 2]))
+        let others: [Model.Permit] = chance(60) ? [] : [permit(name == "r" ? "s" : "r")]
+        return [
+            .call(.put(rule)), .hurriedCall(.acquire([small]), node: pick([0, 1, 2]), times: times),
+            .call(.acquire([large] + others), node: pick([0, 1, 2])),
+        ]
     }
 
     private mutating func race() -> ScriptStep {

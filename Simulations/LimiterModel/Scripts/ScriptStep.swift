@@ -2,8 +2,8 @@
 package enum ScriptStep: Hashable, Sendable {
     /// Makes a call, or several equal ones at once.
     case call(Model.Call, node: Int = 0, times: Int = 1)
-    /// Makes a call, and goes on before its keys are quiet again.
-    case hurriedCall(Model.Call, node: Int)
+    /// Makes a call, or the same one again and again, and goes on before its keys are quiet.
+    case hurriedCall(Model.Call, node: Int, times: Int = 1)
     case wait(seconds: Double)
     /// Stops nodes as SIGTERM does, and starts them again.
     case restart([Int])
@@ -37,7 +37,8 @@ extension ScriptStep: CustomStringConvertible {
             "at the same time"
                 + (fault.map { ", and \($0.kind.rawValue) node \($0.node + 1) after \($0.microseconds) µs" } ?? "")
                 + calls.enumerated().map { "\n        node \($0 + 1): \($1)" }.joined()
-        case .hurriedCall(let call, let node): "node \(node + 1), without a pause after it: \(call)"
+        case .hurriedCall(let call, let node, let times):
+            "node \(node + 1)\(times > 1 ? ", \(times) times" : ""), without a pause after it: \(call)"
         case .wait(let seconds): "wait \(seconds.text)"
         case .restart(let nodes): "stop and start node \(names(nodes))"
         case .crash(let nodes): "kill and start node \(names(nodes))"

@@ -15,6 +15,7 @@ package final class ModelRun {
     /// The true time at the start, and how much of it was skipped since, in nanoseconds.
     private let start: Int64
     private var skipped: Int64 = 0
+    private var caughtUpAt: Int64 = 0
 
     static let second: Int64 = 1_000_000_000
 
@@ -69,19 +70,23 @@ package final class ModelRun {
         case .race(let calls, _): for (node, call) in calls.enumerated() { perform(.call(call, node: node)) }
         case .call(let call, let node, let times):
             let answers: [Model.Answer] = judged(call, at: node, times: times)
-            cluster.run(for: times > 1 ? 2 * ModelRun.second : 3 * ModelRun.second / 100)
+            cluster.run(for: times > 1 || judge.hasBusyKeys ? 2 * ModelRun.second : 3 * ModelRun.second / 100)
             wait(1)
             return answers
-        case .hurriedCall(let call, let node):
-            defer { cluster.run(for: 3 * ModelRun.second / 100) }
-            return judged(call, at: node, times: 1)
+        case .hurriedCall(let call, let node, let times):
+            return (0..<times).flatMap { _ in
+                defer { cluster.run(for: (times > 1 ? 5 : 30) * ModelRun.second / 1_000) }
+                return judged(call, at: node, times: 1)
+            }
         case .wait(let seconds): wait(seconds)
         case .restart(let nodes):
+            catchUp()
             cluster.stop(nodes)
             _ = cluster.run(atMost: 5 * ModelRun.second) { cluster in nodes.allSatisfy { !cluster.living.contains($0) }
             }
             start(nodes, afterCrash: false)
         case .crash(let nodes):
+            catchUp()
             for node in nodes { cluster.crash(node, parts: 3) }
             start(nodes, afterCrash: true)
         case .wrongClocks(let days):
@@ -108,7 +113,11 @@ package final class ModelRun {
         skipped += Int64(seconds * 1e9)
         cluster.skip(Int64(seconds * 1e9))
         cluster.run(for: 7 * ModelRun.second / 100)
+        if seconds > 1 { caughtUpAt = cluster.time + ModelRun.second }
     }
+
+    /// A leader moves the log's clock each second, but not in time that was skipped. It must do so before it stops.
+    private func catchUp() { if caughtUpAt > cluster.time { cluster.run(for: caughtUpAt - cluster.time) } }
 
     func start(_ nodes: [Int], afterCrash: Bool) {
         for node in nodes { cluster.start(node) }

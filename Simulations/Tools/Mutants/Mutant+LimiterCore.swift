@@ -42,8 +42,7 @@ extension Mutant {
         Mutant(
             "limiter.refuses-ahead-of-clock",
             "A holder refuses whenever the owner's `tat` is ahead of the clock, as if there were no burst (design, section 5).",
-            .expression(
-                "axis &+ tolerance &- time < table[at].tat", becomes: "axis &- time < table[at].tat", in: table)),
+            .expression("latest < table[at].tat", becomes: "axis &- time < table[at].tat", in: table)),
     ]
 
     // MARK: - Tokens that go back

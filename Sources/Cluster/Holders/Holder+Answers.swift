@@ -7,7 +7,8 @@ extension Holder {
     public mutating func receive(_ answer: Answer, store: some AllowanceStore, now: ClockTime) {
         guard let i = conversations.firstIndex(where: { $0.id == answer.conversation }) else { return }
         for item in answer.items { keys.prefetchIdentities(near: item.id) }
-        take(answer.verdicts, in: i, store: store, now: now)
+        let waits: [BucketID] = take(answer.verdicts, in: i, store: store, now: now)
+        defer { confirmWaits(of: waits, store: store) }
         // Accept only one answer per report. A second one would install the same allowances again.
         guard conversations[i].outstanding?.number == answer.number else { return }
         let asked: [ReportItem] = conversations[i].outstanding.take()?.items ?? []
@@ -108,10 +109,19 @@ extension Holder {
         verdicts: VerdictBatch, conversation: UInt64, store: some AllowanceStore, now: ClockTime
     ) {
         guard let i = conversations.firstIndex(where: { $0.id == conversation }) else { return }
-        take(verdicts, in: i, store: store, now: now)
+        confirmWaits(of: take(verdicts, in: i, store: store, now: now), store: store)
     }
 
-    private mutating func take(_ batch: VerdictBatch, in i: Int, store: some AllowanceStore, now: ClockTime) {
+    /// An allowance in the same answer was lent after the verdict.
+    private func confirmWaits(of buckets: [BucketID], store: some AllowanceStore) {
+        for id in buckets where loans[id] == nil { store.withTable(for: id) { $0.confirmWaits(of: id) } }
+    }
+
+    /// Returns the buckets that have refused with a long wait, which no borrowed tokens have shortened.
+    private mutating func take(_ batch: VerdictBatch, in i: Int, store: some AllowanceStore, now: ClockTime)
+        -> [BucketID]
+    {
+        var waits: [BucketID] = []
         expectDecisions(batch.verdicts.count)
         for verdict in batch.verdicts {
             // A message may name any number of tickets. Skip those that were never given out.
@@ -147,6 +157,11 @@ extension Holder {
                         keys.update(waiting.request.bucket.id) {
                             $0.shortfall.noteRefusal(isOfClient: isOfClient, now: now)
                         }
+                        if decision.retryAfter > Loans.returningTime, verdict.refusalTat >= verdict.tat,
+                            waits.last != waiting.request.bucket.id
+                        {
+                            waits.append(waiting.request.bucket.id)
+                        }
                     }
                     let admission: AdmissionID? =
                         !decision.isAllowed
@@ -178,6 +193,7 @@ extension Holder {
         if batch.first <= conversations[i].verdictsSeen + 1, !batch.verdicts.isEmpty {
             conversations[i].verdictsSeen = max(conversations[i].verdictsSeen, batch.last)
         }
+        return waits
     }
 
     /// The span that the `number`-th admitted request of a verdict has gathered. Nil if it did not ask for it, or if
@@ -210,6 +226,7 @@ extension Holder {
         if request.cost > 0, !request.gathers {
             decision.dueIn = max(0, (Amount(tat - verdict.axis) - bucket.room).value)
         }
+        if request.cost == 0 { decision.borrowed = min(max(0, verdict.tat - verdict.refusalTat), decision.resetAfter) }
         let admitted = request.purpose == .giveBack ? 0 : request.cost
         keys.update(bucket.id) { $0.traffic.count(decision, cost: admitted, now: now) }
         return decision

@@ -27,6 +27,11 @@ package struct Loans {
 
     init(capacity: Int) { self.capacity = capacity }
 
+    /// How long to wait for a bucket of which so much is borrowed. That is too short if those tokens get spent.
+    package static func wait(_ wait: Int64, borrowed: Int64) -> Int64 {
+        wait <= returningTime ? wait : max(wait - borrowed, returningTime)
+    }
+
     var isEmpty: Bool { loans.isEmpty }
 
     subscript(id: BucketID) -> Loan? {

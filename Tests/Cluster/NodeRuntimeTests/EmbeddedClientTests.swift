@@ -1,4 +1,5 @@
 import ClusterState
+import Holders
 import LimiterCore
 import NodeRuntime
 import Simulator
@@ -53,6 +54,21 @@ import Testing
         cluster.load(0, rule: "llm", key: "k", perSecond: 200, cost: 10, until: cluster.time + second)
         cluster.run(for: 2 * second)
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
+    }
+
+    @Test func aFloodWithLongWaitsIsRefusedOnTheCallersThread() throws {
+        let cluster = cluster(seed: 3, clients: 1, [try rule("r", 100, per: day)])
+        let end = cluster.time + 4 * second
+        cluster.clientLoad(0, rule: "r", key: "k", perSecond: 500, cost: 1, until: end)
+        cluster.load(1, rule: "r", key: "k", perSecond: 500, cost: 1, until: end)
+        func asked() -> [UInt64] {
+            [cluster.clients[0].process!.runtime.counters, cluster.nodes[1].process!.runtime.holderCounters]
+                .map(\.requests)
+        }
+        cluster.run(for: 2 * second)
+        let before = asked()
+        cluster.run(for: 2 * second)
+        #expect(zip(before, asked()).allSatisfy { $1 - $0 < 20 }, "\(before), and then \(asked())")
     }
 
     struct Kind: CustomTestStringConvertible, Sendable {

@@ -103,7 +103,7 @@ extension Holder {
         guard account.isRefused, let rate = permit.rate else { return }
         let id: BucketID = account.view.account.id
         store.withTable(for: id) {
-            $0.accounts.byAccount[id]?.rateFullAt = now + min(rate.resetAfter, Limit.maximumTolerance)
+            $0.accounts.byAccount[id]?.rateFullAt = now + min(rate.resetAfter - rate.borrowed, Limit.maximumTolerance)
         }
     }
 

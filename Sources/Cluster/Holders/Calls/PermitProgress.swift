@@ -86,7 +86,7 @@ struct PermitProgress {
             wait > (bucket.mayWait ? request.maximumWait : 0)
         else { return look }
         var refusal: Decision = look
-        (refusal.outcome, refusal.retryAfter) = (.limited, wait)
+        (refusal.outcome, refusal.retryAfter) = (.limited, Loans.wait(wait, borrowed: look.borrowed))
         return refusal
     }
 

@@ -30,7 +30,7 @@ extension Lender {
             // Only the difference of the two times matters, unless the client gathers tokens.
             verdict.axis = AxisTime(ns: 0)
             verdict.tat = AxisTime(ns: decision.resetAfter)
-            verdict.refusalTat = verdict.tat
+            verdict.refusalTat = verdict.tat - decision.borrowed
             if let span = decided.span, let bracket = holder.bracket(of: request.range), bracket.tag == span.tag {
                 verdict.axis = AxisTime(ns: bracket.base + holder.drift.longest(now.ns))
                 verdict.tat = span.end

@@ -141,8 +141,9 @@ extension Owner {
             if taken > 0 { trace(-taken, waiter.group, of: waiter.bucket, shown: axis, in: range, at: now) }
         }
         guard waiter.group.time > 0, waiter.group.purpose != .giveBack else {  // read-only
-            let tat = tenures[range].shownTat(of: bucket, axis: axis)
-            give(Verdict(looking: waiter.group, at: axis, tat: tat), to: waiter.conversation)
+            var look = Verdict(looking: waiter.group, at: axis, tat: tenures[range].shownTat(of: bucket, axis: axis))
+            look.refusalTat = look.tat - tenures[range].borrowedTime(of: bucket.id, axis: axis)
+            give(look, to: waiter.conversation)
             return false
         }
         // A full bucket stores no more tokens, so it must not keep any from a request.
@@ -183,8 +184,10 @@ extension Owner {
             var verdict = Verdict(
                 firstTicket: group.firstTicket, count: UInt32(decided), outcome: .decided,
                 admitted: UInt32(ruling.admitted), axis: axis, tat: tat)
-            let debt: Int64 = group.purpose == .charge ? bucket.terms.maximumDebt : 0
-            verdict.refusalTat = decided > ruling.admitted ? max(.never, standing + closed - debt) : standing
+            verdict.refusalTat = standing
+            if decided > ruling.admitted {
+                verdict.refusalTat = tenures[range].refusalTat(standing + closed, for: group, of: bucket, axis: axis)
+            }
             verdict.epoch = group.gathers && ruling.admitted > 0 ? tenures[range].epoch : 0
             give(verdict, to: waiter.conversation)
         }

@@ -99,6 +99,12 @@ extension Tenure {
         return awaits
     }
 
+    /// How much of a key's usage holders may still return.
+    func borrowedTime(of id: BucketID, axis: AxisTime) -> Int64 {
+        guard let at = activities.find(id), awaitsReturns(of: id, activities[at], at: axis) else { return 0 }
+        return lentTime(of: id, axis: axis)
+    }
+
     /// Whether holders have allowances of a key, and may still return them.
     private func awaitsReturns(of id: BucketID, _ activity: Activity, at axis: AxisTime) -> Bool {
         axis - activity.lentAt < Loans.returningTime && longAllowances.time(of: id) > 0

@@ -52,6 +52,9 @@ public struct Decision: Equatable, Sendable {
     /// fields then describe the limit that is nearest.
     public var account: AccountDetails?
 
+    /// For a look at a rate: the part of ``resetAfter`` that holders have borrowed, and may still return.
+    package var borrowed: Int64 = 0
+
     public init(
         outcome: Outcome, limit: Int64, remaining: Int64 = 0, retryAfter: Int64 = -1, resetAfter: Int64 = 0,
         dueIn: Int64 = 0

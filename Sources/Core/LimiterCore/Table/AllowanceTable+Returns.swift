@@ -23,6 +23,11 @@ extension AllowanceTable {
         table[at].heard = AllowanceTable.moment(scaled)
     }
 
+    /// Lets the bucket's known `tat` give long waits until it rises: the owner has just given one by it.
+    package mutating func confirmWaits(of id: BucketID) {
+        if let at = table.find(id) { table[at].hasNoLoans = true }
+    }
+
     /// Stops refusing by a bucket's known `tat`, because tokens are on their way back.
     package mutating func doubtRefusals(of id: BucketID, scaled: Int64) {
         guard let at = table.find(id) else { return }

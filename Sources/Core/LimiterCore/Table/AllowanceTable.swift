@@ -25,7 +25,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
         var extra: UInt16
         /// Which of the range's epochs the span belongs to, as the holder numbers them.
         var tag: UInt16
-        /// The bits of ``isDirty`` and ``wasOnlySpent``.
+        /// The bits of ``isDirty``, ``wasOnlySpent`` and ``hasNoLoans``.
         var flags: UInt8
         /// When ``tat`` was heard, if it may fall again: see ``AllowanceTable/isOutdated(_:scaled:)``. Otherwise 0.
         var heard: UInt8
@@ -40,6 +40,12 @@ public struct AllowanceTable: ~Copyable, Sendable {
         var wasOnlySpent: Bool {
             get { flags & 2 != 0 }
             set { flags = newValue ? flags | 2 : flags & ~2 }
+        }
+
+        /// Whether the owner has confirmed that ``tat`` includes no borrowed tokens.
+        var hasNoLoans: Bool {
+            get { flags & 4 != 0 }
+            set { flags = newValue ? flags | 4 : flags & ~4 }
         }
     }
 
@@ -168,8 +174,10 @@ public struct AllowanceTable: ~Copyable, Sendable {
         }
         // The axis is at most `axis`, and the owner's `tat` at least the known one. A request that fails against these
         // values would fail at the owner, too.
-        if time > 0, axis &+ tolerance &- time < table[at].tat,
-            !AllowanceTable.isOutdated(table[at].heard, scaled: scaled)
+        let latest: Int64 = axis &+ tolerance &- time
+        // Only the owner knows how much of a long wait is due to borrowed tokens.
+        if time > 0, latest < table[at].tat, !AllowanceTable.isOutdated(table[at].heard, scaled: scaled),
+            table[at].heard == 0 || table[at].hasNoLoans || table[at].tat <= latest &+ HeldSpan.longLife
         {
             if table[at].refused < .max { table[at].refused += 1 }
             markDirty(at, id)
@@ -258,7 +266,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
     ) -> Bool {
         if span != nil, !hasRoom(forAllowanceOf: id, scaled: scaled) { return false }
         guard let at = table.find(id) ?? makeRoom(for: id, base: base, tag: tag, scaled: scaled) else { return false }
-        table[at].tat = max(table[at].tat, tat.ns)
+        if tat.ns > table[at].tat { (table[at].tat, table[at].hasNoLoans) = (tat.ns, false) }
         if tat != .never { table[at].heard = 0 }
         let axis = table[at].base &+ scaled
         let isLive = table[at].end > max(table[at].start, axis)
