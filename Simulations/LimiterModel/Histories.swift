@@ -29,9 +29,11 @@ package struct Histories {
         for i in judges.indices { judges[i].restarted(at: time, afterCrash: afterCrash) }
     }
 
-    /// See ``Judge/check(_:_:isAlone:at:)``.
-    package mutating func check(_ call: Model.Call, _ answers: [Model.Answer], at time: Double) -> String? {
-        let reasons: [String?] = judges.indices.map { judges[$0].check(call, answers, at: time) }
+    /// See ``Judge/check(_:_:isAlone:from:at:)``.
+    package mutating func check(_ call: Model.Call, _ answers: [Model.Answer], from node: Int? = nil, at time: Double)
+        -> String?
+    {
+        let reasons: [String?] = judges.indices.map { judges[$0].check(call, answers, from: node, at: time) }
         guard reasons.contains(nil) else { return reasons[0] }
         judges = zip(judges, reasons).filter { $1 == nil }.map(\.0).merged
         return nil

@@ -22,7 +22,7 @@ package struct Judge {
     /// The tokens that keys have taken of their rates.
     private var recent: [(name: Model.Name, tokens: Double, time: Double)] = []
     /// The calls of the last ``shortLife`` seconds that came one by one.
-    private var lastCalls: [(name: Model.Name, time: Double)] = []
+    private var lastCalls: [(name: Model.Name, node: Int?, time: Double)] = []
     /// How far a call's time may be from the one that the judge is told, in seconds.
     private let precision: Double
 
@@ -74,13 +74,17 @@ package struct Judge {
     }
 
     /// Judges the answers to equal calls that were made at once. Returns what is wrong, or nil.
-    package mutating func check(_ call: Model.Call, _ answers: [Model.Answer], isAlone: Bool = true, at time: Double)
-        -> String?
-    {
+    package mutating func check(
+        _ call: Model.Call, _ answers: [Model.Answer], isAlone: Bool = true, from node: Int? = nil, at time: Double
+    ) -> String? {
         advance(to: time)
         for name in names(of: call) { doubts[name] = doubt(of: name) }
         let isBusy: Bool = names(of: call).contains(where: isBusy)
-        if isAlone, answers.count == 1 { lastCalls += names(of: call).map { ($0, time) } }
+        // A node knows what has become of its own allowances.
+        let isLent: Bool = names(of: call).contains { name in
+            self.isBusy(name) && lastCalls.contains { $0.name == name && (node == nil || $0.node != node) }
+        }
+        if isAlone, answers.count == 1 { lastCalls += names(of: call).map { ($0, node, time) } }
         // Calls at once have no order, so the judge takes the one that is easiest to explain.
         let ordered: [Model.Answer] = answers.sorted { $0.rank < $1.rank }
         for (number, answer) in ordered.enumerated() {
@@ -94,12 +98,12 @@ package struct Judge {
                 answer.blocked = permits.map { blocked.contains($0.name) }
             }
             let before: Model = model
-            guard let expected = follow(call, answer, isAlone: isAlone && answers.count == 1 && !isBusy) else {
+            guard let expected = follow(call, answer, isAlone: isAlone && answers.count == 1 && !isLent) else {
                 addDoubts(after: call, before: before)
                 continue
             }
-            // Borrowed tokens may be missing until they are back, but block nobody.
-            if isBusy, answer.status == .refused, expected.status != .neverPasses, !answer.blocked.contains(true),
+            // Tokens that other nodes have borrowed may be missing until they are back, but block nobody.
+            if isLent, answer.status == .refused, expected.status != .neverPasses, !answer.blocked.contains(true),
                 (0...Judge.shortLife).contains(answer.retryAfter)
             {
                 continue
@@ -268,9 +272,9 @@ package struct Judge {
             let tokens: Double = precision * (old.perSecond + new.perSecond) + doubts[name]!.seconds * old.perSecond
             doubts[name]!.fewer += tokens
             doubts[name]!.more += tokens
-            // Nor does the owner know whether allowances near the axis were spent. They take no key into debt.
+            // Nor does the owner know whether allowances that expire were spent. They take no key into debt.
             guard doubts[name]!.wasBusy, let rate = model.limits(of: name, plan: new.plan)?.rate else { continue }
-            doubts[name]!.fewer += min(Judge.crashCost * old.perSecond, max(0, new.used - Double(rate.burst)))
+            doubts[name]!.fewer += min(Judge.shortLife * old.perSecond, max(0, new.used - Double(rate.burst)))
         }
         for (id, reservation) in model.reservations {
             fastest[id] = max(fastest[id] ?? 0, model[reservation.permit.name].bucket.perSecond)

@@ -63,9 +63,10 @@ package struct ScriptGenerator {
         var large: Model.Permit = small
         large.cost = max(1, (limits.rate?.burst ?? limits.quotas.first?.tokens ?? 0) - times + pick([0, 0, 0, 2]))
         let others: [Model.Permit] = chance(60) ? [] : [permit(name == "r" ? "s" : "r")]
+        let node: Int = pick([0, 1, 2])
         return [
-            .call(.put(rule)), .hurriedCall(.acquire([small]), node: pick([0, 1, 2]), times: times),
-            .call(.acquire([large] + others), node: pick([0, 1, 2])),
+            .call(.put(rule)), .hurriedCall(.acquire([small]), node: node, times: times),
+            .call(.acquire([large] + others), node: pick([node, 0, 1, 2])),
         ]
     }
 

@@ -105,7 +105,7 @@ package final class ModelRun {
         while judge.isNearAnEnd(now) { wait(1) }
         let time: Double = now
         let answers: [Model.Answer] = answers(to: call, at: node, times: times)
-        disagreement = disagreement ?? judge.check(call, answers, at: time)
+        disagreement = disagreement ?? judge.check(call, answers, from: node, at: time)
         return answers
     }
 

@@ -130,6 +130,9 @@ extension Holder {
                 // Each request takes its first verdict. A repeated one finds no ticket.
                 guard let waiting = takeTicket(verdict.firstTicket + k) else { continue }
                 switch verdict.outcome {
+                case .decided where k >= verdict.admitted && mayLackOnlyOwnLoan(waiting, by: verdict):
+                    (waiting.endsLoan, waiting.wasHeldBack) = (true, false)
+                    route(waiting, now: now)
                 case .decided:
                     if verdict.epoch != 0 {
                         // Putting gathered tokens back requires a bracket for their epoch. The verdict's reading
@@ -213,7 +216,7 @@ extension Holder {
         let time = request.time ?? 0
         guard number < UInt64(verdict.admitted) else {
             var decision = bucket.decision(allowed: false, cost: request.cost, tat: verdict.tat, at: verdict.axis)
-            decision.retryAfter = max(0, (Amount(verdict.refusalTat - verdict.axis) + time - bucket.room).value)
+            decision.retryAfter = verdict.wait(of: request)
             if verdict.hasNoRoom { (decision.hasNoRoom, decision.remaining) = (true, 0) }
             keys.update(bucket.id) { $0.traffic.count(decision, cost: request.cost, now: now) }
             return decision
@@ -230,5 +233,12 @@ extension Holder {
         let admitted = request.purpose == .giveBack ? 0 : request.cost
         keys.update(bucket.id) { $0.traffic.count(decision, cost: admitted, now: now) }
         return decision
+    }
+}
+
+extension Verdict {
+    /// How long a request that it refuses must wait.
+    func wait(of request: PendingRequest) -> Int64 {
+        max(0, (Amount(refusalTat - axis) + (request.time ?? 0) - request.bucket.room).value)
     }
 }

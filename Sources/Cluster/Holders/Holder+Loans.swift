@@ -40,6 +40,13 @@ extension Holder {
         for (span, used) in ended { settle(span, used: used, of: loan, now: now) }
     }
 
+    /// Whether a refused request might pass, or get its true wait, if this holder returned its bucket's loan.
+    func mayLackOnlyOwnLoan(_ waiting: Waiting, by verdict: Verdict) -> Bool {
+        verdict.refusalTat < verdict.tat && !waiting.endsLoan && waiting.request.purpose == .take
+            && loans[waiting.request.bucket.id] != nil
+            && verdict.wait(of: waiting.request) <= max(Loans.returningTime, waiting.request.maximumWait)
+    }
+
     /// Lets `body` take spans out of a bucket's allowances for a client, which will settle them. What was spent before
     /// is settled here, since it could not be told from them afterwards.
     package mutating func takeOut<Result>(

@@ -57,6 +57,8 @@ extension Holder {
         let heldBack = settleAhead(i, store: store, now: now)
         var items = askWaiting(i, now: now)
         conversations[i].queue.insert(contentsOf: heldBack, at: 0)
+        // The owner takes what is not settled off a refusal's wait.
+        for place in items.indices where !loans.isEmpty { settleSpent(of: items[place].id, store: store, now: now) }
         reportUsage(i, in: &items)
         reportSettled(i, in: &items, now: now)
         for place in items.indices {

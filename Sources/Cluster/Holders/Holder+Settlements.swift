@@ -32,9 +32,7 @@ extension Holder {
             if waiting.reservation != 0, loans[id] == nil {
                 loans[id] = Loans.Loan(bucket: waiting.request.bucket, key: waiting.request.key, due: now)
             }
-            if waiting.request.purpose == .giveBack || waiting.reservation != 0 {
-                settleSpent(of: id, returnsRest: true, store: store, now: now)
-            }
+            if waiting.needsLoanBack { settleSpent(of: id, returnsRest: true, store: store, now: now) }
             if reading(of: range, in: i) == nil { unread.insert(id) }
         }
         guard !unread.isEmpty else { return [] }
@@ -98,7 +96,7 @@ extension Holder {
 
 extension Holder.Waiting {
     /// Whether the owner should hear of its bucket's ended reservations first.
-    fileprivate var followsSettlements: Bool {
-        !wasHeldBack && (request.cost == 0 || request.gathers || request.purpose == .giveBack || reservation != 0)
-    }
+    fileprivate var followsSettlements: Bool { !wasHeldBack && (request.cost == 0 || request.gathers || needsLoanBack) }
+    /// Whether the owner should have all that this holder has borrowed of its bucket.
+    fileprivate var needsLoanBack: Bool { request.purpose == .giveBack || reservation != 0 || endsLoan }
 }

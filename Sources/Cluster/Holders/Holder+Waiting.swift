@@ -16,6 +16,8 @@ extension Holder {
         @exclusivity(unchecked) var sent = ClockTime(ns: 0)
         /// Whether it has skipped a report in order to travel with its bucket's settlement.
         @exclusivity(unchecked) var wasHeldBack: Bool = false
+        /// Whether it is asked again, after this holder has returned its bucket's loan.
+        @exclusivity(unchecked) var endsLoan: Bool = false
         /// Set if it is only a step of a call.
         @exclusivity(unchecked) var step: OpenCalls.Step?
 
@@ -36,7 +38,7 @@ extension Holder {
         spare?.request = request
         let waiting: Waiting = spare ?? Waiting(request)
         (waiting.sink, waiting.deadline, waiting.notBefore) = (sink, now + requestTimeout, now)
-        (waiting.askedOf, waiting.wasHeldBack) = (nil, false)
+        (waiting.askedOf, waiting.wasHeldBack, waiting.endsLoan) = (nil, false, false)
         return waiting
     }
 

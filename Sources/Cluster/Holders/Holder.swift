@@ -216,6 +216,9 @@ public struct Holder: ~Copyable {
     /// The decisions made since the last call.
     public mutating func takeDecided() -> [Decided] { decided.takeAll() }
 
+    /// Takes the memory of a list that is no longer needed.
+    package mutating func reuse(_ list: inout [Decided]) { decided.reuse(&list) }
+
     /// Reports the decisions since the last call to their buckets' watchers.
     package mutating func tellWatchers(on store: some AllowanceStore) {
         for request in watched.takeAll() { store.tell(request) }

@@ -169,12 +169,9 @@ extension NodeRuntime {
 
     /// Passes the holder's operations to the batcher. Returns whether there were any.
     private mutating func submitOwnOperations(now: ClockTime) -> Bool {
-        guard let own = holder.takeAccountOperations() else { return false }
-        let operations: Span<AccountOperation> = own.operations.span
-        for i in operations.indices {
-            state.accounts.prefetch(operations, at: i, toStore: false)
-            submit(own.operations[i], for: .holder(own.first + UInt64(i)), now: now)
-        }
+        guard var own = holder.takeAccountOperations() else { return false }
+        for i in own.operations.indices { submit(own.operations[i], for: .holder(own.first + UInt64(i)), now: now) }
+        holder.reuse(&own.operations)
         return true
     }
 

@@ -77,9 +77,10 @@ extension NodeRuntime {
     /// Returns whether a decision has led to further work.
     private mutating func passOnDecisions(now: ClockTime) -> Bool {
         var hasWork = false
-        let all: [Holder.Decided] = holder.takeDecided()
+        var all: [Holder.Decided] = holder.takeDecided()
+        defer { holder.reuse(&all) }
         if outputs.decided.isEmpty, all.indices.allSatisfy({ all[$0].sink >= 0 }) {
-            outputs.decided = all
+            swap(&outputs.decided, &all)
             return holder.hasAccountWork
         }
         for decided in all {

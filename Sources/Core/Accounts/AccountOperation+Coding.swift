@@ -55,12 +55,12 @@ extension ByteWriter {
             if let key = request.key { write(key) }
             request.id?.encode(into: &self)
         case .putBack(let returned):
-            write(UInt8(returned.earlier == AccountReturn.Earlier() ? 2 : 13))
+            write(UInt8(returned.earlier.isEmpty ? 2 : 13))
             write(returned.account)
             write(returned.limits)
             write(varying: returned.tokens)
             write(returned.time)
-            guard returned.earlier != AccountReturn.Earlier() else { break }
+            guard !returned.earlier.isEmpty else { break }
             write(varying: returned.earlier.overdraft)
             write(varying: returned.earlier.fromCredits)
         case .lockOut(let account, let rule, let key):
@@ -127,9 +127,12 @@ extension ByteWriter {
     }
 
     package mutating func write(_ answer: AccountAnswer) {
-        write(answer.refusal.rawValue | (answer.particulars == nil ? 0 : 0x80))
+        let countsLoans: Bool = answer.borrowed > 0 && answer.borrowed < .max
+        write(answer.refusal.rawValue | (answer.particulars == nil ? 0 : 0x80) | (countsLoans ? 0x40 : 0))
         write(answer.plan.rawValue)
-        for flag in [answer.isPlanStored, answer.mayFall, answer.allowsRefusals] { write(flag) }
+        write(answer.isPlanStored)
+        if countsLoans { write(varying: answer.borrowed - 1) } else { write(answer.borrowed > 0) }
+        write(answer.allowsRefusals)
         write(answer.time)
         write(answer.admitted)
         write(answer.counted)
@@ -203,7 +206,7 @@ extension ByteReader {
                 time: try readTime())
             guard kind == 13 else { return .putBack(returned) }
             (returned.earlier.overdraft, returned.earlier.fromCredits) = (try readVarying(), try readVarying())
-            guard returned.earlier != AccountReturn.Earlier() else {
+            guard !returned.earlier.isEmpty else {
                 throw DecodingFailure("returned tokens at offset \(consumed) spell out figures that they do not have")
             }
             return .putBack(returned)
@@ -263,12 +266,14 @@ extension ByteReader {
 
     package mutating func readAccountAnswer() throws(DecodingFailure) -> AccountAnswer {
         let first: UInt8 = try read()
-        guard let refusal = AccountAnswer.Refusal(rawValue: first & 0x7F) else {
+        guard let refusal = AccountAnswer.Refusal(rawValue: first & 0x3F) else {
             throw DecodingFailure("an unknown refusal")
         }
         var answer = AccountAnswer(refusal)
         answer.plan = PlanID(rawValue: try read())
-        (answer.isPlanStored, answer.mayFall, answer.allowsRefusals) = (try readBool(), try readBool(), try readBool())
+        answer.isPlanStored = try readBool()
+        answer.borrowed = try first & 0x40 != 0 ? readVarying(upTo: .max - 2) + 1 : readBool() ? .max : 0
+        answer.allowsRefusals = try readBool()
         (answer.time, answer.admitted, answer.counted) = (try readTime(), try read(), try read())
         guard (-2 * Quota.maximumTokens...2 * Quota.maximumTokens).contains(answer.counted) else {
             throw DecodingFailure("\(answer.counted) tokens were counted")

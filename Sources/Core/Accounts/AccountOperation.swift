@@ -34,7 +34,7 @@ public struct AccountRequest: Hashable, Sendable {
     mutating func reduceToFormat11() { (key, needsLog) = (nil, false) }
 }
 
-/// Tokens that were counted and not used.
+/// Tokens that were counted and not used. An allowance that was used up returns none, to say that it has ended.
 public struct AccountReturn: Hashable, Sendable {
     package var account: BucketID
     package var limits: AccountLimits
@@ -51,6 +51,8 @@ public struct AccountReturn: Hashable, Sendable {
         package var fromCredits: Int64 = 0
 
         package init() {}
+
+        var isEmpty: Bool { overdraft == 0 && fromCredits == 0 }
     }
 
     package init(account: BucketID, limits: AccountLimits, tokens: Int64, time: Int64, earlier: Earlier = Earlier()) {
@@ -104,7 +106,7 @@ public enum AccountOperation: Hashable, Sendable {
     var isOfFormat11: Bool {
         switch self {
         case .request(let request): call == 0 && !request.needsLog && request.key == nil && request.id == nil
-        case .putBack(let returned): returned.earlier == AccountReturn.Earlier()
+        case .putBack(let returned): returned.earlier.isEmpty
         case .lockOut(_, _, let key): key == nil
         case .change(let request, _): request.isOfFormat11
         case .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs: false

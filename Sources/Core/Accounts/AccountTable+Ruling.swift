@@ -14,6 +14,8 @@ extension AccountTable {
         /// Whether the account is from before log format 12, and the request has its name.
         var bringsName: Bool = false
         var block: Block?
+        /// The steady time until which earlier allowances may come back; 0 if none can.
+        var returnsUntil: Int64 = 0
         /// Whether the key needs a place that it does not have yet.
         package var isNew: Bool = false
         private let inPlace = InPlace()
@@ -44,6 +46,7 @@ extension AccountTable {
         var windows: [Window] = ruling.windows.takeAll()
         windows.removeAll(keepingCapacity: true)
         (ruling.paid, ruling.bringsName, ruling.block, ruling.isNew) = (0, false, nil, false)
+        var (returnsUntil, lentSince): (Int64, Int64) = (0, .max)
         defer { ruling.windows = windows }
         var answer = AccountAnswer()
         answer.time = clock.time
@@ -82,7 +85,8 @@ extension AccountTable {
             room = min(room, window.room.map { $0 + credits } ?? .max)
             end = min(end, window.slide?.firstEnd ?? window.counter.end)
             if window.isOpen, lentUntil > 0, clock.steady < lentUntil + AccountAnswer.returningTime {
-                answer.mayFall = true
+                returnsUntil = max(returnsUntil, lentUntil + AccountAnswer.returningTime)
+                lentSince = min(lentSince, window.counter.start)
             }
             if !window.isOpen, clock.steady < lentUntil { waitsForLoans = true }
             // Borrowed tokens would make others spend credits too early, and have no time to slide by.
@@ -94,6 +98,8 @@ extension AccountTable {
                 isUnnamed = true
             }
         }
+        ruling.returnsUntil = returnsUntil
+        if returnsUntil > 0 { answer.borrowed = loans.tokens(of: request.account, since: lentSince, at: clock) }
         if !isOrdinary { answer.particulars = windows.compactMap(\.particulars) }
         answer.life = max(0, min(AccountAnswer.maximumLife, end - clock.time - AccountTable.endingMargin))
         if let call = request.id, let known = recall(call, in: request.account, at: clock) {
@@ -137,7 +143,7 @@ extension AccountTable {
         }
         record(request, in: &windows, at: clock, drift: drift, ruling: &ruling)
         // While allowances are out, a refusal may be wrong. It blocks nobody, nor does a cost that can never pass.
-        if let blockFor, isRefused, ruling.answer.refusal == .quota, !answer.mayFall,
+        if let blockFor, isRefused, ruling.answer.refusal == .quota, returnsUntil == 0,
             !knowsCalls || windows.allSatisfy({ $0.mayEverHave(request.cost, afterPaying: ruling.paid) }),
             request.mayOpen || windows.contains(where: { $0.stored != nil })
         {

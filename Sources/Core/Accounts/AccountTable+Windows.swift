@@ -78,6 +78,7 @@ extension AccountTable {
     /// Takes back the rest of an allowance, or the tokens of a call that has not passed. They make up for what
     /// charges have overdrawn since, then for credits, and then for the quota.
     mutating func putBack(_ returned: AccountReturn) {
+        loans.end(lentAt: returned.time, of: returned.account)
         // The clock was set back since, so nobody knows their window.
         if knowsCalls, returned.time > clock.time { return }
         for terms in allCounters(of: returned.account, by: returned.limits) {

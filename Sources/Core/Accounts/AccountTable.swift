@@ -36,6 +36,7 @@ package struct AccountTable: ~Copyable {
     /// The number of each rule's counters whose keys have no name.
     private(set) var unnamedByLimit = WorkTable<LimitNumber, Int>()
     private(set) var keysByPlan = WorkTable<StoredPlan, Int>()
+    var loans = OpenLoans()
     /// No part of the state: it is kept for its memory.
     private var spareRuling: Ruling?
 
@@ -98,7 +99,9 @@ package struct AccountTable: ~Copyable {
         while outcomes.count < operations.count {
             // Each operation has a time of its own, so a time tells whether tokens were counted before a reset.
             clock.time += 1
-            prefetch(operations, at: outcomes.count, toStore: true)
+            if outcomes.count % 8 == 0, counters.count > 4_096 {
+                prefetch(operations.extracting(droppingFirst: outcomes.count))
+            }
             let call: UInt32 = operations[outcomes.count].call
             if call == 0 {
                 outcomes.append(apply(operations[outcomes.count], at: index, drift: drift, &ruling))
@@ -125,6 +128,12 @@ package struct AccountTable: ~Copyable {
             }
         }
         books.addCredits(-ruling.paid, to: request.account)
+        if ruling.answer.lent > 0 {
+            let until: Int64 = ruling.windows.reduce(0) { max($0, $1.counter.lentUntil) } + AccountAnswer.returningTime
+            loans.add(
+                OpenLoans.Loan(time: ruling.answer.time, tokens: ruling.answer.lent, until: until),
+                to: request.account, earlierUntil: ruling.returnsUntil, at: clock)
+        }
         guard let block = ruling.block, let customer else { return }
         store(block, as: request.account)
         name(customer)
@@ -194,26 +203,24 @@ package struct AccountTable: ~Copyable {
 
     // MARK: The tables
 
-    /// Makes the requests faster that come from `place` on. With many keys, their cells are in no cache, and the
-    /// processor can wait for several at once.
-    package func prefetch(_ operations: Span<AccountOperation>, at place: Int, toStore: Bool) {
-        if place % 8 == 0, counters.count > 4_096 { prefetch(operations.extracting(droppingFirst: place), toStore) }
-    }
-
-    /// Makes a later request to a rule's account faster.
+    /// Makes a later request to an account faster. With many keys, its cell is in no cache, and the processor can wait
+    /// for several at once. `rule` is 0 for a caller's window.
     package func prefetch(_ account: BucketID, ofRule rule: UInt64) {
-        guard counters.count > 4_096, let period = policies[rule]?.periods.first else { return }
-        counters.prefetch(CounterTerms.id(of: period, in: account))
+        if counters.count > 4_096 { counters.prefetch(firstCounter(of: account, rule: rule)) }
     }
 
+    private func firstCounter(of account: BucketID, rule: UInt64) -> BucketID {
+        policies[rule]?.periods.first.map { CounterTerms.id(of: $0, in: account) } ?? account
+    }
+
+    /// The same for the first eight operations.
     @inline(never)
-    private func prefetch(_ operations: Span<AccountOperation>, _ toStore: Bool) {
+    private func prefetch(_ operations: Span<AccountOperation>) {
         var (ids, accounts) = (InlineArray<8, BucketID?>(repeating: nil), InlineArray<8, BucketID?>(repeating: nil))
         for i in 0..<min(8, operations.count) {
             guard case .request(let request) = operations[i] else { continue }
-            let period: Period? = request.limits.rule.flatMap { policies[$0]?.periods.first }
-            ids[i] = period.map { CounterTerms.id(of: $0, in: request.account) } ?? request.account
-            if toStore, period != nil { accounts[i] = request.account }
+            ids[i] = request.limits.rule.map { firstCounter(of: request.account, rule: $0) } ?? request.account
+            if ids[i] != request.account { accounts[i] = request.account }
         }
         for i in 0..<8 { if let id = ids[i] { counters.prefetch(id) } }
         // Only a new key needs its name.
@@ -264,6 +271,7 @@ package struct AccountTable: ~Copyable {
         plain.sweep(steps, at: clock)
         books.sweep(steps, at: clock)
         ids.sweep(steps, at: clock)
+        loans.sweep(at: clock)
         for (limit, unnamed) in freed {
             keysByLimit.move(from: limit, to: nil)
             unnamedByLimit.move(from: unnamed, to: nil)

@@ -75,7 +75,7 @@ struct WindowTests {
         #expect(first.lent == 100 && first.life == AccountAnswer.maximumLife)
         ledger.wait(second / 2)
         let late = ledger.ask(want: 10)
-        #expect(late.lent == 10 && late.life < second / 2 && late.mayFall)
+        #expect(late.lent == 10 && late.life < second / 2 && late.borrowed > 0)
         ledger.wait(second / 2 - 30_000_000)
         #expect(ledger.ask(want: 10).lent == 0)
         ledger.wait(30_000_000)

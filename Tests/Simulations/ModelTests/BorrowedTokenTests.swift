@@ -15,7 +15,43 @@ struct BorrowedTokenTests {
         return run
     }
 
-    @Test(arguments: 0..<3, [[], monthly(1_000)])
+    @Test(arguments: [[], monthly(1_000)])
+    func aNodesOwnLoanRefusesNobody(quotas: [Model.Quota]) {
+        #expect(runWithLoan(quotas: quotas).answers(to: .acquire([permit(85)]), at: 0)[0].status == .ok)
+    }
+
+    @Test(
+        arguments: [(daily(100), []), (nil, monthly(100)), (daily(100), monthly(100))] as [(Model.Rate?, [Model.Quota])]
+    )
+    func loansThatWereSpentShortenNoWait(rate: Model.Rate?, quotas: [Model.Quota]) {
+        let run = ModelRun(Model.Rule("r", rate: rate, quotas: quotas))
+        let answers = run.perform(.hurriedCall(.acquire([permit(1)]), node: 0, times: 103))
+        #expect(answers.count { $0.status == .ok } == 100)
+        #expect(answers.suffix(3).allSatisfy { $0.retryAfter > (quotas.isEmpty ? 860 : 8 * day) })
+        #expect(run.disagreement == nil)
+    }
+
+    @Test(arguments: 0..<2)
+    func aQuotaThatLacksMoreThanIsBorrowedNamesItsEnd(node: Int) {
+        let run = ModelRun(Model.Rule("r", quotas: monthly(1_000)))
+        run.perform(.hurriedCall(.acquire([permit(1)]), node: 0, times: 120))
+        #expect(run.answers(to: .acquire([permit(990)]), at: node)[0].retryAfter > 8 * day)
+        let fitting = run.answers(to: .acquire([permit(880)]), at: node)[0]
+        #expect(node == 0 ? fitting.status == .ok : fitting.status == .refused && fitting.retryAfter < 1)
+    }
+
+    @Test func aSlowerRateCountsAllThatLongAllowancesHaveSpent() {
+        var rule = Model.Rule("r", rate: Model.Rate(100, per: 60))
+        rule.plans["b"] = Model.Plan()
+        rule.plans["b"]!.rate = Model.Rate(100, per: 86_400, burst: 3)
+        let run = ModelRun(rule)
+        run.perform(.hurriedCall(.acquire([permit(1)]), node: 0, times: 22))
+        run.change(.plan("b"))
+        // Less than one of the 22 tokens has drained at the old rate.
+        #expect((20 * 864...21 * 864).contains(run.take(2).retryAfter))
+    }
+
+    @Test(arguments: 1..<3, [[], monthly(1_000)])
     func aRequestThatFitsWaitsOnlyForTheLoan(node: Int, quotas: [Model.Quota]) {
         let run = runWithLoan(quotas: quotas)
         // The later ones could be refused from the table.

@@ -34,8 +34,7 @@ extension Holder {
             return
         }
         // The answer counts all of the last allowance as used, although its rest is only now on its way back.
-        let isSameWindow: Bool =
-            accounts.open[known: id].loan?.view.answer.windows.map(\.end) == answer.windows.map(\.end)
+        let isSameWindow: Bool = accounts.open[known: id].loan?.isInWindows(of: answer) == true
         let old: AccountAllowances.Allowance? = store.withTable(for: id) { table in
             let rest: Int64 = isSameWindow ? table.accounts.byAccount[id]?.tokens ?? 0 : 0
             var new = AccountAllowances.Allowance(
@@ -76,7 +75,7 @@ extension Holder {
 
     /// Sends tokens back to the log.
     mutating func sendReturned(_ returned: [(view: AccountView, tokens: Int64)], now: ClockTime) {
-        for (view, tokens) in returned where tokens > 0 && view.hasQuotas {
+        for (view, tokens) in returned where (tokens > 0 || view.answer.lent > 0) && view.hasQuotas {
             accounts.send(
                 .putBack(
                     AccountReturn(tokens, of: view.account.id, view.account.accountLimits, countedBy: view.answer)),

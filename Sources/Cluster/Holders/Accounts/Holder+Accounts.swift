@@ -69,8 +69,11 @@ extension Holder {
         guard !accounts.unsent.isEmpty else { return nil }
         let first: UInt64 = accounts.nextNumber - UInt64(accounts.unsent.count)
         if role.isClient { accounts.refreshUnsent(first: first) }
-        return (first, accounts.unsent.takeBatch())
+        return (first, accounts.unsent.takeAll())
     }
+
+    /// Takes the memory of a list that is no longer needed.
+    package mutating func reuse(_ list: inout [AccountOperation]) { accounts.unsent.reuse(&list) }
 
     private mutating func serve(_ id: BucketID, store: some AllowanceStore, now: ClockTime) {
         guard let at = accounts.open.place(of: id), !accounts.open[at: at].queue.isEmpty,
@@ -190,6 +193,11 @@ extension Holder {
         if let cause = answer.refusal.failure ?? (policy == nil && !account.isOfCaller ? .starting : nil) {
             for request in waiting { fail(request, cause, now: now) }
             return
+        }
+        var answer: AccountAnswer = answer
+        // This holder knows what has become of its own allowance.
+        if answer.borrowed < .max, let own = accounts.open[at: at].loan, own.isInWindows(of: answer) {
+            answer.borrowed = max(0, answer.borrowed - own.view.answer.lent)
         }
         let view: AccountView = view(
             of: account, asked: bucket, key: accounts.open[at: at].key, policy, answer, now: now)

@@ -27,6 +27,10 @@ struct OpenAccounts {
         var renewAt: ClockTime
         /// When it was last seen in use.
         var usedAt: ClockTime
+
+        func isInWindows(of answer: AccountAnswer) -> Bool {
+            view.answer.windows.elementsEqual(answer.windows) { $0.end == $1.end }
+        }
     }
 
     /// An operation without an answer.

@@ -89,6 +89,12 @@ struct CallSteps {
     /// Whether it would be refused, although it may be the repeat of a call that has passed.
     var isInDoubt: Bool { hasID && !isNew && refusing.contains { permits[$0].outcome == .limited } }
 
+    /// Looks at a permit, which is too large to be copied for that.
+    @inline(__always)
+    func permit<Result>(_ i: Int, _ body: (borrowing PermitProgress) -> Result) -> Result {
+        permits.span.inPlace(at: i, body)
+    }
+
     /// Empties a call that has ended, and returns the memory of its list.
     mutating func takeList() -> [PermitProgress] {
         permits.removeAll(keepingCapacity: true)

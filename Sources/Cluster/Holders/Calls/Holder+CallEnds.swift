@@ -8,7 +8,8 @@ extension Holder {
     mutating func finish(_ call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime) {
         calls.finished(call)
         if let earlier = call.steps.earlier { return replay(call, earlier, now: now) }
-        let (permits, refusing, request) = (call.steps.permits, call.steps.refusing, call.waiting.request)
+        let (permits, refusing) = (call.steps.permits, call.steps.refusing)
+        var request: PendingRequest { call.waiting.request }
         var failure: Decision? = call.steps.verdict.flatMap { $0.isAllowed || !refusing.isEmpty ? nil : $0 }
         if call.steps.isInDoubt { failure = .unavailable(.timeout, limit: request.bucket.burst) }
         let isAdmitted: Bool = refusing.isEmpty && failure == nil
@@ -18,7 +19,7 @@ extension Holder {
                 failure = .unavailable(.overloaded, limit: request.bucket.burst)
             }
         } else if isAdmitted, !request.gathers {
-            for i in permits.indices where permits[i].taken?.span != nil {
+            for i in permits.indices where call.steps.permit(i, { $0.taken?.span != nil }) {
                 settle(
                     permits[i], used: permits[i].request.cost, as: 0, since: call.steps.askedAt, store: store, now: now)
             }
@@ -26,8 +27,8 @@ extension Holder {
         permits.span.forEachInPlace { noteAccount(of: $1, store: store, now: now) }
         guard request.joint != nil else {
             let span: HeldSpan? = request.gathers ? permits[0].taken?.span : nil
-            decide(call.waiting, failure ?? permits[0].decision(now: now), span: span)
-            if isAdmitted { decided[decided.count - 1].admission = permits[0].admission }
+            decide(call.waiting, failure ?? call.steps.permit(0) { $0.decision(now: now) }, span: span)
+            if isAdmitted { decided[decided.count - 1].admission = call.steps.permit(0) { $0.admission } }
             return
         }
         let decisions: [Decision] = permits.indices.map { i in

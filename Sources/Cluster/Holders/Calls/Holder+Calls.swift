@@ -43,7 +43,7 @@ extension Holder {
         guard let call = calls.spares.take() else {
             return OpenCalls.Call(waiting, CallSteps([permit], reserves: false, hasID: waiting.hasID))
         }
-        if let view = call.steps.permits[0].account?.view { accounts.spareViews.add(view) }
+        if let view = call.steps.permit(0, { $0.account?.view }) { accounts.spareViews.add(view) }
         retire(call.waiting)
         call.begin(waiting, for: permit)
         return call
@@ -161,19 +161,21 @@ extension Holder {
     }
 
     private mutating func askRate(_ kind: OpenCalls.Step.Kind, _ i: Int, of call: OpenCalls.Call, now: ClockTime) {
-        let permit: PermitProgress = call.steps.permits[i]
+        let (bucket, takes): (RequestedBucket, Bool) = call.steps.permit(i) { ($0.bucket!, $0.takes) }
         let onward: Waiting = step(kind, i, of: call, now: now)
         // A part that is closed to a client was measured in the rate that the client knows.
-        (onward.request.bucket, onward.request.closed) = (permit.bucket!, 0)
+        (onward.request.bucket, onward.request.closed) = (bucket, 0)
         if kind == .look {
             (onward.request.cost, onward.request.purpose, onward.request.gathers) = (0, .take, false)
-        } else if permit.request.purpose == .charge {
+        } else if onward.request.purpose == .charge {
             onward.request.maximumWait = onward.request.bucket.terms.maximumDebt
-        } else if permit.takes, knowsCalls, let id = call.reservation?.id {
+        } else if takes, knowsCalls, let id = call.reservation?.id {
             onward.step!.reservation = id
-        } else if permit.takes, permit.request.maximumWait == 0 {
+        } else if takes, onward.request.maximumWait == 0 {
             // A span comes back whole. A refund loses what has drained, but needs no settlement if the call passes.
-            if call.waiting.request.joint != nil || permit.needsCount && !knowsCalls { onward.request.gathers = true }
+            if call.waiting.request.joint != nil || !knowsCalls && call.steps.permits[i].needsCount {
+                onward.request.gathers = true
+            }
         }
         if accept(onward.request, { _ in onward }, now: now) != nil { route(onward, now: now) }
     }
@@ -230,7 +232,7 @@ extension Holder {
         case .read: step.call?.steps.read(step.permit, result)
         case .remember: step.call?.steps.remembered()
         case .count:
-            if let read = step.call?.steps.permits[step.permit].account?.view { accounts.spareViews.add(read) }
+            if let read = step.call?.steps.permit(step.permit, { $0.account?.view }) { accounts.spareViews.add(read) }
             step.call?.steps.counted(step.permit, result)
         case .recall, .take, .look, .reservation, .refund: break
         }
@@ -245,7 +247,8 @@ extension Holder {
         case .read, .count, .remember: call.steps.decidedAlone(i, decision)
         case .recall: call.steps.failedToRecall()
         case .take:
-            let isDoubtful: Bool = doubts(decision, in: call.steps.permits[i].request.bucket.range, askedAt: step.since)
+            let range: RangeID = call.steps.permit(i) { $0.request.bucket.range }
+            let isDoubtful: Bool = doubts(decision, in: range, askedAt: step.since)
             let tokens = PermitProgress.Taken(span: span, at: step.axis, bucket: bucket.id, terms: bucket.terms)
             call.steps.took(i, decision, tokens, isDoubtful: isDoubtful)
             call.steps.note(step.admission, of: i)

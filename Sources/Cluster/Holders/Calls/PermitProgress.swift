@@ -69,7 +69,7 @@ struct PermitProgress {
     var deservesBlock: Bool {
         guard blockFor != nil, let answer = account?.view.answer, answer.blockedUntil == 0 else { return false }
         // The log blocks those that it refuses.
-        return isOverQuota && !answer.mayFall && !isCounted || isOverRate && !isDoubtful
+        return isOverQuota && answer.borrowed == 0 && !isCounted || isOverRate && !isDoubtful
     }
 
     /// Takes its account as it is, and sees whether the request would fit.

@@ -121,9 +121,10 @@ extension Tenure {
             activities[at].lentAt = axis
             longAllowances.add(allowance, of: bucket.id, at: axis)
             bucket.record.mayFall = true
+        } else {
+            // Nobody reports how much of it expires.
+            bucket.record.isEstimate = true
         }
-        // The part of an allowance that the axis passes never comes back.
-        if start - axis < Tenure.uncertainty { bucket.record.isEstimate = true }
         bucket.tat = allowance.end
         lentUntil = max(lentUntil, axis + Loans.longestLife)
         wasUsed = true

@@ -71,7 +71,7 @@ extension Tenure {
             }
             if piece.kind == .lent {
                 bucket.record.loans = .something
-                if start - axis < Tenure.uncertainty { bucket.record.isEstimate = true }
+                if start - axis < HeldSpan.longLife { bucket.record.isEstimate = true }
             }
             let part = ReturnedSpans.Part(start: spent, free: start, end: piece.kind == .free ? piece.end : start)
             if part.start < part.end { returned.add(part, to: &bucket, at: axis) }

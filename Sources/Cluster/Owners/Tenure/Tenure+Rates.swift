@@ -7,8 +7,8 @@ import LimiterCore
 // (design, section 7).
 
 extension Tenure {
-    /// How much of an estimated `tat` may be tokens that nobody has used.
-    static let uncertainty: Int64 = 6_000_000_000
+    /// How much of a `tat` may be the cost of a crash.
+    private static let crashCost: Int64 = 6_000_000_000
 
     /// The `tat` that a bucket's usage has at the rate of `tag`, to which the bucket's terms belong. It leaves out the
     /// last `time` nanoseconds of the usage.
@@ -18,8 +18,9 @@ extension Tenure {
     func convertedTat(of bucket: OwnedBucket, to tag: LimitTag, without time: Int64 = 0, axis: AxisTime) -> AxisTime {
         let (old, all) = (tags[bucket.record.tag], max(0, shownTat(of: bucket, axis: axis) - axis))
         let used: Int64 = all - time
-        let own: Int64 = axis < crashedUntil ? ownSpentTime(of: bucket, axis: axis) : 0
-        let known: Int64 = max(all - Tenure.uncertainty, own)
+        let known: Int64 =
+            axis < crashedUntil
+            ? max(all - Tenure.crashCost, ownSpentTime(of: bucket, axis: axis)) : max(0, used - HeldSpan.longLife)
         let isEstimate: Bool = bucket.record.isEstimate && (bucket.record.hasLent || axis < crashedUntil)
         let certain: Int64 = isEstimate ? min(used, known) : used
         let (least, most) = (old.convert(certain, to: tag), old.convert(used, to: tag))

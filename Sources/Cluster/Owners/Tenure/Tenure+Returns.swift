@@ -19,7 +19,11 @@ extension Tenure {
             let part = ReturnedSpans.Part(start: span.start, free: span.start + span.used, end: span.end)
             returned.add(part, to: &bucket, at: axis)
         }
-        if !bucket.record.hasLent { keepSpent(of: bucket.id, in: &bucket.record, axis: axis) }
+        guard bucket.record.hasLent else { return keepSpent(of: bucket.id, in: &bucket.record, axis: axis) }
+        // What the axis passes never comes back.
+        if settled.start < axis || returned.time(of: bucket.id, upTo: axis + Loans.returningTime, at: axis) > 0 {
+            bucket.record.isEstimate = true
+        }
     }
 
     /// Whether less than `time` is known to be spent, while holders may be about to report more.

@@ -68,8 +68,8 @@ public struct AccountAnswer: Hashable, Sendable {
     package var life: Int64 = 0
     /// 0 if the key is not blocked.
     package var blockedUntil: Int64 = 0
-    /// Whether holders may still return tokens, so that a refused request may pass before the window ends.
-    package var mayFall: Bool = false
+    /// The used tokens that holders may still return; `.max` if their number is not known.
+    package var borrowed: Int64 = 0
     /// Whether a holder may refuse what does not fit. If not, the log must hear of each refusal.
     package var allowsRefusals: Bool = true
     package var windows = ShortList<Window>()
@@ -91,6 +91,7 @@ public struct AccountAnswer: Hashable, Sendable {
     /// The answer for a client that knows no particulars. Credits look like a grant to it.
     package var inFormat11: AccountAnswer {
         var answer: AccountAnswer = self
+        if borrowed > 0 { answer.borrowed = .max }
         for (i, known) in (answer.particulars.take() ?? []).enumerated() {
             let paid: Int64 = (Amount(windows[i].limit) + known.fromCredits).value
             answer.windows[i].limit =

@@ -98,9 +98,12 @@ package final class AccountView: @unchecked Sendable {
             after: after, tokens: 0, rate: rate?.isAllowed == true ? rate : nil, listsLimits: listsLimits, now: now)
         (decision.outcome, decision.retryAfter, decision.dueIn) = (.limited, 0, 0)
         // The request must wait for the last of the windows that have too little left.
-        for i in answer.windows.indices where standing(of: i, after: spent, now: now).remaining < cost {
+        for i in answer.windows.indices {
+            let missing: Int64 = cost - standing(of: i, after: spent, now: now).remaining
+            guard missing > 0 else { continue }
             let short: LimitStanding = standing(of: i, after: after, now: now)
-            let wait: Int64 = wait(for: cost, in: i, short, now: now)
+            let longest: Int64 = missing <= answer.borrowed ? AccountAnswer.maximumLife : .max
+            let wait: Int64 = min(longest, wait(for: cost, in: i, short, now: now))
             guard decision.retryAfter >= 0, cost > largestCost(in: i, after: spent) || wait >= decision.retryAfter
             else {
                 continue
@@ -108,7 +111,6 @@ package final class AccountView: @unchecked Sendable {
             (decision.limit, decision.remaining, decision.resetAfter) = (short.limit, short.remaining, short.resetAfter)
             decision.retryAfter = cost > largestCost(in: i, after: spent) ? -1 : wait
         }
-        if answer.mayFall { decision.retryAfter = min(decision.retryAfter, AccountAnswer.maximumLife) }
         if answer.refusal == .noRoom {
             (decision.hasNoRoom, decision.retryAfter, decision.resetAfter) = (true, AccountView.roomPause, 0)
         }
