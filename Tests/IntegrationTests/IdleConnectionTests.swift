@@ -1,10 +1,11 @@
 import Foundation
+import TestSupport
 import Testing
 
 extension SystemTests {
     @Suite(.timeLimit(.minutes(5)))
     struct IdleConnectionTests {
-        @Test("A connection that has been used and is idle costs less than 20 KB")
+        @Test("A connection that has been used and is idle costs less than 20 KB", .long)
         func memory() throws {
             try ClusterHarness.run(nodes: 1) { cluster in
                 let node = cluster.nodes[0]

@@ -79,10 +79,11 @@ extension SystemTests {
 
         private func hasAccounts(_ name: String) -> Bool { !["d699631", "46e70e1"].contains(name.prefix(7)) }
 
+        /// The first node unpacks the folders of all.
         private func unpack(_ name: String, for node: ClusterHarness.Node) {
+            guard node.id == 1 else { return }
             let archive = Repository.file("Tests/Fixtures/\(name).tar.gz").path
-            let folder = URL(filePath: node.dataFolder)
-            let arguments = ["-xzf", archive, "-C", folder.deletingLastPathComponent().path, folder.lastPathComponent]
+            let arguments = ["-xzf", archive, "-C", URL(filePath: node.dataFolder).deletingLastPathComponent().path]
             let result = try? Binary.run(program: "/bin/tar", arguments)
             #expect(result?.code == 0)
         }

@@ -87,7 +87,7 @@ extension SystemTests {
             return Set(series).subtracting(["up"])
         }
 
-        @Test("Each alert fires when its reason occurs")
+        @Test("Each alert fires when its reason occurs", .long)
         func firing() throws {
             var disk: FreezableDisk?
             // A node with few file descriptors accepts few connections.

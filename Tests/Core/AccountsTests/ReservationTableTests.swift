@@ -13,7 +13,7 @@ struct ReservationTableTests {
         /// Without a key, each reservation has one of its own.
         func reserve(rule: UInt64 = 1, key: UInt64? = nil, from address: UInt64, until deadline: Int64 = 1) -> Bool {
             lastID += 1
-            let keys: [BucketID] = [BucketID(high: key ?? lastID, low: rule)]
+            let keys: [BucketID] = [BucketID(high: rule, low: key ?? lastID)]
             return table.add(.init(lastID, keys: keys, rule: rule, address: address, deadline: deadline), as: lastID)
         }
 

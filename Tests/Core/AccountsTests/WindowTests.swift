@@ -82,6 +82,40 @@ struct WindowTests {
         #expect(ledger.ask().admitted == 1)
     }
 
+    @Test func anAnswerCountsTheAllowancesThatAreOut() {
+        var ledger = Ledger(rule(quota(1_000)))
+        let (spent, _) = (ledger.ask(want: 10), ledger.ask(want: 7))
+        #expect(ledger.ask().borrowed == 17)
+        ledger.putBack(0, of: spent)
+        #expect(ledger.ask().borrowed == 7)
+        ledger.wait(second)
+        #expect(ledger.ask(want: 3).borrowed == 7)
+        // The holder of the 7 has died.
+        ledger.wait(second / 2)
+        #expect(ledger.ask().borrowed == 3)
+    }
+
+    @Test(arguments: [true, false])
+    func loansThatAReplicaDoesNotKnowMayHaveAnySize(isFromSnapshot: Bool) throws {
+        var ledger = Ledger(rule(quota(10_000)))
+        for _ in 0..<(isFromSnapshot ? 1 : OpenLoans.maximumPerAccount) { _ = ledger.ask(want: 10) }
+        if isFromSnapshot { try ledger.restart() }
+        ledger.wait(second)
+        #expect(ledger.ask(want: 3).lent == 3 && ledger.ask().borrowed == .max)
+        ledger.wait(second / 2)
+        #expect(ledger.ask().borrowed == 3)
+    }
+
+    @Test(arguments: [0, 1, 300, Int64.max - 1, Int64.max])
+    func aClientHearsWhatIsBorrowed(borrowed: Int64) throws {
+        var (answer, writer) = (AccountAnswer(.blocked), ByteWriter())
+        answer.borrowed = borrowed
+        writer.write(answer)
+        var reader = ByteReader(writer.bytes)
+        #expect(try reader.readAccountAnswer() == answer)
+        #expect(answer.inFormat11.borrowed == (borrowed > 0 ? .max : 0))
+    }
+
     @Test func aJumpOfTheClocksWaitsForTheAllowances() {
         var ledger = Ledger(rule(quota(100, .calendar(.day))))
         #expect(ledger.ask(want: 10).lent == 10)

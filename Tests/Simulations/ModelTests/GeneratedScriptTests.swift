@@ -6,7 +6,7 @@ import TestSupport
 import Testing
 
 struct GeneratedScriptTests {
-    @Test(arguments: Tier.sample(1...500 as ClosedRange<UInt64>, first: 16))
+    @Test(arguments: Tier.sample(1...500 as ClosedRange<UInt64>, first: 10))
     func theClusterAnswersAsTheModelDoes(seed: UInt64) {
         let report = ModelRun.report(seed: seed, steps: 50)
         #expect(report == nil, "\(report ?? "")")

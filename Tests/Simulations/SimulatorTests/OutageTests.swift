@@ -14,7 +14,7 @@ struct OutageTests {
     @Test(arguments: Move.allCases, [false, true])
     func anOutageRefillsRangesThatAreMoving(move: Move, reboots: Bool) throws {
         let delays: [Int] = [0, 300, 1_000, 2_000, 4_000, 8_000, 12_000]
-        for (seed, microseconds) in delays.enumerated() where Tier.isLong || seed.isMultiple(of: 2) {
+        for (seed, microseconds) in delays.enumerated() where Tier.isLong || [1, 5].contains(seed) {
             let cluster = SimulatedCluster(seed: UInt64(seed))
             cluster.judge(by: Invariant.all(rho: cluster.parameters.rho), until: 130 * second)
             cluster.form()

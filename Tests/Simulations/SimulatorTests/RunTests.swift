@@ -96,7 +96,7 @@ import Testing
     }
 
     /// Found by `simulate run --seed 1226950005 --profile extremes`: the check of liveness overflowed.
-    @Test func theLargestCostsAtOneNodeAreJudged() throws {
+    @Test(.long) func theLargestCostsAtOneNodeAreJudged() throws {
         var schedule = Profile.extremes.schedule(seed: 1_226_950_005, seconds: 1)
         (schedule.faults, schedule.faultTime) = ([], 1_000_000_000)
         try #require(schedule.conditions.minimumMissesOfSoleOwner != nil)

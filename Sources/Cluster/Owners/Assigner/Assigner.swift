@@ -389,7 +389,12 @@ private struct VoterMap<Value: Sendable>: Sendable {
 
     private(set) var entries: [Entry] = []
 
-    private func index(of voter: NodeID) -> Int? { entries.indices.first { entries[$0].key == voter } }
+    /// It runs many times in each tick, and a range's iterator is slow in a debug build.
+    private func index(of voter: NodeID) -> Int? {
+        var at: Int = 0
+        while at < entries.count, entries[at].key != voter { at += 1 }
+        return at < entries.count ? at : nil
+    }
 
     subscript(voter: NodeID) -> Value? {
         get { index(of: voter).map { entries[$0].value } }

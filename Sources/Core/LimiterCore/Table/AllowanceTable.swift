@@ -88,7 +88,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
 
     var table: KeyedTable<Record>
     var extras: [ExtraSpan]
-    private var freeExtra: UInt16
+    private var freeExtra: UInt16 = 0
     /// What this shard has decided, by rule.
     public var decisions = DecisionCounts()
     /// The allowances of quotas.
@@ -115,11 +115,19 @@ public struct AllowanceTable: ~Copyable, Sendable {
     public init(capacity: Int) {
         table = KeyedTable(capacity: capacity)
         let extraCount = min(Int(UInt16.max) - 1, max(8, capacity / 4))
-        extras = (0..<extraCount).map { i in
-            ExtraSpan(start: 0, end: 0, base: 0, tag: 0, next: i + 1 < extraCount ? UInt16(i + 2) : 0)
-        }
-        freeExtra = 1
+        extras = Array(repeating: ExtraSpan(start: 0, end: 0, base: 0, tag: 0, next: 0), count: extraCount)
         dirty = [BucketID](repeating: .none, count: capacity)
+        freeAllExtras()
+    }
+
+    /// A node has many, and a range's iterator is slow in a debug build.
+    private mutating func freeAllExtras() {
+        var (place, next): (Int, UInt16) = (extras.count, 0)
+        while place > 0 {
+            extras[place - 1].next = next
+            (place, next) = (place - 1, UInt16(truncatingIfNeeded: place))
+        }
+        freeExtra = next
     }
 
     /// How many buckets are in the table.
@@ -425,8 +433,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
         accounts.expireAll()
         firstDirty = 0
         dirtyCount = 0
-        for i in extras.indices { extras[i].next = i + 1 < extras.count ? UInt16(i + 2) : 0 }
-        freeExtra = 1
+        freeAllExtras()
     }
 
     /// A span of a bucket.
