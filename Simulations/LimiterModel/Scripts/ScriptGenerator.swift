@@ -64,10 +64,26 @@ package struct ScriptGenerator {
         large.cost = max(1, (limits.rate?.burst ?? limits.quotas.first?.tokens ?? 0) - times + pick([0, 0, 0, 2]))
         let others: [Model.Permit] = chance(60) ? [] : [permit(name == "r" ? "s" : "r")]
         let node: Int = pick([0, 1, 2])
-        return [
-            .call(.put(rule)), .hurriedCall(.acquire([small]), node: node, times: times),
-            .call(.acquire([large] + others), node: pick([node, 0, 1, 2])),
-        ]
+        let start: [ScriptStep] = [.call(.put(rule)), .hurriedCall(.acquire([small]), node: node, times: times)]
+        guard chance(60) else { return start + detour(from: rule, with: small, at: node) }
+        return start + [.call(.acquire([large] + others), node: pick([node, 0, 1, 2]))]
+    }
+
+    /// Replaces or deletes a rule while its tokens are borrowed, and brings it back.
+    private mutating func detour(from rule: Model.Rule, with permit: Model.Permit, at node: Int) -> [ScriptStep] {
+        var (other, last): (Model.Rule, Model.Rule) = (rule, rule)
+        if chance(50) { (other.rate, other.delay, other.criticalPercent) = (nil, nil, 0) }
+        other.quotas = [Model.Quota(500, per: .calendar(pick([.day, .week, .month])))]
+        if chance(50) { last.rememberIdsFor = 600 }
+        rules[rule.name] = last
+        let away: [ScriptStep] =
+            other.isValid && chance(80)
+            ? [
+                .hurriedCall(.put(other), node: node),
+                .hurriedCall(.acquire([permit]), node: node, times: pick([1, 22])),
+            ]
+            : [.hurriedCall(.delete(rule: rule.name), node: node)]
+        return away + [.call(.put(last)), .call(.key(rule: rule.name, key: permit.key, plan: permit.plan, .look))]
     }
 
     private mutating func race() -> ScriptStep {

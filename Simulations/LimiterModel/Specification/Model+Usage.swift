@@ -97,7 +97,7 @@ extension Model {
 
         /// What was reserved before does not come back to it.
         mutating func set(used tokens: Int, at now: Double) {
-            (used, fromCredits, opened) = (tokens, min(fromCredits, tokens), now)
+            (used, fromCredits, opened) = (tokens, max(0, fromCredits - max(0, used - tokens)), now)
         }
 
         /// When it has room for `cost` more tokens.

@@ -10,6 +10,8 @@ package struct FaultStory {
         var effects: [String] = []
         /// The key ranges that have got a new owner, and when the last one did.
         var moved: (count: Int, last: Int64) = (0, 0)
+
+        var label: String { "\(Figures.fixed(Double(time) / 1e9, 2)) s" }
     }
 
     private var chapters: [Chapter] = []
@@ -69,10 +71,9 @@ package struct FaultStory {
             lines.append("\(margin)\(label)  \(sentence.prefix(1).uppercased())\(sentence.dropFirst()).")
         }
         for (chapter, end) in zip(chapters, chapters.dropFirst().map(\.time) + [.max]) {
-            add(chapter.heading, after: "\(Figures.fixed(Double(chapter.time) / 1e9, 2)) s")
-            for earlier in chapters where earlier.time < chapter.time && earlier.end > chapter.time {
-                add("the fault from \(Figures.fixed(Double(earlier.time) / 1e9, 2)) s still lasts")
-            }
+            add(chapter.heading, after: chapter.label)
+            let lasting: [String] = chapters.filter { $0.time < chapter.time && $0.end > chapter.time }.map(\.label)
+            if !lasting.isEmpty { add("not yet over: what began at \(lasting.joined(separator: ", "))") }
             for effect in chapter.effects { add(effect) }
             if case (1..., let last) = chapter.moved {
                 add(
@@ -84,6 +85,9 @@ package struct FaultStory {
             if own.isEmpty { add("no request fails") }
             for rule in Set(own.map(\.rule)).sorted() {
                 add("callers of \(rule) see \(FaultStory.list(own.filter { $0.rule == rule }.map(\.kind)))")
+            }
+            if chapter.time == 0, own.contains(where: { $0.kind == .wronglyRefused }) {
+                add("no fault causes these: another node had borrowed the tokens of a busy key")
             }
         }
         return lines.joined(separator: "\n")

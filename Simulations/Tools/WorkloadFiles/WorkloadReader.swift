@@ -112,7 +112,7 @@ struct WorkloadReader {
             fields["keys"].map { reader.integer($0, path: path, name: "keys", range: 1...Workload.maximumKeys) } ?? 1
         let pattern = fields["pattern"].map { self.pattern($0, path: path) } ?? .steady
         let perSecond = perSecond(fields["perSecond"], of: node, pattern: pattern, path: path)
-        let cost = cost(fields["cost"], rule: rule, path: path)
+        let cost = cost(fields["cost"], path: path)
         var at: Load.Arrival? = .all
         if let node = fields["at"] {
             at = word(node, name: "at", path: path, of: ["all", "one"]).map { $0 == "one" ? .one : .all }
@@ -130,6 +130,7 @@ struct WorkloadReader {
         load.key = fields["key"].flatMap { key($0, of: load, path: path) }
         guard let known = rules[rule] else { return load }
         load.plan = fields["plan"].flatMap { plan($0, of: known, path: path) }
+        if let node = fields["cost"] { check(cost: node, of: load, by: known, path: path) }
         load.work = work(fields["work"], of: node, rule: known, path: path)
         return load
     }
@@ -210,7 +211,7 @@ struct WorkloadReader {
         return nil
     }
 
-    private mutating func cost(_ node: Document?, rule: String?, path: String) -> ClosedRange<Int64>? {
+    private mutating func cost(_ node: Document?, path: String) -> ClosedRange<Int64>? {
         guard let node else { return 1...1 }
         let range: ClosedRange<Int64>
         if case .map = node.content {
@@ -242,17 +243,24 @@ struct WorkloadReader {
                 "\(path): field 'cost': found \(node.summary); expected a whole number or {from: 1, to: 5}")
             return nil
         }
-        if let rule, let rule = rules[rule], rule.limitsRate, !rule.plans.contains(where: \.isUnlimited) {
-            let limits: [Limit] = [rule.limit] + rule.overrides.map(\.limit) + rule.plans.compactMap(\.limit)
-            guard limits.contains(where: { $0.time(of: range.upperBound) != nil }) else {
-                reader.report(
-                    node.position,
-                    "\(path): field 'cost': \(range.upperBound) is more than rule '\(rule.name)' can ever admit at once "
-                        + "(burst \(rule.limit.burst)): lower the cost or raise the burst")
-                return nil
-            }
-        }
         return range
+    }
+
+    /// Reports a cost that is beyond the burst of every key of a load.
+    private mutating func check(cost node: Document, of load: Load, by rule: Rule, path: String) {
+        let policy = AccountPolicy(rule)
+        let named: AccountPolicy.Tier = policy.tiers.first { $0.name == load.plan } ?? policy.tiers[0]
+        // A key of its own may have an override, or the plan of its address.
+        let tiers: [AccountPolicy.Tier] = load.key == nil ? [named] : policy.tiers
+        let limits: [Limit?] = tiers.map(\.limit) + rule.overrides.map(\.limit)
+        guard let burst = named.limit?.burst,
+            limits.allSatisfy({ $0 != nil && $0!.time(of: load.cost.upperBound) == nil })
+        else { return }
+        let owner: String = (named.name.map { "plan '\($0)' of " } ?? "") + "rule '\(rule.name)'"
+        reader.report(
+            node.position,
+            "\(path): field 'cost': \(load.cost.upperBound) is more than \(owner) can ever admit at once "
+                + "(burst \(burst)): lower the cost or raise the burst")
     }
 
     private mutating func pattern(_ node: Document, path: String) -> Load.Pattern? {

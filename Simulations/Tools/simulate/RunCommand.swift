@@ -38,7 +38,7 @@ struct Choice: ParsableArguments {
         }
         if let workload, Simulator.Workload.named(workload) == nil, !FileManager.default.fileExists(atPath: workload) {
             throw ValidationError(
-                "there is no workload '\(workload)': choose one of \(Simulator.Workload.all.map(\.name).joined(separator: ", ")), or name a file"
+                "there is no file or workload '\(workload)': name a file, or choose one of \(Simulator.Workload.all.map(\.name).joined(separator: ", "))"
             )
         }
     }

@@ -13,6 +13,11 @@ extension Holder {
             if hasAccountLoans, let account = directory.bucket(rule: name.span.bytes, key: item.key.span.bytes) {
                 forgetLoan(of: account.id, store: store, now: now)
             }
+            if case .plan = item.action, !loans.isEmpty {
+                for rate in directory.rates(ofRule: place, key: item.key) {
+                    settleSpent(of: rate.id, returnsRest: true, store: store, now: now)
+                }
+            }
             let isBlock: Bool = if case .block(.some) = item.action { true } else { false }
             guard item.action == .reset || isBlock else { continue }
             if mayBeReplaced, let ruled = directory.bucket(rule: name.span.bytes, key: item.key.span.bytes) {

@@ -98,5 +98,7 @@ extension Holder.Waiting {
     /// Whether the owner should hear of its bucket's ended reservations first.
     fileprivate var followsSettlements: Bool { !wasHeldBack && (request.cost == 0 || request.gathers || needsLoanBack) }
     /// Whether the owner should have all that this holder has borrowed of its bucket.
-    fileprivate var needsLoanBack: Bool { request.purpose == .giveBack || reservation != 0 || endsLoan }
+    fileprivate var needsLoanBack: Bool {
+        request.purpose == .giveBack || request.purpose == .charge || reservation != 0 || endsLoan
+    }
 }

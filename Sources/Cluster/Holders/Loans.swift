@@ -44,6 +44,13 @@ package struct Loans {
     /// The buckets of all loans, in ascending order.
     var all: [BucketID] { loans.keys.sorted() }
 
+    /// Makes the loans due that nobody will spend any more.
+    mutating func makeDue(where isOutdated: (Loan) -> Bool) {
+        for at in loans.values.indices where isOutdated(loans.values[at]) {
+            (loans.values[at].due, nextLook) = (ClockTime(ns: .min), ClockTime(ns: .min))
+        }
+    }
+
     /// The buckets whose loans are due, in ascending order.
     mutating func due(at now: ClockTime) -> [BucketID] {
         guard !loans.isEmpty, now >= nextLook else { return [] }

@@ -338,6 +338,7 @@ extension AccountOperation {
         case .change(let request, _): 256 + 12 * request.items.count + request.textBytes
         case .reserve(let reserved, _): reserved.parts.reduce(64) { $0 + 144 + $1.watchedKey.count }
         case .plain(let commands): commands.maximumBytes
+        case .putBack(let returned): 128 + 8 * returned.counters.count
         default: 128 + keyBytes
         }
     }

@@ -55,14 +55,15 @@ extension ByteWriter {
             if let key = request.key { write(key) }
             request.id?.encode(into: &self)
         case .putBack(let returned):
-            write(UInt8(returned.earlier.isEmpty ? 2 : 13))
+            write(UInt8(returned.isOfFormat11 ? 2 : 13))
             write(returned.account)
             write(returned.limits)
             write(varying: returned.tokens)
             write(returned.time)
-            guard !returned.earlier.isEmpty else { break }
+            guard !returned.isOfFormat11 else { break }
             write(varying: returned.earlier.overdraft)
             write(varying: returned.earlier.fromCredits)
+            write(each: returned.counters) { $0.write($1) }
         case .lockOut(let account, let rule, let key):
             write(UInt8(key == nil ? 3 : 10))
             write(account)
@@ -128,7 +129,9 @@ extension ByteWriter {
 
     package mutating func write(_ answer: AccountAnswer) {
         let countsLoans: Bool = answer.borrowed > 0 && answer.borrowed < .max
-        write(answer.refusal.rawValue | (answer.particulars == nil ? 0 : 0x80) | (countsLoans ? 0x40 : 0))
+        let parts: UInt8 =
+            (answer.particulars == nil ? 0 : 0x80) | (countsLoans ? 0x40 : 0) | (answer.counters.isEmpty ? 0 : 0x20)
+        write(answer.refusal.rawValue | parts)
         write(answer.plan.rawValue)
         write(answer.isPlanStored)
         if countsLoans { write(varying: answer.borrowed - 1) } else { write(answer.borrowed > 0) }
@@ -143,6 +146,7 @@ extension ByteWriter {
             }
             writer.write(window.unit?.rawValue ?? 0)
         }
+        if !answer.counters.isEmpty { write(each: answer.counters) { $0.write($1) } }
         for known in answer.particulars ?? [] {
             for number in [known.tokens, known.fromCredits, known.credits] { write(varying: number) }
             for flag in [known.countsRefused, known.slide != nil] { write(flag) }
@@ -206,7 +210,8 @@ extension ByteReader {
                 time: try readTime())
             guard kind == 13 else { return .putBack(returned) }
             (returned.earlier.overdraft, returned.earlier.fromCredits) = (try readVarying(), try readVarying())
-            guard !returned.earlier.isEmpty else {
+            returned.counters = try readCounters()
+            guard !returned.isOfFormat11 else {
                 throw DecodingFailure("returned tokens at offset \(consumed) spell out figures that they do not have")
             }
             return .putBack(returned)
@@ -224,6 +229,12 @@ extension ByteReader {
         case 11: return .forgetIDs(before: try read())
         case 12: return .plain(try readPlainCommands())
         case let kind: throw DecodingFailure("an unknown operation \(kind) on accounts")
+        }
+    }
+
+    private mutating func readCounters() throws(DecodingFailure) -> [UInt64] {
+        try readEach(limit: Quota.maximumPeriods, bytesEach: 8) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> UInt64 in try reader.read()
         }
     }
 
@@ -266,7 +277,7 @@ extension ByteReader {
 
     package mutating func readAccountAnswer() throws(DecodingFailure) -> AccountAnswer {
         let first: UInt8 = try read()
-        guard let refusal = AccountAnswer.Refusal(rawValue: first & 0x3F) else {
+        guard let refusal = AccountAnswer.Refusal(rawValue: first & 0x1F) else {
             throw DecodingFailure("an unknown refusal")
         }
         var answer = AccountAnswer(refusal)
@@ -286,6 +297,10 @@ extension ByteReader {
                 try AccountAnswer.Window(
                     limit: readVarying(), used: readVarying(), previousUsed: readVarying(),
                     end: readVarying(upTo: ByteReader.latestEnd), length: readVarying(), unit: readUnit()))
+        }
+        if first & 0x20 != 0 {
+            answer.counters = try readCounters()
+            guard !answer.counters.isEmpty else { throw DecodingFailure("an answer announces counters, and has none") }
         }
         guard first & 0x80 != 0 else { return answer }
         answer.particulars = try answer.windows.map { _ throws(DecodingFailure) in

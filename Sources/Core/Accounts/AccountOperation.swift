@@ -42,6 +42,10 @@ public struct AccountReturn: Hashable, Sendable {
     /// The ``AccountAnswer/time`` at which they were counted.
     package var time: Int64
     package var earlier: Earlier
+    /// See ``AccountAnswer/counters``. Without any, they go to those that `limits` has by then.
+    package var counters: [UInt64] = []
+
+    var isOfFormat11: Bool { counters.isEmpty && earlier == Earlier() }
 
     /// What their window had before them, and keeps when they return.
     package struct Earlier: Hashable, Sendable {
@@ -51,8 +55,6 @@ public struct AccountReturn: Hashable, Sendable {
         package var fromCredits: Int64 = 0
 
         package init() {}
-
-        var isEmpty: Bool { overdraft == 0 && fromCredits == 0 }
     }
 
     package init(account: BucketID, limits: AccountLimits, tokens: Int64, time: Int64, earlier: Earlier = Earlier()) {
@@ -64,6 +66,7 @@ public struct AccountReturn: Hashable, Sendable {
         var limits: AccountLimits = limits
         if case .rule(let rule, _) = limits { limits = .rule(rule, plan: answer.plan) }
         self.init(account: account, limits: limits, tokens: tokens, time: answer.time)
+        counters = answer.counters
         for (window, known) in zip(answer.windows, answer.particulars ?? []) {
             let excess: Int64 = (Amount(window.used) - known.fromCredits - window.limit).value
             if known.credits > 0 { earlier.overdraft = max(0, excess) }
@@ -106,7 +109,7 @@ public enum AccountOperation: Hashable, Sendable {
     var isOfFormat11: Bool {
         switch self {
         case .request(let request): call == 0 && !request.needsLog && request.key == nil && request.id == nil
-        case .putBack(let returned): returned.earlier.isEmpty
+        case .putBack(let returned): returned.isOfFormat11
         case .lockOut(_, _, let key): key == nil
         case .change(let request, _): request.isOfFormat11
         case .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs: false
@@ -120,7 +123,7 @@ public enum AccountOperation: Hashable, Sendable {
             request.reduceToFormat11()
             return .request(request)
         case .putBack(var returned):
-            returned.earlier = AccountReturn.Earlier()
+            (returned.earlier, returned.counters) = (AccountReturn.Earlier(), [])
             return .putBack(returned)
         case .lockOut(let account, let rule, _): return .lockOut(account, rule: rule)
         default: return self

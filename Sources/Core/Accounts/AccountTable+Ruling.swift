@@ -71,6 +71,7 @@ extension AccountTable {
             ) {
                 if $0.tokens != nil || !windows.isEmpty { windows.append(window($0, at: clock)) }
             }
+            if request.cost > 0 || request.want > 0, !windows.isEmpty { answer.counters = policy.counters }
             (blockFor, mayLend) = (policy.blockFor, mayLend && (policy.lendsQuotas || !knowsCalls))
         }
         var (options, room, isOrdinary): (CallerWindow.Options, Int64, Bool) = ([], .max, true)

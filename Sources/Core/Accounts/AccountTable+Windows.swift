@@ -81,11 +81,13 @@ extension AccountTable {
         loans.end(lentAt: returned.time, of: returned.account)
         // The clock was set back since, so nobody knows their window.
         if knowsCalls, returned.time > clock.time { return }
-        for terms in allCounters(of: returned.account, by: returned.limits) {
-            let most: Int64 = terms.takesCredits ? returned.tokens : 0
+        let present: ShortList<CounterTerms> = allCounters(of: returned.account, by: returned.limits)
+        let named: [BucketID] = returned.counters.map { CounterTerms.id(ofCounter: $0, in: returned.account) }
+        for id in named.isEmpty ? present.map(\.id) : named {
+            let terms: CounterTerms? = present.first { $0.id == id }
+            let most: Int64 = terms?.takesCredits == false ? 0 : returned.tokens
             let credits: Int64? = putBack(
-                returned.tokens, credits: most, countedAt: returned.time, to: terms.id, terms,
-                earlier: returned.earlier)
+                returned.tokens, credits: most, countedAt: returned.time, to: id, terms, earlier: returned.earlier)
             books.addCredits(credits ?? 0, to: returned.account)
         }
     }

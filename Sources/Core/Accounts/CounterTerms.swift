@@ -19,8 +19,10 @@ struct CounterTerms {
     private let inPlace = InPlace()
 
     /// The account's identity is a keyed hash, so this one is as good.
-    static func id(of period: Period, in account: BucketID) -> BucketID {
-        let kind: UInt64 = period.counter &* 0x9e37_79b9_7f4a_7c15
+    static func id(of period: Period, in account: BucketID) -> BucketID { id(ofCounter: period.counter, in: account) }
+
+    static func id(ofCounter counter: UInt64, in account: BucketID) -> BucketID {
+        let kind: UInt64 = counter &* 0x9e37_79b9_7f4a_7c15
         return BucketID(high: account.high ^ kind, low: account.low ^ kind << 6)
     }
 

@@ -109,11 +109,11 @@ struct WindowTests {
     @Test(arguments: [0, 1, 300, Int64.max - 1, Int64.max])
     func aClientHearsWhatIsBorrowed(borrowed: Int64) throws {
         var (answer, writer) = (AccountAnswer(.blocked), ByteWriter())
-        answer.borrowed = borrowed
+        (answer.borrowed, answer.counters) = (borrowed, borrowed % 2 == 0 ? [] : [5, .max])
         writer.write(answer)
         var reader = ByteReader(writer.bytes)
         #expect(try reader.readAccountAnswer() == answer)
-        #expect(answer.inFormat11.borrowed == (borrowed > 0 ? .max : 0))
+        #expect(answer.inFormat11.borrowed == (borrowed > 0 ? .max : 0) && answer.inFormat11.counters.isEmpty)
     }
 
     @Test func aJumpOfTheClocksWaitsForTheAllowances() {

@@ -25,6 +25,15 @@ struct BillingTests {
         #expect(again.isReplayed && again.state?.rateRemaining == 5 && again.state?.quotas.first?.used == 4)
     }
 
+    @Test(arguments: [(200, 200), (150, 200), (100, 200), (10, 290)])
+    func aLowerUsageFreesNoQuotaThatCreditsHavePaidFor(used: Int, left: Int) {
+        let run = ModelRun(Model.Rule("r", quotas: monthly(100)))
+        run.change(.credit(300))
+        run.take(200)
+        run.change(.used(used, per: nil))
+        #expect(run.take(left).status == .ok && run.take(1).status != .ok && run.disagreement == nil)
+    }
+
     @Test func creditsFollowTheQuotaAndOutliveAll() {
         let run = ModelRun(Model.Rule("r", quotas: quota(10, in: 60)))
         run.change(.credit(30))

@@ -51,6 +51,53 @@ struct BorrowedTokenTests {
         #expect((20 * 864...21 * 864).contains(run.take(2).retryAfter))
     }
 
+    @Test func aSlowerRateForgivesNothingOnceTheBucketHasBeenFull() {
+        let run = ModelRun(Model.Rule("r", rate: Model.Rate(100, per: 10)))
+        run.perform(.hurriedCall(.acquire([permit(1)]), node: 0, times: 15))
+        run.cluster.run(for: 2_100_000_000)
+        run.perform(.hurriedCall(.acquire([permit(60)]), node: 1))
+        run.call(.put(Model.Rule("r", rate: Model.Rate(100, per: 86_400, burst: 3))))
+        #expect(run.take(3).retryAfter > 58 * 864)
+    }
+
+    @Test(arguments: [0, 60])
+    func tokensGoBackOnlyToThePeriodThatLentThem(callsMeanwhile: Int) {
+        let rule = Model.Rule("r", quotas: monthly(500))
+        let run = ModelRun(rule)
+        run.perform(.hurriedCall(.acquire([permit(1)]), node: 0, times: 60))
+        run.perform(.hurriedCall(.put(Model.Rule("r", quotas: quota(1_000, in: day))), node: 0))
+        run.perform(.hurriedCall(.acquire([permit(1)]), node: 0, times: callsMeanwhile))
+        if callsMeanwhile == 0 { run.cluster.run(for: 1_000_000_000) }
+        run.call(.put(rule))
+        #expect(run.look()?.quotas.first?.used == 60 && run.disagreement == nil)
+    }
+
+    @Test(arguments: [Model.Call.put(Model.Rule("r", quotas: monthly(500))), .delete(rule: "r")])
+    func aLoanComesBackWhileItsRateIsGone(change: Model.Call) {
+        let run = runWithLoan()
+        run.perform(.hurriedCall(change, node: 0))
+        run.call(.put(Model.Rule("r", rate: daily(100), quotas: monthly(400))))
+        #expect(run.look()?.rateRemaining == 85)
+    }
+
+    @Test func aChargeCountsNoOwnLoanAsDebt() {
+        let run = runWithLoan()
+        _ = run.answers(to: .charge(permit(85)), at: 0)
+        #expect(run.answers(to: .acquire([permit(1)]), at: 0)[0].status == .refused)
+    }
+
+    @Test(arguments: [true, false])
+    func aSlowerRateGetsTheLoansBackAtOnce(isOfPlan: Bool) {
+        var rule = Model.Rule("r", rate: daily(100))
+        rule.plans["b"] = Model.Plan()
+        rule.plans["b"]!.rate = daily(50)
+        let run = ModelRun(rule)
+        run.perform(.hurriedCall(.acquire([permit(1)]), node: 0, times: 15))
+        rule.rate = daily(50)
+        run.perform(.hurriedCall(isOfPlan ? .key(rule: "r", key: "k", .plan("b")) : .put(rule), node: 0))
+        #expect(run.answers(to: .acquire([permit(35)]), at: 1)[0].status == .ok)
+    }
+
     @Test(arguments: 1..<3, [[], monthly(1_000)])
     func aRequestThatFitsWaitsOnlyForTheLoan(node: Int, quotas: [Model.Quota]) {
         let run = runWithLoan(quotas: quotas)

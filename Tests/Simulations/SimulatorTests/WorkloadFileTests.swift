@@ -26,6 +26,17 @@ import WorkloadFiles
     /// The messages about a file with the rule `api` and one load (line 6, fields from column 5).
     static func problems(load: String) -> [String] { problems(rules + "load:\n  - {rule: api, \(load)}\n") }
 
+    @Test(arguments: [20, 500])
+    func aCostMustFitThePlanThatItsLoadNames(burst: Int) {
+        func problems(cost: Int) -> [String] {
+            Self.problems(
+                "rules: [{name: api, rate: 5/s, burst: \(burst), plans: {pro: {rate: 100/s}}}]\n"
+                    + "load: [{rule: api, plan: pro, perSecond: 1, cost: \(cost)}]")
+        }
+        #expect(problems(cost: 100).isEmpty)
+        #expect(problems(cost: 101).joined().contains("plan 'pro' of rule 'api' can ever admit at once (burst 100)"))
+    }
+
     @Test func aWholeFile() throws {
         let text = """
             nodes: 5                 # 3 or 5

@@ -19,7 +19,7 @@ extension Owner {
 
     /// Lets a key's usage drain at the rate of the plan that it has from now on.
     package mutating func follow(
-        _ plan: PlanID, of id: BucketID, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime
+        _ plan: PlanID?, of id: BucketID, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime
     ) {
         guard isServing(range), !tenures[range].isLegacy else { return }
         tenures[range].putRateInForce(

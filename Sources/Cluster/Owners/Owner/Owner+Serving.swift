@@ -1,3 +1,4 @@
+import Accounts
 public import Basics
 public import ClusterState
 public import Holders
@@ -78,6 +79,11 @@ extension Owner {
         if isTracing, item.settlement?.spans.contains(where: { $0.used < $0.end - $0.start }) == true {
             returnedTo.append(item.id)
         }
+        let hasKeptRate: Bool = item.settlement == nil || item.key.map(rules.hasKeptRate) != false
+        // Loans of an earlier rate come back only to a converted key.
+        if !hasKeptRate, let id = item.key?.id {
+            follow(state.accounts.storedPlan(of: id), of: id, in: range, state: state, now: now)
+        }
         let settled: [SettledSpan] =
             item.settlement.map { tenures[range].takeBackEarlier($0.spans, of: named, axis: axis) } ?? []
         let isChange = item.waiting.contains { $0.time > 0 || $0.purpose == .reset }
@@ -88,9 +94,7 @@ extension Owner {
             return nil
         }
         // If the rate has changed and changed back, these places belong to other tokens.
-        for span in settled where item.key.map(rules.hasKeptRate) != false {
-            tenures[range].takeBack(span, to: &bucket, axis: axis)
-        }
+        for span in settled where hasKeptRate { tenures[range].takeBack(span, to: &bucket, axis: axis) }
         var turn = tenures[range].shares.begin(item, of: bucket.id, for: conversation, now: now)
         let closed = turn.share.closed
         let before = tenures[range].shownTat(of: bucket, axis: axis)

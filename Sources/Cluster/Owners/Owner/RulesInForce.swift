@@ -5,9 +5,9 @@ import LimiterCore
 struct RulesInForce: Sendable {
     private struct Rates {
         var version: UInt64
-        /// By ``PlanID/number``. The terms are nil if the plan has no rate. `since` is the version that has last
-        /// changed that rate.
-        var plans: [UInt32: (terms: BucketTerms?, isUnlimited: Bool, since: UInt64)] = [:]
+        /// By ``PlanID/number``. The terms are nil if the plan has no rate. Then its keys go on draining at the `last`
+        /// one. `since` is the version that has brought that rate.
+        var plans: [UInt32: (terms: BucketTerms?, last: BucketTerms?, isUnlimited: Bool, since: UInt64)] = [:]
         /// Whether a plan has a rate of its own.
         var differ: Bool
         /// Whether the last change has added a plan, which keys may have stored before.
@@ -16,8 +16,12 @@ struct RulesInForce: Sendable {
 
     /// By ``LimitTag/limit``.
     private var rules: [UInt64: Rates] = [:]
+    /// Rules that were deleted lately. Their allowances may be out when they come back.
+    private var deleted: [UInt64: Rates] = [:]
     private var overrides: [BucketID: (terms: BucketTerms, since: UInt64)] = [:]
     private var overridden = [[BucketID]](repeating: [], count: RangeID.count)
+
+    private static let maximumDeleted: Int = 4_096
 
     init() {}
 
@@ -25,12 +29,14 @@ struct RulesInForce: Sendable {
         for (index, (versioned, hash)) in zip(directory.rules, directory.ruleHashes).enumerated() {
             var rates = Rates(version: versioned.version, differ: versioned.rule.plans.contains { $0.limit != nil })
             let known: Rates? = earlier.rules[LimitTag.limit(ofRule: hash)]
+            let former: Rates? = known ?? earlier.deleted[LimitTag.limit(ofRule: hash)]
             for (place, tier) in directory.policies[index].tiers.enumerated() {
                 let terms: BucketTerms? = tier.limit.map { _ in directory.terms(ofRule: index, tier: place) }
-                let since: UInt64? = known?.plans[tier.id.number].map {
-                    $0.terms.hasRate(of: terms) ? $0.since : versioned.version
+                let last: BucketTerms? = terms ?? former?.plans[tier.id.number]?.last
+                let since: UInt64? = former?.plans[tier.id.number].flatMap {
+                    $0.last.hasRate(of: last) ? $0.since : nil
                 }
-                rates.plans[tier.id.number] = (terms, tier.isUnlimited, since ?? versioned.version)
+                rates.plans[tier.id.number] = (terms, last, tier.isUnlimited, since ?? versioned.version)
                 if place > 0, known?.plans[tier.id.number] == nil { rates.hasNewPlan = true }
             }
             rules[LimitTag.limit(ofRule: hash)] = rates
@@ -43,6 +49,8 @@ struct RulesInForce: Sendable {
                 overridden[bucket.range.index].append(id)
             }
         }
+        let older: [UInt64: Rates] = earlier.deleted.count < RulesInForce.maximumDeleted ? earlier.deleted : [:]
+        deleted = older.merging(earlier.rules) { $1 }.filter { rules[$0.key] == nil }
     }
 
     /// Whether a request was made by the version of its rule that is in force after the entry `applied`. A rule that

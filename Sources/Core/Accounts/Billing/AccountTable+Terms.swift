@@ -71,9 +71,9 @@ extension AccountTable {
                 reserved.parts[i].counters = reserved.parts[i].counters.map { $0 == terms.id ? nil : $0 }
             }
         }
-        (window.counter.used, window.counter.start, window.fromCredits) = (
-            used, clock.time, min(used, window.fromCredits)
-        )
+        // Credits have paid for the last tokens, so those go first.
+        window.fromCredits = max(0, min(used, window.fromCredits - max(0, window.counter.used - used)))
+        (window.counter.used, window.counter.start) = (used, clock.time)
         store(window, of: customer)
         return replaced
     }

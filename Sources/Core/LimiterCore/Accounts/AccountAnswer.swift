@@ -73,6 +73,8 @@ public struct AccountAnswer: Hashable, Sendable {
     /// Whether a holder may refuse what does not fit. If not, the log must hear of each refusal.
     package var allowsRefusals: Bool = true
     package var windows = ShortList<Window>()
+    /// The ``Period/counter``s that have counted its tokens. They go back to these, whatever the rule is by then.
+    package var counters: [UInt64] = []
     /// One for each window, if the key has terms of its own or a sliding quota.
     package var particulars: [Particulars]?
     /// For a replay, the reservation that the first call has made, or the cost of the one that it has ended.
@@ -91,7 +93,7 @@ public struct AccountAnswer: Hashable, Sendable {
     /// The answer for a client that knows no particulars. Credits look like a grant to it.
     package var inFormat11: AccountAnswer {
         var answer: AccountAnswer = self
-        if borrowed > 0 { answer.borrowed = .max }
+        (answer.borrowed, answer.counters) = (borrowed > 0 ? .max : 0, [])
         for (i, known) in (answer.particulars.take() ?? []).enumerated() {
             let paid: Int64 = (Amount(windows[i].limit) + known.fromCredits).value
             answer.windows[i].limit =

@@ -18,6 +18,8 @@ package final class AccountPolicy: Sendable {
     package let tiers: [Tier]
     /// The periods of all plans. A key's usage is counted in each, so that it stays when its plan changes.
     package let periods: [Period]
+    /// The ``Period/counter`` of each.
+    package let counters: [UInt64]
     /// Nil for a shadow rule, whose lock-outs would act as soon as it is enforced.
     package let blockFor: Int64?
     /// Borrowed tokens would be lost in a crash, and leave it open whether a refusal must block the key.
@@ -36,6 +38,7 @@ package final class AccountPolicy: Sendable {
                 quotas: plan.isUnlimited ? [] : plan.quotas ?? own.quotas, isUnlimited: plan.isUnlimited)
         }
         (tiers, periods, blockFor) = ([own] + others, rule.periods, rule.shadow ? nil : rule.blockFor)
+        counters = periods.map(\.counter)
         (lendsQuotas, rememberIdsFor) = (blockFor == nil && !rule.exact, rule.rememberIdsFor)
         hasRates = tiers.contains { $0.limit != nil } || !rule.overrides.isEmpty
         addresses = rule.plans.flatMap { plan in plan.addresses.map { (range: $0, plan: PlanID(name: plan.name)) } }
