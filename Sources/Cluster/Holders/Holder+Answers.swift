@@ -229,6 +229,9 @@ extension Holder {
         if request.cost > 0, !request.gathers {
             decision.dueIn = max(0, (Amount(tat - verdict.axis) - bucket.room).value)
         }
+        if request.purpose == .charge, verdict.admitted == verdict.count, verdict.refusalTat < verdict.tat {
+            decision.dueIn = Loans.wait(decision.dueIn, borrowed: verdict.tat - verdict.refusalTat)
+        }
         if request.cost == 0 { decision.borrowed = min(max(0, verdict.tat - verdict.refusalTat), decision.resetAfter) }
         let admitted = request.purpose == .giveBack ? 0 : request.cost
         keys.update(bucket.id) { $0.traffic.count(decision, cost: admitted, now: now) }

@@ -1,3 +1,4 @@
+import LimiterCore
 import LimiterModel
 import ModelRuns
 import Simulator
@@ -84,6 +85,16 @@ struct BorrowedTokenTests {
         let run = runWithLoan()
         _ = run.answers(to: .charge(permit(85)), at: 0)
         #expect(run.answers(to: .acquire([permit(1)]), at: 0)[0].status == .refused)
+    }
+
+    @Test(arguments: [(daily(1_000), []), (nil, monthly(1_000))] as [(Model.Rate?, [Model.Quota])])
+    func aChargeCountsNoOtherNodesLoanAsDebt(rate: Model.Rate?, quotas: [Model.Quota]) {
+        let run = ModelRun(Model.Rule("r", rate: rate, quotas: quotas))
+        run.perform(.hurriedCall(.acquire([permit(1)]), node: 0, times: 120))
+        let (name, key) = (Array("r".utf8), Array("k".utf8))
+        let bucket = run.cluster.nodes[1].process!.directory!.bucket(rule: name.span.bytes, key: key.span.bytes)!
+        let decision = run.cluster.answers(to: [Call(charging: 880, to: bucket, key: key)], at: 1)[0].decision
+        #expect(decision.isAllowed && decision.debt < 2_000_000_000)
     }
 
     @Test(arguments: [true, false])

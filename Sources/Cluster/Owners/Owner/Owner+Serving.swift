@@ -191,6 +191,8 @@ extension Owner {
             verdict.refusalTat = standing
             if decided > ruling.admitted {
                 verdict.refusalTat = tenures[range].refusalTat(standing + closed, for: group, of: bucket, axis: axis)
+            } else if group.purpose == .charge {
+                verdict.refusalTat = standing - tenures[range].borrowedTime(of: bucket.id, axis: axis)
             }
             verdict.epoch = group.gathers && ruling.admitted > 0 ? tenures[range].epoch : 0
             give(verdict, to: waiter.conversation)

@@ -12,6 +12,7 @@ extension Tenure {
     /// Takes back what a reservation or an allowance has not used.
     mutating func takeBack(_ settled: SettledSpan, to bucket: inout OwnedBucket, axis: AxisTime) {
         if settled.used < settled.end - settled.start { bucket.record.mayFall = true }
+        let lent: Int64 = longAllowances.time(of: bucket.id)
         longAllowances.remove(AxisSpan(start: settled.start, end: settled.end), of: bucket.id)
         fileSpent(of: &bucket, axis: axis)
         let receipt = Receipt(start: settled.start, end: settled.end)
@@ -19,8 +20,9 @@ extension Tenure {
             let part = ReturnedSpans.Part(start: span.start, free: span.start + span.used, end: span.end)
             returned.add(part, to: &bucket, at: axis)
         }
-        guard bucket.record.hasLent else { return keepSpent(of: bucket.id, in: &bucket.record, axis: axis) }
-        // What the axis passes never comes back.
+        if !bucket.record.hasLent { keepSpent(of: bucket.id, in: &bucket.record, axis: axis) }
+        guard longAllowances.time(of: bucket.id) < lent else { return }
+        // What the axis passes of an allowance never comes back.
         if settled.start < axis || returned.time(of: bucket.id, upTo: axis + Loans.returningTime, at: axis) > 0 {
             bucket.record.isEstimate = true
         }

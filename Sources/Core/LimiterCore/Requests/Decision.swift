@@ -71,8 +71,11 @@ public struct Decision: Equatable, Sendable {
 
     /// After a charge, how long the key refuses requests, in nanoseconds. A quota's debt ends with its window.
     package var debt: Int64 {
-        (account?.limits ?? []).filter { $0.kind == .quota && $0.used - $0.fromCredits > $0.limit }.reduce(dueIn) {
-            max($0, $1.resetAfter)
+        (account?.limits ?? []).reduce(dueIn) { longest, standing in
+            let excess: Int64 = standing.kind == .quota ? standing.used - standing.fromCredits - standing.limit : 0
+            let isBorrowed: Bool = excess <= account?.view?.answer.borrowed ?? 0
+            return excess > 0
+                ? max(longest, min(standing.resetAfter, isBorrowed ? AccountAnswer.maximumLife : .max)) : longest
         }
     }
 
