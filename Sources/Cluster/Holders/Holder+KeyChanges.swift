@@ -13,9 +13,10 @@ extension Holder {
             if hasAccountLoans, let account = directory.bucket(rule: name.span.bytes, key: item.key.span.bytes) {
                 forgetLoan(of: account.id, store: store, now: now)
             }
-            if case .plan = item.action, !loans.isEmpty {
-                for rate in directory.rates(ofRule: place, key: item.key) {
-                    settleSpent(of: rate.id, returnsRest: true, store: store, now: now)
+            if case .plan = item.action {
+                for rate in directory.rates(ofRule: place, key: item.key)
+                where store.withTable(for: rate.id, { $0.contains(rate.id) }) {
+                    loans.end(rate, key: item.key)
                 }
             }
             let isBlock: Bool = if case .block(.some) = item.action { true } else { false }

@@ -40,6 +40,15 @@ extension Holder {
         for (span, used) in ended { settle(span, used: used, of: loan, now: now) }
     }
 
+    /// Returns the allowances of rules that have changed, since nobody will spend them any more.
+    mutating func endOutdatedLoans(by directory: RuleDirectory) {
+        var held: [(bucket: RequestedBucket, key: [UInt8])] = loans.all.map { (loans[$0]!.bucket, loans[$0]!.key) }
+        keys.updateEach { if !$0.demand.isNegligible { held.append(($0.bucket, $0.key.array)) } }
+        for (bucket, key) in held where bucket.ruleHash != 0 && directory.current(bucket, key: KeyBytes(key)) == nil {
+            loans.end(bucket, key: key)
+        }
+    }
+
     /// Whether a refused request might pass, or get its true wait, if this holder returned its bucket's loan.
     func mayLackOnlyOwnLoan(_ waiting: Waiting, by verdict: Verdict) -> Bool {
         verdict.refusalTat < verdict.tat && !waiting.endsLoan && waiting.request.purpose == .take

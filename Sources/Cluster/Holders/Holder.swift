@@ -83,7 +83,7 @@ public struct Holder: ~Copyable {
             guard let directory else { return }
             // Reports about a key whose requests the table decides have no other source for its rule's settings.
             keys.updateEach { $0.bucket = directory.current($0.bucket, key: $0.key) ?? $0.bucket }
-            loans.makeDue { $0.bucket.ruleHash != 0 && directory.current($0.bucket, key: KeyBytes($0.key)) == nil }
+            endOutdatedLoans(by: directory)
         }
     }
     var accounts = OpenAccounts()

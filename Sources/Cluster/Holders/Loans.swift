@@ -44,11 +44,11 @@ package struct Loans {
     /// The buckets of all loans, in ascending order.
     var all: [BucketID] { loans.keys.sorted() }
 
-    /// Makes the loans due that nobody will spend any more.
-    mutating func makeDue(where isOutdated: (Loan) -> Bool) {
-        for at in loans.values.indices where isOutdated(loans.values[at]) {
-            (loans.values[at].due, nextLook) = (ClockTime(ns: .min), ClockTime(ns: .min))
-        }
+    /// Lets the rest of a bucket's allowances go back with the next tick, even if they are short.
+    mutating func end(_ bucket: RequestedBucket, key: [UInt8]) {
+        guard hasRoom(for: bucket.id) else { return }
+        nextLook = ClockTime(ns: .min)
+        loans[bucket.id] = Loan(bucket: bucket, key: key, spans: loans[bucket.id]?.spans ?? [], due: nextLook)
     }
 
     /// The buckets whose loans are due, in ascending order.

@@ -61,6 +61,22 @@ struct BorrowedTokenTests {
         #expect(run.take(3).retryAfter > 58 * 864)
     }
 
+    @Test(arguments: [true, false])
+    func shortAllowancesDoNotEmptyASlowerBucket(isOfPlan: Bool) throws {
+        var rule = Model.Rule("r", rate: Model.Rate(1_000, per: 1))
+        rule.plans["b"] = Model.Plan()
+        rule.plans["b"]!.rate = daily(200)
+        let run = ModelRun(rule)
+        for i in 0..<60 {
+            _ = run.answers(to: .acquire([permit(1)]), at: i % 3)
+            run.cluster.run(for: 2_000_000)
+        }
+        rule.rate = daily(200)
+        _ = run.answers(to: isOfPlan ? .key(rule: "r", key: "k", .plan("b")) : .put(rule), at: 0)
+        run.cluster.run(for: 2_000_000_000)
+        #expect(try #require(run.answers(to: .key(rule: "r", key: "k", .look), at: 0)[0].state?.rateRemaining) >= 140)
+    }
+
     @Test(arguments: [0, 60])
     func tokensGoBackOnlyToThePeriodThatLentThem(callsMeanwhile: Int) {
         let rule = Model.Rule("r", quotas: monthly(500))

@@ -17,7 +17,7 @@ extension Tenure {
     /// Other time that may never have been used, and cannot come back, can empty the bucket but not take it into debt.
     func convertedTat(of bucket: OwnedBucket, to tag: LimitTag, without time: Int64 = 0, axis: AxisTime) -> AxisTime {
         let (old, all) = (tags[bucket.record.tag], max(0, shownTat(of: bucket, axis: axis) - axis))
-        let used: Int64 = all - time
+        let used: Int64 = max(0, all - time)
         let known: Int64 =
             axis < crashedUntil
             ? max(all - Tenure.crashCost, ownSpentTime(of: bucket, axis: axis)) : max(0, used - HeldSpan.longLife)
@@ -40,9 +40,17 @@ extension Tenure {
     /// Puts another rate in force. The log's bound is in the old rate's virtual time, so it is replaced.
     mutating func convert(_ bucket: inout OwnedBucket, to tag: LimitTag, log: borrowing RangeState, axis: AxisTime) {
         let old = bucket.record
+        let (end, all) = (convertedTat(of: bucket, to: tag, axis: axis), shownTat(of: bucket, axis: axis) - axis)
+        var forgiven: Int64 = 0
+        // A key that is in debt has had those seconds forgiven.
+        if end - axis > max(all, HeldSpan.longLife), end - axis <= bucket.terms.tolerance,
+            includeShortLoans(of: bucket, axis: axis)
+        {
+            forgiven = max(0, all - tag.convert(end - axis, to: tags[old.tag]))
+        }
         let lent = AxisSpan(
-            start: convertedTat(of: bucket, to: tag, without: lentTime(of: bucket.id, axis: axis), axis: axis),
-            end: convertedTat(of: bucket, to: tag, axis: axis))
+            start: convertedTat(of: bucket, to: tag, without: lentTime(of: bucket.id, axis: axis), axis: axis), end: end
+        )
         var new = BucketRecord(tat: lent.end, loweredAt: old.loweredAt)
         (new.carriedOver, new.mayFall) = (old.carriedOver, true)
         let spent: AxisTime = axis + tags[old.tag].convert(spentTime(of: bucket, axis: axis), to: tag)
@@ -56,7 +64,7 @@ extension Tenure {
         }
         reserved.convert(of: bucket.id, from: tags[old.tag], to: tag, axis: axis)
         conversions.append((bucket.id, tag))
-        awaitLoans(of: bucket.id, lentAt: tags[old.tag], in: lent, axis: axis)
+        awaitLoans(EarlierLoans(rate: tags[old.tag], span: lent, forgiven: forgiven), of: bucket.id, axis: axis)
         new.tag = tags.add(tag)
         tags.remove(old.tag)
         bucket.record = new
