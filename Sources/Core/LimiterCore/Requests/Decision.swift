@@ -72,10 +72,10 @@ public struct Decision: Equatable, Sendable {
     /// After a charge, how long the key refuses requests, in nanoseconds. A quota's debt ends with its window.
     package var debt: Int64 {
         (account?.limits ?? []).reduce(dueIn) { longest, standing in
-            let excess: Int64 = standing.kind == .quota ? standing.used - standing.fromCredits - standing.limit : 0
+            let excess: Int64 = (Amount(standing.used) - standing.fromCredits - standing.limit).value
+            guard standing.kind == .quota, excess > 0 else { return longest }
             let isBorrowed: Bool = excess <= account?.view?.answer.borrowed ?? 0
-            return excess > 0
-                ? max(longest, min(standing.resetAfter, isBorrowed ? AccountAnswer.maximumLife : .max)) : longest
+            return max(longest, min(standing.resetAfter, isBorrowed ? AccountAnswer.maximumLife : .max))
         }
     }
 
