@@ -12,6 +12,9 @@ package struct Judge {
         var seconds: Double = 0
         /// Whether nodes may have borrowed some of it.
         var wasBusy: Bool = false
+        /// The part of `more` that short allowances may have, and when a slower rate has got it back.
+        var lent: Double = 0
+        var returnsAt: Double = .infinity
     }
 
     private var model = Model()
@@ -60,7 +63,11 @@ package struct Judge {
         // They went down soon after the last call.
         let recent = recent.filter { $0.time > model.now - 5 }
         advance(to: time)
-        for name in doubts.keys { doubts[name]!.seconds += afterCrash ? Judge.crashCost : precision }
+        for name in doubts.keys {
+            doubts[name]!.seconds += afterCrash ? Judge.crashCost : precision
+            // The next owner has had no reports on them.
+            doubts[name]!.lent = 0
+        }
         guard afterCrash else { return }
         // A busy key may also lose what it has spent in its busiest two seconds.
         for name in Set(recent.map(\.name)) {
@@ -113,6 +120,9 @@ package struct Judge {
         }
         for name in names(of: call) where answers.count > 1 || !isBusy && self.isBusy(name) {
             doubts[name]!.more += Judge.shortLife * model[name].bucket.perSecond
+            if doubts[name]!.returnsAt == .infinity {
+                doubts[name]!.lent += Judge.shortLife * model[name].bucket.perSecond
+            }
             if answers.count == 1 { doubts[name]!.wasBusy = true }
         }
         return nil
@@ -255,10 +265,12 @@ package struct Judge {
             }
             // The refill that a full bucket has had no room for.
             let spilled: Double = max(0, (time - model.now) * bucket.perSecond - bucket.used)
+            let isBack: Bool = time >= doubt.returnsAt
             doubts[name] = Doubt(
-                fewer: spilled > 0 ? 0 : doubt.fewer, more: max(0, doubt.more - spilled),
+                fewer: spilled > 0 ? 0 : doubt.fewer, more: max(0, doubt.more - max(spilled, isBack ? doubt.lent : 0)),
                 seconds: max(0, doubt.seconds - max(0, spilled - doubt.more) / bucket.perSecond),
-                wasBusy: doubt.wasBusy && spilled == 0)
+                wasBusy: doubt.wasBusy && spilled == 0, lent: isBack ? 0 : max(0, doubt.lent - spilled),
+                returnsAt: isBack ? .infinity : doubt.returnsAt)
         }
         model.advance(to: time)
     }
@@ -272,7 +284,13 @@ package struct Judge {
             let tokens: Double = precision * (old.perSecond + new.perSecond) + doubts[name]!.seconds * old.perSecond
             doubts[name]!.fewer += tokens
             doubts[name]!.more += tokens
-            // Nor does the owner know whether allowances that expire were spent. They take no key into debt.
+            // Of short allowances, only what the new rate refills in their lifetime may stay used.
+            let lent: Double = model.now < crashedAt + Judge.crashDoubt ? 0 : doubts[name]!.lent
+            if doubts[name]!.returnsAt == .infinity {
+                doubts[name]!.lent = max(0, lent - Judge.shortLife * new.perSecond)
+                doubts[name]!.returnsAt = model.now + Judge.shortLife
+            }
+            // What is reported of them afterwards takes no key into debt.
             guard doubts[name]!.wasBusy, let rate = model.limits(of: name, plan: new.plan)?.rate else { continue }
             doubts[name]!.fewer += min(Judge.shortLife * old.perSecond, max(0, new.used - Double(rate.burst)))
         }

@@ -30,7 +30,7 @@ package struct ScriptGenerator {
         let middle: [ScriptStep] = (0..<steps).flatMap { _ in
             if hasRaces { return chance(12) ? [race()] + looks : [step(pick(kinds))] }
             guard chance(18), !isInRealTime else { return [step(pick(kinds))] }
-            return chance(18) ? rush() : echo(around: pick(kinds))
+            return chance(18) ? rush() : chance(6) ? slowDown() : echo(around: pick(kinds))
         }
         return first + middle + looks
     }
@@ -67,6 +67,27 @@ package struct ScriptGenerator {
         let start: [ScriptStep] = [.call(.put(rule)), .hurriedCall(.acquire([small]), node: node, times: times)]
         guard chance(60) else { return start + detour(from: rule, with: small, at: node) }
         return start + [.call(.acquire([large] + others), node: pick([node, 0, 1, 2]))]
+    }
+
+    /// Calls at all nodes under a fast rate, and then a slow one: by the rule, a stored plan or a request's plan.
+    private mutating func slowDown() -> [ScriptStep] {
+        var rule: Model.Rule = rules[pick(["r", "s"])]!
+        (rule.isShadow, rule.rate) = (false, Model.Rate(pick([100, 1_000]), per: 1))
+        rule.plans["b"] = Model.Plan(rate: Model.Rate(pick([100, 500]), per: 86_400), quotas: rule.plans["b"]?.quotas)
+        var slow: Model.Rule = rule
+        slow.rate = rule.plans["b"]!.rate
+        guard rule.isValid, slow.isValid else { return [] }
+        let key: String = pick(["k", "busy"])
+        let change: Model.Call = pick([
+            .put(slow), .key(rule: rule.name, key: key, .plan("b")),
+            .acquire([Model.Permit(rule.name, key, plan: "b")]),
+        ])
+        rules[rule.name] = change == .put(slow) ? slow : rule
+        let calls: [ScriptStep] = (0..<3).map {
+            .hurriedCall(.acquire([Model.Permit(rule.name, key)]), node: $0, times: 12)
+        }
+        let look: Model.Call = .key(rule: rule.name, key: key, plan: "b", .look)
+        return [.call(.put(rule))] + calls + [.call(change, node: pick([0, 1, 2])), .call(look)]
     }
 
     /// Replaces or deletes a rule while its tokens are borrowed, and brings it back.

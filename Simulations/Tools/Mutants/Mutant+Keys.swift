@@ -67,13 +67,11 @@ extension Mutant {
         Mutant(
             "keys.earlier-loans-stay",
             "What is left of an allowance does not come back after the key's rate has changed.",
-            .expression("unspent - longAllowances.time(of: id)", becomes: "0 * unspent", in: earlierLoans)),
+            .remove("long += unused", in: earlierLoans)),
         Mutant(
             "keys.spent-loans-return",
             "What was spent of an allowance comes back too, after the key's rate has changed.",
-            .expression(
-                "unspent - longAllowances.time(of: id)", becomes: "lent - longAllowances.time(of: id)", in: earlierLoans
-            )),
+            .insert("long += spent", before: "long += unused", in: earlierLoans)),
         Mutant(
             "keys.conversion-forgets-slack",
             "A key that is opened with other terms does not pass the slack of earlier tenures.",

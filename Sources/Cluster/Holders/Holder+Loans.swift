@@ -40,13 +40,19 @@ extension Holder {
         for (span, used) in ended { settle(span, used: used, of: loan, now: now) }
     }
 
-    /// Returns the allowances of rules that have changed, since nobody will spend them any more.
-    mutating func endOutdatedLoans(by directory: RuleDirectory) {
-        var held: [(bucket: RequestedBucket, key: [UInt8])] = loans.all.map { (loans[$0]!.bucket, loans[$0]!.key) }
-        keys.updateEach { if !$0.demand.isNegligible { held.append(($0.bucket, $0.key.array)) } }
-        for (bucket, key) in held where bucket.ruleHash != 0 && directory.current(bucket, key: KeyBytes(key)) == nil {
-            loans.end(bucket, key: key)
+    /// Brings the busy keys up to date, and returns the allowances that nobody will spend under the new rules.
+    mutating func follow(_ directory: RuleDirectory) {
+        var outdated: [(bucket: RequestedBucket, key: [UInt8])] = loans.all.map { (loans[$0]!.bucket, loans[$0]!.key) }
+        outdated.removeAll { directory.current($0.bucket, key: KeyBytes($0.key)) != nil }
+        keys.updateEach { entry in
+            // Reports about a key whose requests the table decides have no other source for its rule's settings.
+            if let current = directory.current(entry.bucket, key: entry.key) {
+                entry.bucket = current
+            } else if !entry.demand.isNegligible {
+                outdated.append((entry.bucket, entry.key.array))
+            }
         }
+        for (bucket, key) in outdated where bucket.ruleHash != 0 { loans.end(bucket, key: key) }
     }
 
     /// Whether a refused request might pass, or get its true wait, if this holder returned its bucket's loan.

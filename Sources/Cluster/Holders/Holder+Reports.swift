@@ -91,7 +91,8 @@ extension Holder {
             conversations[i].waiting += 1
             deadlines.insert(ticket, at: waiting.deadline)
             let place = place(of: waiting.request, in: &items, now: now)
-            items[place].add(waiting.request, ticket: ticket, reservation: waiting.reservation)
+            let mayRefund: Bool = waiting.request.gathers && waiting.step != nil && knowsCalls && !role.isClient
+            items[place].add(waiting.request, ticket: ticket, reservation: waiting.reservation, mayRefund: mayRefund)
             guard var refund = waiting.step?.refund else { continue }
             refund.epoch = epochs[waiting.request.bucket.range.index]
             items[place].refunds.append(refund)
@@ -204,12 +205,12 @@ extension Holder {
 
 extension ReportItem {
     /// Adds a request to the last group if it matches. Otherwise starts a new group.
-    fileprivate mutating func add(_ request: PendingRequest, ticket: UInt64, reservation: UInt64) {
+    fileprivate mutating func add(_ request: PendingRequest, ticket: UInt64, reservation: UInt64, mayRefund: Bool) {
         let time = request.time ?? 0
         let longest = request.purpose == .charge ? request.bucket.terms.maximumDebt : Rule.maximumDelay
         let wait = request.bucket.mayWait ? min(max(0, request.maximumWait), longest) : 0
         if let last = waiting.last, last.time == time, last.maximumWait == wait, last.gathers == request.gathers,
-            last.purpose == request.purpose, last.reservation == 0, reservation == 0,
+            last.purpose == request.purpose, last.reservation == 0, reservation == 0, last.mayRefund == mayRefund,
             last.priority == request.bucket.priority, last.closed == request.closed,
             last.firstTicket + UInt64(last.count) == ticket
         {
@@ -218,7 +219,7 @@ extension ReportItem {
             var group = WaitingGroup(
                 firstTicket: ticket, count: 1, purpose: request.purpose, time: time, maximumWait: wait,
                 priority: request.bucket.priority)
-            group.gathers = request.gathers
+            (group.gathers, group.mayRefund) = (request.gathers, mayRefund)
             (group.closed, group.reservation) = (request.closed, reservation)
             waiting.append(group)
         }

@@ -29,9 +29,7 @@ extension Holder {
             let (id, range) = (waiting.request.bucket.id, waiting.request.bucket.range)
             for settled in store.withTable(for: id, { $0.takeSettled() }) { settle(settled, now: now) }
             // Only the owner reserves, so it needs even a short allowance back.
-            if waiting.reservation != 0, loans[id] == nil {
-                loans[id] = Loans.Loan(bucket: waiting.request.bucket, key: waiting.request.key, due: now)
-            }
+            if waiting.reservation != 0 { loans.end(waiting.request.bucket, key: waiting.request.key) }
             if waiting.needsLoanBack { settleSpent(of: id, returnsRest: true, store: store, now: now) }
             if reading(of: range, in: i) == nil { unread.insert(id) }
         }

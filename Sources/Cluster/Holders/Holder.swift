@@ -79,12 +79,7 @@ public struct Holder: ~Copyable {
     package internal(set) var drift = DriftBound.standard
     /// The rules in force; nil until they are known.
     public var directory: RuleDirectory? {
-        didSet {
-            guard let directory else { return }
-            // Reports about a key whose requests the table decides have no other source for its rule's settings.
-            keys.updateEach { $0.bucket = directory.current($0.bucket, key: $0.key) ?? $0.bucket }
-            endOutdatedLoans(by: directory)
-        }
+        didSet { if let directory { follow(directory) } }
     }
     var accounts = OpenAccounts()
     var calls = OpenCalls()

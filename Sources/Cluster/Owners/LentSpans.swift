@@ -50,18 +50,20 @@ struct LentSpans {
         return true
     }
 
-    /// Removes whatever was lent within `span`.
-    mutating func remove(_ span: AxisSpan, of id: BucketID) {
-        guard !spans.isEmpty, let known: [AxisSpan] = spans[id] else { return }
-        var rest: [AxisSpan] = []
+    /// Removes whatever was lent within `span`, and returns its length.
+    @discardableResult
+    mutating func remove(_ span: AxisSpan, of id: BucketID) -> Int64 {
+        guard !spans.isEmpty, let known: [AxisSpan] = spans[id] else { return 0 }
+        var (rest, removed): ([AxisSpan], Int64) = ([], 0)
         for lent in known {
             let isTouched: Bool = span.receipt != nil ? lent == span : span.start < lent.end && lent.start < span.end
-            if !isTouched { rest.append(lent) }
+            if isTouched { removed += min(lent.end, span.end) - max(lent.start, span.start) } else { rest.append(lent) }
             if isTouched, lent.start < span.start { rest.append(AxisSpan(start: lent.start, end: span.start)) }
             if isTouched, span.end < lent.end { rest.append(AxisSpan(start: span.end, end: lent.end)) }
         }
         count += rest.count - known.count
         spans[id] = rest.isEmpty ? nil : rest
+        return removed
     }
 
     mutating func forget(_ id: BucketID) { count -= spans.removeValue(forKey: id)?.count ?? 0 }

@@ -61,20 +61,34 @@ struct BorrowedTokenTests {
         #expect(run.take(3).retryAfter > 58 * 864)
     }
 
-    @Test(arguments: [true, false])
-    func shortAllowancesDoNotEmptyASlowerBucket(isOfPlan: Bool) throws {
+    /// A fast rate, whose plan `b` is slow. Each node has had calls, and holds an allowance of about 100 tokens.
+    private func runWithShortLoans() -> (ModelRun, slow: Model.Rule) {
         var rule = Model.Rule("r", rate: Model.Rate(1_000, per: 1))
-        rule.plans["b"] = Model.Plan()
-        rule.plans["b"]!.rate = daily(200)
+        rule.plans["b"] = Model.Plan(rate: daily(200))
         let run = ModelRun(rule)
         for i in 0..<60 {
             _ = run.answers(to: .acquire([permit(1)]), at: i % 3)
             run.cluster.run(for: 2_000_000)
         }
         rule.rate = daily(200)
-        _ = run.answers(to: isOfPlan ? .key(rule: "r", key: "k", .plan("b")) : .put(rule), at: 0)
-        run.cluster.run(for: 2_000_000_000)
-        #expect(try #require(run.answers(to: .key(rule: "r", key: "k", .look), at: 0)[0].state?.rateRemaining) >= 140)
+        return (run, rule)
+    }
+
+    @Test(arguments: 0..<3, [0, 50])
+    func aSlowerRateCountsOnlyWhatShortAllowancesHaveSpent(way: Int, lastCost: Int) throws {
+        let (run, slow) = runWithShortLoans()
+        if lastCost > 0 { #expect(run.answers(to: .acquire([permit(lastCost)]), at: 1)[0].status == .ok) }
+        let changes: [Model.Call] = [
+            .put(slow), .key(rule: "r", key: "k", .plan("b")), .acquire([Model.Permit("r", "k", plan: "b")]),
+        ]
+        #expect(run.answers(to: changes[way], at: 0)[0].retryAfter < 2)
+        #expect(
+            run.answers(to: .acquire([Model.Permit("r", "k", cost: 201 - max(lastCost - 10, 0), plan: "b")]), at: 2)[0]
+                .status != .ok)
+        run.cluster.run(for: 800_000_000)
+        let look = run.answers(to: .key(rule: "r", key: "k", plan: "b", .look), at: 0)[0]
+        // The last calls drain from when the owner hears of them, which takes up to a tick of 10 ms.
+        #expect((190 - lastCost...min(200, 210 - lastCost)).contains(try #require(look.state?.rateRemaining)))
     }
 
     @Test(arguments: [0, 60])
@@ -97,19 +111,23 @@ struct BorrowedTokenTests {
         #expect(run.look()?.rateRemaining == 85)
     }
 
+    private func charge(_ cost: Int64, in run: ModelRun, at node: Int) -> Decision {
+        let (name, key) = (Array("r".utf8), Array("k".utf8))
+        let bucket = run.cluster.nodes[node].process!.directory!.bucket(rule: name.span.bytes, key: key.span.bytes)!
+        return run.cluster.answers(to: [Call(charging: cost, to: bucket, key: key)], at: node)[0].decision
+    }
+
     @Test func aChargeCountsNoOwnLoanAsDebt() {
         let run = runWithLoan()
-        _ = run.answers(to: .charge(permit(85)), at: 0)
-        #expect(run.answers(to: .acquire([permit(1)]), at: 0)[0].status == .refused)
+        let decision = charge(85, in: run, at: 0)
+        #expect(decision.isAllowed && decision.debt == 0)
     }
 
     @Test(arguments: [(daily(1_000), []), (nil, monthly(1_000))] as [(Model.Rate?, [Model.Quota])])
     func aChargeCountsNoOtherNodesLoanAsDebt(rate: Model.Rate?, quotas: [Model.Quota]) {
         let run = ModelRun(Model.Rule("r", rate: rate, quotas: quotas))
         run.perform(.hurriedCall(.acquire([permit(1)]), node: 0, times: 120))
-        let (name, key) = (Array("r".utf8), Array("k".utf8))
-        let bucket = run.cluster.nodes[1].process!.directory!.bucket(rule: name.span.bytes, key: key.span.bytes)!
-        let decision = run.cluster.answers(to: [Call(charging: 880, to: bucket, key: key)], at: 1)[0].decision
+        let decision = charge(880, in: run, at: 1)
         #expect(decision.isAllowed && decision.debt < 2_000_000_000)
     }
 

@@ -194,13 +194,13 @@ extension Holder {
             for request in waiting { fail(request, cause, now: now) }
             return
         }
-        var answer: AccountAnswer = answer
-        // This holder knows what has become of its own allowance.
-        if answer.borrowed < .max, let own = accounts.open[at: at].loan, own.isInWindows(of: answer) {
-            answer.borrowed = max(0, answer.borrowed - own.view.answer.lent)
-        }
         let view: AccountView = view(
             of: account, asked: bucket, key: accounts.open[at: at].key, policy, answer, now: now)
+        // This holder knows what has become of its own allowance.
+        if (1..<Int64.max).contains(answer.borrowed), let own = accounts.open[at: at].loan, own.isInWindows(of: answer)
+        {
+            view.discount(borrowed: own.view.answer.lent)
+        }
         decide(asked, by: view, now: now)
         if bucket.isAccount { beginLoan(view, asked, store: store, now: now) }
         accounts.spareViews.add(view)

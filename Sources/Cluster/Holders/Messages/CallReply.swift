@@ -62,7 +62,9 @@ extension ByteWriter {
             KeyState(plan: $0.plan, isPlanStored: $0.isPlanStored, blockedUntil: $0.blockedUntil, limits: $0.limits)
         }
         write(KeyAnswer.done(state))
-        if let account = decision.account { write(account.tokens) }
+        guard let account = decision.account else { return }
+        write(account.tokens)
+        write(account.borrowed)
     }
 }
 
@@ -81,8 +83,8 @@ extension ByteReader {
         guard case .done(let state) = try readKeyAnswer() else { throw DecodingFailure("a decision without a state") }
         guard let state else { return decision }
         decision.account = AccountDetails(
-            plan: state.plan, isPlanStored: state.isPlanStored, limits: state.limits, blockedUntil: state.blockedUntil,
-            tokens: try read())
+            plan: (state.plan, state.isPlanStored), limits: state.limits, blockedUntil: state.blockedUntil,
+            tokens: try read(), view: nil, borrowed: try read())
         return decision
     }
 }

@@ -133,6 +133,9 @@ extension ReportItem {
     private static let givesBack: UInt32 = 1 << 27
     /// Its request makes a reservation, whose id comes last.
     private static let reserves: UInt32 = 1 << 26
+    /// Its requests can do without their spans.
+    private static let mayRefund: UInt32 = 1 << 25
+    private static let groupFlags: UInt32 = gathers | critical | closed | charges | givesBack | reserves | mayRefund
     fileprivate static let settledBytes = 24
 
     fileprivate func encode(into writer: inout ByteWriter) {
@@ -165,6 +168,7 @@ extension ReportItem {
                 writer.write(group.firstTicket)
                 var bits: UInt32 = group.count | Self.bits(of: group.purpose)
                 if group.gathers { bits |= Self.gathers }
+                if group.mayRefund { bits |= Self.mayRefund }
                 if group.priority == .critical { bits |= Self.critical }
                 if group.closed != 0 { bits |= Self.closed }
                 if group.reservation != 0 { bits |= Self.reserves }
@@ -279,11 +283,11 @@ extension ReportItem {
         for _ in 0..<count {
             let (ticket, count) = (try reader.read(UInt64.self), try reader.read(UInt32.self))
             var group = WaitingGroup(
-                firstTicket: ticket, count: count & ~(gathers | critical | closed | charges | givesBack | reserves),
+                firstTicket: ticket, count: count & ~groupFlags,
                 purpose: purpose(of: count),
                 time: try reader.read(), maximumWait: try reader.read(),
                 priority: count & critical != 0 ? .critical : .normal)
-            group.gathers = count & gathers != 0
+            (group.gathers, group.mayRefund) = (count & gathers != 0, count & mayRefund != 0)
             group.closed = count & closed != 0 ? try reader.read(Int64.self, otherThan: 0) : 0
             group.reservation = count & reserves != 0 ? try reader.read(UInt64.self, otherThan: 0) : 0
             groups.append(group)

@@ -46,6 +46,10 @@ extension Owner {
             {
                 item.settlement = nil
             }
+            if item.used > 0 {
+                let axis: AxisTime = tenures[item.range].axis(at: now)
+                tenures[item.range].noteReported(item.used, of: NamedBucket(item), axis: axis)
+            }
             // What a holder settles under another version of the rule still counts.
             if !isCurrent(NamedBucket(item), in: item.range, state: state) {
                 for group in item.waiting { give(Verdict(.notOwner, for: group), to: report.conversation) }
@@ -153,6 +157,8 @@ extension Owner {
         // A full bucket stores no more tokens, so it must not keep any from a request.
         let spare = max(0, bucket.terms.room(for: waiter.group.priority) - waiter.group.time)
         let closed = min(closed + waiter.group.closed, spare)
+        var waiter: Tenure.Waiter = waiter
+        if waiter.group.mayRefund, !tenures[range].mayGather(waiter.group, axis: axis) { waiter.group.gathers = false }
         var rest = reuse(waiter, in: range, &bucket, closed: closed, state: state, now: now)
         var isAnyRefused = false
         let atOnce = tenures[range].dueAtOnce(rest.group, of: bucket, closed: closed, axis: axis)
@@ -227,6 +233,7 @@ extension Owner {
             guard case .admitted(let end) = reuse else { break }
             let shown = tenures[range].shownTat(of: bucket, axis: axis)
             bucket.record.mayFall = true
+            tenures[range].noteSpent(waiter.group.time, of: bucket.id, bucket.record, axis: axis)
             count { $0.admitted += 1 }
             trace(waiter.group.time, waiter.group, of: waiter.bucket, shown: shown, in: range, at: now)
             nameAdmissions(1, of: waiter, axis: axis)

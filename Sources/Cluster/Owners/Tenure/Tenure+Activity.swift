@@ -76,6 +76,7 @@ extension Tenure {
         activities.forEach { id, activity in if !awaited.contains(id) { watched.append((id, activity)) } }
         for (id, activity) in watched {
             let spending = activity.spending(at: axis)
+            expireEarlierLoans(of: id, axis: axis)
             let isSettled: Bool = !awaitsReturns(of: id, activity, at: axis)
             if isSettled { endEarlierLoans(of: id) }
             let isOver = spending == 0 && isSettled
@@ -92,9 +93,9 @@ extension Tenure {
         }
     }
 
-    /// Whether holders will soon return allowances. A later tenure could not take them back.
+    /// Whether holders will soon return allowances or gathered spans. A later tenure could not take them back.
     func awaitsReturns(at axis: AxisTime) -> Bool {
-        var awaits = false
+        var awaits: Bool = axis - gatheredAt < Tenure.gatheringTime
         activities.forEach { id, activity in awaits = awaits || awaitsReturns(of: id, activity, at: axis) }
         return awaits
     }
@@ -108,6 +109,7 @@ extension Tenure {
     /// Whether holders have allowances of a key, and may still return them.
     private func awaitsReturns(of id: BucketID, _ activity: Activity, at axis: AxisTime) -> Bool {
         axis - activity.lentAt < Loans.returningTime && longAllowances.time(of: id) > 0
+            || !earlierLoans.isEmpty && earlierLoans[id]?.short.time ?? 0 > 0
     }
 }
 

@@ -6,35 +6,15 @@ import LimiterCore
 // them, and what they leave comes back at the rate in force (docs/internals/proof.md, "Rules that change").
 
 extension Tenure {
-    /// A key's ``longAllowances`` under an earlier rate. The key lends nothing more until they are settled, so they all
-    /// have that one rate.
+    /// A key's allowances under an earlier rate. The key lends nothing more until they are settled, so they all have
+    /// that one rate. The long ones are in ``longAllowances``.
     struct EarlierLoans {
         var rate: LimitTag
         /// Where their tokens lie under the rate in force. No holder has any of this time.
         var span: AxisSpan
-        /// The time at ``rate`` that the conversion has forgiven. So much of what comes back frees nothing.
-        var forgiven: Int64
-    }
-
-    /// Counts a bucket's first seconds as lent, unless they are known to be spent. Short allowances may have them, and
-    /// would expire long before a slower rate refills their tokens. Returns false if it does not.
-    mutating func includeShortLoans(of bucket: OwnedBucket, axis: AxisTime) -> Bool {
-        let (id, record): (BucketID, BucketRecord) = (bucket.id, bucket.record)
-        guard record.isEstimate, record.hasLent, axis >= crashedUntil, earlierLoans[id] == nil, canWatch(id),
-            longAllowances.hasRoom
-        else { return false }
-        let near = AxisSpan(start: axis, end: min(bucket.tat, axis + HeldSpan.longLife))
-        longAllowances.remove(near, of: id)
-        longAllowances.add(near, of: id, at: axis)
-        if record.spentStart < record.spentEnd {
-            longAllowances.remove(AxisSpan(start: record.spentStart, end: record.spentEnd), of: id)
-        }
-        for part in returned.parts(of: id, at: axis) {
-            longAllowances.remove(AxisSpan(start: part.start, end: part.end), of: id)
-        }
-        let at: Int = watch(id, at: axis)
-        activities[at].lentAt = axis
-        return true
+        var short = UnreportedTime(time: 0, until: .never)
+        /// The part of ``short`` that the conversion has not counted, since it would be debt. It frees nothing.
+        var forgiven: Int64 = 0
     }
 
     /// How much of a key's usage is in long allowances, in the virtual time of its record.
@@ -44,38 +24,55 @@ extension Tenure {
 
     /// Remembers where a conversion has put a key's allowances, and forgets its traffic under the old rate.
     mutating func awaitLoans(_ loans: EarlierLoans, of id: BucketID, axis: AxisTime) {
-        guard loans.span.length > 0, let at = activities.find(id) else { return unwatch(id) }
+        guard loans.span.length > 0 else { return unwatch(id) }
+        let at: Int = watch(id, at: axis)
         activities[at] = Activity(since: axis, lentAt: activities[at].lentAt)
-        let first: EarlierLoans = earlierLoans[id] ?? loans
-        earlierLoans[id] = EarlierLoans(rate: first.rate, span: loans.span, forgiven: first.forgiven)
+        earlierLoans[id, default: loans].span = loans.span
     }
 
     /// Takes back what is left of allowances from before a conversion. Returns the spans that are none of those.
     mutating func takeBackEarlier(_ spans: [SettledSpan], of named: NamedBucket, axis: AxisTime) -> [SettledSpan] {
-        guard !earlierLoans.isEmpty, let id = recordID(of: named), var loans = earlierLoans[id],
-            loans.rate.hasSameRate(as: LimitTag(rule: 0, terms: named.terms)), let at = buckets.find(id)
+        guard !earlierLoans.isEmpty, let id = recordID(of: named), let loans = earlierLoans[id],
+            loans.rate.hasSameRate(as: LimitTag(rule: 0, terms: named.terms))
         else { return spans }
-        var (others, unused): ([SettledSpan], Int64) = ([], 0)
+        var (others, long, short): ([SettledSpan], Int64, Int64) = ([], 0, 0)
         for span in spans {
-            let lent: Int64 = longAllowances.time(of: id)
-            longAllowances.remove(AxisSpan(start: span.start, end: span.start + span.used), of: id)
-            let unspent: Int64 = longAllowances.time(of: id)
-            longAllowances.remove(AxisSpan(start: span.start + span.used, end: span.end), of: id)
-            unused += unspent - longAllowances.time(of: id)
-            if longAllowances.time(of: id) == lent { others.append(span) }
+            let spent: Int64 = longAllowances.remove(AxisSpan(start: span.start, end: span.start + span.used), of: id)
+            let rest = AxisSpan(start: span.start + span.used, end: span.end)
+            let unused: Int64 = longAllowances.remove(rest, of: id)
+            long += unused
+            if short < loans.short.time, !rest.isLong(at: axis) {
+                short += rest.length - unused
+            } else if spent + unused == 0 {
+                others.append(span)
+            }
         }
-        (unused, loans.forgiven) = (max(0, unused - loans.forgiven), max(0, loans.forgiven - unused))
-        let time: Int64 = min(loans.rate.convert(unused, to: tags[buckets[at].tag]), lentTime(of: id, axis: axis))
+        freeEarlierLoans(of: id, long: long, short: min(short, loans.short.time), axis: axis)
+        return others
+    }
+
+    /// Frees the short allowances of an earlier rate that nobody has reported as spent in time.
+    mutating func expireEarlierLoans(of id: BucketID, axis: AxisTime) {
+        guard !earlierLoans.isEmpty, let short = earlierLoans[id]?.short, short.time > 0, axis >= short.until else {
+            return
+        }
+        freeEarlierLoans(of: id, long: 0, short: short.time, axis: axis)
+    }
+
+    /// The times are in the earlier rate.
+    private mutating func freeEarlierLoans(of id: BucketID, long: Int64, short: Int64, axis: AxisTime) {
+        guard var loans = earlierLoans[id], var bucket = storedBucket(id) else { return endEarlierLoans(of: id) }
+        let unused: Int64 = long + max(0, short - loans.forgiven)
+        (loans.short.time, loans.forgiven) = (loans.short.time - short, max(0, loans.forgiven - short))
+        let time: Int64 = min(loans.rate.convert(unused, to: tags[bucket.record.tag]), lentTime(of: id, axis: axis))
         if time > 0 {
-            var bucket = OwnedBucket(id: id, terms: named.terms, record: buckets[at])
             let start: AxisTime = loans.span.end - time
             fileSpent(of: &bucket, axis: axis)
             returned.add(ReturnedSpans.Part(start: start, free: start, end: loans.span.end), to: &bucket, at: axis)
-            (buckets[at], loans.span.end) = (bucket.record, start)
+            (buckets[buckets.find(id)!], loans.span.end) = (bucket.record, start)
         }
         earlierLoans[id] = loans
-        if longAllowances.time(of: id) == 0 { endEarlierLoans(of: id) }
-        return others
+        if longAllowances.time(of: id) == 0, loans.short.time == 0 { endEarlierLoans(of: id) }
     }
 
     /// Lets a key lend again. What has not come back stays used.

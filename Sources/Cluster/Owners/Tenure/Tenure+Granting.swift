@@ -65,6 +65,7 @@ extension Tenure {
                 fileSpent(of: &bucket, axis: axis)
             }
             bucket.note(group, from: start, axis: axis)
+            noteSpent(time, of: bucket.id, bucket.record, axis: axis)
             if group.needsOwnSpans {
                 lentUntil = max(lentUntil, bucket.tat - bucket.terms.tolerance, axis + Loans.longestLife)
             }
@@ -122,9 +123,10 @@ extension Tenure {
             longAllowances.add(allowance, of: bucket.id, at: axis)
             bucket.record.mayFall = true
         } else {
-            // Nobody reports how much of it expires.
+            // Nobody settles what expires of it.
             bucket.record.isEstimate = true
         }
+        awaitReports(on: allowance, of: bucket, axis: axis)
         bucket.tat = allowance.end
         lentUntil = max(lentUntil, axis + Loans.longestLife)
         wasUsed = true

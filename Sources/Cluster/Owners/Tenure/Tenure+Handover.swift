@@ -6,6 +6,20 @@ import LimiterCore
 // next owner as they would have to this one (docs/internals/proof.md, "Tokens that come back").
 
 extension Tenure {
+    /// How long a release waits for the calls that hold spans, in nanoseconds.
+    static let gatheringTime: Int64 = 300_000_000
+    /// A refund loses the refill of its call's time. A span that is no longer than that is as well lost.
+    private static let negligibleSpan: Int64 = 20_000_000
+
+    /// Whether requests that can do without their spans get them. Only this tenure can take those back, so they get
+    /// none while the range is about to move.
+    mutating func mayGather(_ group: WaitingGroup, axis: AxisTime) -> Bool {
+        guard group.time > Tenure.negligibleSpan else { return true }
+        guard axis - wantedAt > Loans.returningTime else { return false }
+        gatheredAt = axis
+        return true
+    }
+
     func handover(at axis: AxisTime) -> Handover {
         var handover = Handover(reservations: reserved.all, lentUntil: max(lentUntil, inheritedUntil, inheritsAt))
         guard !isLegacy else { return handover }

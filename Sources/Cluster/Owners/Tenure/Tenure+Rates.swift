@@ -17,15 +17,34 @@ extension Tenure {
     /// Other time that may never have been used, and cannot come back, can empty the bucket but not take it into debt.
     func convertedTat(of bucket: OwnedBucket, to tag: LimitTag, without time: Int64 = 0, axis: AxisTime) -> AxisTime {
         let (old, all) = (tags[bucket.record.tag], max(0, shownTat(of: bucket, axis: axis) - axis))
-        let used: Int64 = max(0, all - time)
+        let (used, short): (Int64, UnreportedTime?) = (max(0, all - time), unreportedTime(of: bucket, axis: axis))
         let known: Int64 =
             axis < crashedUntil
-            ? max(all - Tenure.crashCost, ownSpentTime(of: bucket, axis: axis)) : max(0, used - HeldSpan.longLife)
+            ? max(all - Tenure.crashCost, ownSpentTime(of: bucket, axis: axis))
+            : max(0, used - (short?.time ?? HeldSpan.longLife))
+        if let short, axis >= short.until { return axis + old.convert(known, to: tag) }
         let isEstimate: Bool = bucket.record.isEstimate && (bucket.record.hasLent || axis < crashedUntil)
         let certain: Int64 = isEstimate ? min(used, known) : used
         let (least, most) = (old.convert(certain, to: tag), old.convert(used, to: tag))
         if axis < crashedUntil, !bucket.record.hasLent { return axis + min(most, least + (used - certain)) }
         return axis + max(least, min(most, bucket.terms.tolerance))
+    }
+
+    /// Where a bucket's allowances lie at the rate of `tag`: at the end of its usage.
+    private func convertedLoans(of bucket: OwnedBucket, to tag: LimitTag, axis: AxisTime) -> EarlierLoans {
+        let (old, long): (LimitTag, Int64) = (tags[bucket.record.tag], lentTime(of: bucket.id, axis: axis))
+        let start: AxisTime = convertedTat(of: bucket, to: tag, without: long, axis: axis)
+        let end: AxisTime = convertedTat(of: bucket, to: tag, axis: axis)
+        var loans = EarlierLoans(rate: old, span: AxisSpan(start: start, end: end))
+        let used: Int64 = max(0, shownTat(of: bucket, axis: axis) - axis - long)
+        // Otherwise the short ones still expire by themselves.
+        guard start - axis > max(used, HeldSpan.longLife), let short = unreportedTime(of: bucket, axis: axis),
+            axis < short.until, canWatch(bucket.id)
+        else { return loans }
+        loans.span = AxisSpan(
+            start: axis + old.convert(used - short.time, to: tag), end: start + old.convert(long, to: tag))
+        (loans.short, loans.forgiven) = (short, max(0, short.time - tag.convert(start - loans.span.start, to: old)))
+        return loans
     }
 
     /// Notes that a key has another plan with the same rate.
@@ -40,21 +59,13 @@ extension Tenure {
     /// Puts another rate in force. The log's bound is in the old rate's virtual time, so it is replaced.
     mutating func convert(_ bucket: inout OwnedBucket, to tag: LimitTag, log: borrowing RangeState, axis: AxisTime) {
         let old = bucket.record
-        let (end, all) = (convertedTat(of: bucket, to: tag, axis: axis), shownTat(of: bucket, axis: axis) - axis)
-        var forgiven: Int64 = 0
-        // A key that is in debt has had those seconds forgiven.
-        if end - axis > max(all, HeldSpan.longLife), end - axis <= bucket.terms.tolerance,
-            includeShortLoans(of: bucket, axis: axis)
-        {
-            forgiven = max(0, all - tag.convert(end - axis, to: tags[old.tag]))
-        }
-        let lent = AxisSpan(
-            start: convertedTat(of: bucket, to: tag, without: lentTime(of: bucket.id, axis: axis), axis: axis), end: end
-        )
+        let loans: EarlierLoans = convertedLoans(of: bucket, to: tag, axis: axis)
+        let lent: AxisSpan = loans.span
         var new = BucketRecord(tat: lent.end, loweredAt: old.loweredAt)
         (new.carriedOver, new.mayFall) = (old.carriedOver, true)
         let spent: AxisTime = axis + tags[old.tag].convert(spentTime(of: bucket, axis: axis), to: tag)
-        (new.spentStart, new.spentEnd) = (axis, old.isEstimate ? min(spent, lent.start) : lent.start)
+        let isKnown: Bool = !old.isEstimate || loans.short.until > .never
+        (new.spentStart, new.spentEnd) = (axis, isKnown ? lent.start : min(spent, lent.start))
         new.isEstimate = old.isEstimate && axis < crashedUntil && !old.hasLent
         if inherited[bucket.id] != nil {
             inherited[bucket.id] = new.spentEnd - tags[old.tag].convert(ownSpentTime(of: bucket, axis: axis), to: tag)
@@ -64,7 +75,7 @@ extension Tenure {
         }
         reserved.convert(of: bucket.id, from: tags[old.tag], to: tag, axis: axis)
         conversions.append((bucket.id, tag))
-        awaitLoans(EarlierLoans(rate: tags[old.tag], span: lent, forgiven: forgiven), of: bucket.id, axis: axis)
+        awaitLoans(loans, of: bucket.id, axis: axis)
         new.tag = tags.add(tag)
         tags.remove(old.tag)
         bucket.record = new

@@ -120,11 +120,18 @@ extension Tenure {
 
     /// A live key's bucket where no request names its terms. It has the record's rate, and no limit of its burst.
     mutating func bucket(of id: BucketID, log: borrowing RangeState, axis: AxisTime) -> OwnedBucket? {
-        guard let record = record(of: id, log: log, axis: axis) else { return nil }
-        let tag: LimitTag = tags[record.tag]
+        guard record(of: id, log: log, axis: axis) != nil, var bucket = storedBucket(id) else { return nil }
+        bucket.bound = log.bounds.bound(id)
+        return bucket
+    }
+
+    /// The same without its bound, and only if the key has a record.
+    func storedBucket(_ id: BucketID) -> OwnedBucket? {
+        guard let at = buckets.find(id) else { return nil }
+        let tag: LimitTag = tags[buckets[at].tag]
         let terms = BucketTerms(
             emissionInterval: tag.emissionInterval, tolerance: Limit.maximumTolerance, unit: tag.unit, isExact: false)
-        return OwnedBucket(id: id, terms: terms, record: record, bound: log.bounds.bound(id))
+        return OwnedBucket(id: id, terms: terms, record: buckets[at])
     }
 
     /// Where a key without a bound of its own starts: at or beyond everything that earlier tenures could hand out.

@@ -12,8 +12,7 @@ extension Tenure {
     /// Takes back what a reservation or an allowance has not used.
     mutating func takeBack(_ settled: SettledSpan, to bucket: inout OwnedBucket, axis: AxisTime) {
         if settled.used < settled.end - settled.start { bucket.record.mayFall = true }
-        let lent: Int64 = longAllowances.time(of: bucket.id)
-        longAllowances.remove(AxisSpan(start: settled.start, end: settled.end), of: bucket.id)
+        let lent: Int64 = longAllowances.remove(AxisSpan(start: settled.start, end: settled.end), of: bucket.id)
         fileSpent(of: &bucket, axis: axis)
         let receipt = Receipt(start: settled.start, end: settled.end)
         for span in receipt.map({ receipts.redeem($0, used: settled.used, of: bucket.id) }) ?? [settled] {
@@ -21,7 +20,7 @@ extension Tenure {
             returned.add(part, to: &bucket, at: axis)
         }
         if !bucket.record.hasLent { keepSpent(of: bucket.id, in: &bucket.record, axis: axis) }
-        guard longAllowances.time(of: bucket.id) < lent else { return }
+        guard lent > 0 else { return }
         // What the axis passes of an allowance never comes back.
         if settled.start < axis || returned.time(of: bucket.id, upTo: axis + Loans.returningTime, at: axis) > 0 {
             bucket.record.isEstimate = true
@@ -54,6 +53,7 @@ extension Tenure {
         returned.expire(at: axis)
         receipts.expire(at: axis)
         reserved.expire(at: axis)
+        expireReportedUsage(axis: axis)
         if axis >= inheritsAt { inherited = [:] }
         if !inheritedSpans.isEmpty { inheritedSpans = inheritedSpans.filter { $0.value.contains { $0.end > axis } } }
     }
@@ -74,10 +74,14 @@ extension Tenure {
         let end = bucket.record.spentEnd
         let start = max(end - time, bucket.record.spentStart, axis)
         bucket.record.mayFall = true
-        guard start < end else { return returned.free(time, of: &bucket, at: axis) }
-        bucket.record.spentEnd = start
-        returned.add(ReturnedSpans.Part(start: start, free: start, end: end), to: &bucket, at: axis)
-        return (end - start) + returned.free(time - (end - start), of: &bucket, at: axis)
+        var freed: Int64 = max(0, end - start)
+        if freed > 0 {
+            bucket.record.spentEnd = start
+            returned.add(ReturnedSpans.Part(start: start, free: start, end: end), to: &bucket, at: axis)
+        }
+        freed += returned.free(time - freed, of: &bucket, at: axis)
+        noteSpent(-freed, of: bucket.id, bucket.record, axis: axis)
+        return freed
     }
 
     /// The `tat` reported to holders, computed as if all returned time were at the end of the bucket.

@@ -81,6 +81,10 @@ struct Tenure: ~Copyable {
     var longAllowances = LentSpans(capacity: 4 * Tenure.maximumActivities)
     /// The keys among those whose rate has changed since they lent.
     var earlierLoans: [BucketID: EarlierLoans] = [:]
+    /// The keys that have lent short allowances, and have not been full since.
+    var reported = KeyedTable<ReportedUsage>(capacity: .max)
+    /// When a span was last handed out that the release waits for.
+    var gatheredAt: AxisTime = .never
     /// When ``activities`` are reviewed next.
     var nextReview = AxisTime.never
     /// When the leader last asked for the range.

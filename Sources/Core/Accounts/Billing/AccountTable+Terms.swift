@@ -72,7 +72,7 @@ extension AccountTable {
             }
         }
         // Credits have paid for the last tokens, so those go first.
-        window.fromCredits = max(0, min(used, window.fromCredits - max(0, window.counter.used - used)))
+        window.fromCredits = max(0, window.fromCredits - max(0, window.counter.used - used))
         (window.counter.used, window.counter.start) = (used, clock.time)
         store(window, of: customer)
         return replaced

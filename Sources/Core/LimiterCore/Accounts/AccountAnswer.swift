@@ -87,6 +87,11 @@ public struct AccountAnswer: Hashable, Sendable {
 
     package init(_ refusal: Refusal = .quota) { self.refusal = refusal }
 
+    /// The wait for tokens that a window lacks. It is short if holders may return them.
+    static func wait(_ wait: Int64, lacking tokens: Int64, borrowed: Int64) -> Int64 {
+        tokens <= borrowed ? min(wait, maximumLife) : wait
+    }
+
     /// Whether the log knew the call's idempotency key.
     package var isRepeat: Bool { refusal == .replayed || refusal == .conflict }
 

@@ -13,6 +13,8 @@ public final class AccountDetails: Equatable, Sendable {
     public let tokens: Int64
     /// Where the tokens came from, so that they can go back.
     let view: AccountView?
+    /// See ``AccountAnswer/borrowed``.
+    package let borrowed: Int64
 
     /// Details for a stand-in in tests, or from a message.
     public convenience init(
@@ -22,10 +24,11 @@ public final class AccountDetails: Equatable, Sendable {
         self.init(plan: (plan, isPlanStored), limits: limits, blockedUntil: blockedUntil, tokens: tokens, view: nil)
     }
 
-    init(
+    package init(
         plan: (name: String?, isStored: Bool), limits: [LimitStanding], blockedUntil: Int64?, tokens: Int64,
-        view: AccountView?
+        view: AccountView?, borrowed: Int64 = 0
     ) {
+        self.borrowed = view?.answer.borrowed ?? borrowed
         (self.plan, isPlanStored) = plan
         (self.limits, self.blockedUntil, self.tokens, self.view) = (limits, blockedUntil, tokens, view)
     }

@@ -31,6 +31,9 @@ package final class AccountView: @unchecked Sendable {
         return view
     }
 
+    /// Counts so many tokens no longer as borrowed. Nobody else may have the view yet.
+    package func discount(borrowed tokens: Int64) { answer.borrowed = max(0, answer.borrowed - tokens) }
+
     /// Whether its requests take tokens from any quota.
     package var hasQuotas: Bool { !answer.windows.isEmpty }
 
@@ -102,8 +105,8 @@ package final class AccountView: @unchecked Sendable {
             let missing: Int64 = cost - standing(of: i, after: spent, now: now).remaining
             guard missing > 0 else { continue }
             let short: LimitStanding = standing(of: i, after: after, now: now)
-            let longest: Int64 = missing <= answer.borrowed ? AccountAnswer.maximumLife : .max
-            let wait: Int64 = min(longest, wait(for: cost, in: i, short, now: now))
+            let whole: Int64 = wait(for: cost, in: i, short, now: now)
+            let wait: Int64 = AccountAnswer.wait(whole, lacking: missing, borrowed: answer.borrowed)
             guard decision.retryAfter >= 0, cost > largestCost(in: i, after: spent) || wait >= decision.retryAfter
             else {
                 continue

@@ -69,13 +69,12 @@ public struct Decision: Equatable, Sendable {
 
     public var isAllowed: Bool { outcome == .allowed }
 
-    /// After a charge, how long the key refuses requests, in nanoseconds. A quota's debt ends with its window.
+    /// After a charge, how long the key is in debt, in nanoseconds. A quota's debt ends with its window.
     package var debt: Int64 {
         (account?.limits ?? []).reduce(dueIn) { longest, standing in
             let excess: Int64 = (Amount(standing.used) - standing.fromCredits - standing.limit).value
             guard standing.kind == .quota, excess > 0 else { return longest }
-            let isBorrowed: Bool = excess <= account?.view?.answer.borrowed ?? 0
-            return max(longest, min(standing.resetAfter, isBorrowed ? AccountAnswer.maximumLife : .max))
+            return max(longest, AccountAnswer.wait(standing.resetAfter, lacking: excess, borrowed: account!.borrowed))
         }
     }
 

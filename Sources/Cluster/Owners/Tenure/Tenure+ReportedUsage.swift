@@ -1,0 +1,77 @@
+import ClusterState
+import Holders
+import LimiterCore
+
+// A short allowance is not settled, so its bucket counts it as used until it expires. Under a slower rate, that could
+// take days. So the owner also follows what holders report as spent, and a conversion goes by that
+// (docs/internals/proof.md, "Rules that change").
+
+extension Tenure {
+    /// What a key with short allowances is known to have used.
+    struct ReportedUsage: BitwiseCopyable {
+        /// Its `tat` if each token had been spent when the owner heard of it.
+        var tat: AxisTime
+        /// By when all that its short allowances can admit has been reported.
+        var completeAt: AxisTime
+    }
+
+    /// Virtual time of short allowances that nobody has reported as spent.
+    struct UnreportedTime {
+        var time: Int64
+        /// From this axis time on, it counts as unused.
+        var until: AxisTime
+    }
+
+    /// How long the owner waits for the report of a token that was spent, in nanoseconds.
+    private static let reportingTime: Int64 = 500_000_000
+
+    /// Notes an allowance before its bucket's `tat` has moved.
+    mutating func awaitReports(on allowance: Allowance, of bucket: OwnedBucket, axis: AxisTime) {
+        // A new record knows nothing of its key's earlier ones.
+        if !bucket.record.hasLent, let at = reported.find(bucket.id) { reported.remove(at: at) }
+        guard !allowance.isLong(at: axis) else { return }
+        let completeAt: AxisTime = allowance.end + Tenure.reportingTime
+        if let at = reported.find(bucket.id) {
+            reported[at].completeAt = max(reported[at].completeAt, completeAt)
+        } else if reported.count < Tenure.maximumActivities {
+            let tat: AxisTime = shownTat(of: bucket, axis: axis) - longAllowances.time(of: bucket.id)
+            _ = reported.insert(bucket.id, ReportedUsage(tat: tat, completeAt: completeAt))
+        }
+    }
+
+    /// Notes that so much of a bucket's time was spent, or given back if it is negative.
+    mutating func noteSpent(_ time: Int64, of id: BucketID, _ record: BucketRecord, axis: AxisTime) {
+        guard record.hasLent, let at = reported.find(id) else { return }
+        let known: AxisTime = max(reported[at].tat, axis)
+        reported[at].tat = known + min(time, max(0, record.tat - known))
+    }
+
+    /// Takes a holder's word that it has spent so many tokens of its allowances.
+    mutating func noteReported(_ tokens: Int64, of named: NamedBucket, axis: AxisTime) {
+        guard let id = recordID(of: named) else { return }
+        let rate = LimitTag(rule: 0, terms: named.terms)
+        let time: Int64 = (Amount((tokens - 1) / named.terms.unit + 1) * named.terms.emissionInterval).value
+        if !earlierLoans.isEmpty, let loans = earlierLoans[id], loans.rate.hasSameRate(as: rate) {
+            earlierLoans[id]!.short.time = max(0, loans.short.time - time)
+        } else if let at = buckets.find(id), tags[buckets[at].tag].hasSameRate(as: rate) {
+            noteSpent(time, of: id, buckets[at], axis: axis)
+        }
+    }
+
+    /// Nil if the owner does not know. Reports may be lost, so it is never more than short allowances can hold.
+    func unreportedTime(of bucket: OwnedBucket, axis: AxisTime) -> UnreportedTime? {
+        guard bucket.record.hasLent, axis >= crashedUntil, let at = reported.find(bucket.id) else { return nil }
+        let lent: Int64 = shownTat(of: bucket, axis: axis) - max(reported[at].tat, axis)
+        return UnreportedTime(
+            time: min(max(0, lent - longAllowances.time(of: bucket.id)), HeldSpan.longLife),
+            until: min(reported[at].completeAt, axis + Tenure.reportingTime))
+    }
+
+    /// Forgets the keys whose buckets are full.
+    mutating func expireReportedUsage(axis: AxisTime) {
+        var full: [BucketID] = []
+        reported.forEach { id, _ in if buckets.find(id).map({ buckets[$0].tat <= axis }) ?? true { full.append(id) } }
+        for id in full { reported.remove(at: reported.find(id)!) }
+        reported.shrink()
+    }
+}
