@@ -229,15 +229,17 @@ package struct Judge {
             // Under a slower rate, usage that looks like the cost of a crash counts as time.
             let old: Double = model[name].bucket.perSecond
             let forgiven: Double = model.now < crashedAt + Judge.crashDoubt ? doubt.seconds * old : 0
-            // What a fault may have cost blocks nobody.
-            if doubt.seconds > 0 { choices.append((doubt.more + drained, precision + doubt.seconds, true)) }
+            // What a fault may have cost blocks nobody, even if it has cost nothing.
+            if doubt.seconds > 0 { choices += [(0, 0, true), (doubt.more + drained, precision + doubt.seconds, true)] }
             return choices.flatMap { choice in
                 readings.map { reading in
                     var new: Model = reading
                     new.extraUsage = { other, rate in
                         guard other == name else { return reading.extraUsage(other, rate) }
                         let less: Double = choice.seconds < 0 && rate.perSecond < old ? forgiven : 0
-                        return choice.tokens + choice.seconds * rate.perSecond - less
+                        // Later, it counts as tokens.
+                        let worth: Double = choice.isSpared ? max(old, rate.perSecond) : rate.perSecond
+                        return choice.tokens + choice.seconds * worth - less
                     }
                     if choice.isSpared { new.sparedKeys.insert(name) }
                     return new

@@ -30,10 +30,10 @@ extension SystemTests {
             let file = try #require(page.firstMatch(of: #/(?s)`shop.yaml`:\s+```yaml\n(.*?)```/#)).1
             _ = try folder.write("shop.yaml", String(file))
             func table(in text: String) throws -> [Substring] {
-                let table = try #require(text.firstMatch(of: #/rule +admitted.*\n.*\n.*/#)).0
+                let table = try #require(text.firstMatch(of: #/rule +admitted.*\n.*\n.*\n.*/#)).0
                 return table.replacing(#/[\d.,]+( m?s)?/#, with: "0").split(whereSeparator: \.isWhitespace)
             }
-            #expect(try run(page, in: folder).map(table) == [table(in: page)])
+            #expect(try run(page, in: folder).map(table) == [table(in: page), table(in: page)], "a run and a sweep")
             let calm = try run("$ simulate run --seed 3 --workload shop.yaml --profile calm --seconds 1", in: folder)
             #expect(calm[0].contains("profile calm"), "a flag wins over the file")
         }

@@ -24,7 +24,7 @@ extension Fault {
             return "the network separates \(Figures.nodes(side)) from \(Figures.nodes(others)) for \(time)"
         case .oneWay where Int(amount) % schedule.nodes == node: return "a link that \(who) does not use is cut"
         case .oneWay: return "nothing from \(who) reaches node \(Int(amount) % schedule.nodes + 1) for \(time)"
-        case .cutFromLog: return "\(who) is cut off from the log for \(time)"
+        case .cutFromLog: return "\(who) gets all messages but those of Raft, for \(time)"
         case .slowLinks: return "messages to and from \(who) take \(delay) longer, for \(time)"
         case .lag: return "some messages of \(who) are \(delay) late, for \(time)"
         case .stall: return "\(who) sends its messages \(delay) late, for \(time)"

@@ -7,6 +7,8 @@ package struct FaultStory {
         var heading: String
         /// When its fault ends.
         var end: Int64 = 0
+        /// Whether what it tells loses no tokens.
+        var isHarmless: Bool = true
         var effects: [String] = []
         /// The key ranges that have got a new owner, and when the last one did.
         var moved: (count: Int, last: Int64) = (0, 0)
@@ -43,7 +45,9 @@ package struct FaultStory {
                 fault.duration = min(fault.duration, max(1, schedule.faultTime - fault.at))
             }
             let heading: String = fault.sentence(at: node, called: who, in: schedule)
-            chapters.append(Chapter(time: line.time, heading: heading, end: line.time + fault.duration))
+            let isClean: Bool = fault.kind == .stop || fault.kind == .stopEverybody
+            chapters.append(
+                Chapter(time: line.time, heading: heading, end: line.time + fault.duration, isHarmless: isClean))
         case "skipped" where last > 0: chapters.removeLast()
         case "phase" where last > 0:
             chapters.append(Chapter(time: line.time, heading: "no more faults begin, and the load goes on"))
@@ -77,7 +81,7 @@ package struct FaultStory {
             for effect in chapter.effects { add(effect) }
             if case (1..., let last) = chapter.moved {
                 add(
-                    "within \(Figures.roughSpan(last)), new owners take \(Figures.count(chapter.moved.count, "key range"))"
+                    "within \(Figures.roughSpan(last)), other nodes take over \(Figures.count(chapter.moved.count, "range")) of keys"
                 )
             }
             let own = troubles.prefix { $0.time < end }
@@ -86,9 +90,9 @@ package struct FaultStory {
             for rule in Set(own.map(\.rule)).sorted() {
                 add("callers of \(rule) see \(FaultStory.list(own.filter { $0.rule == rule }.map(\.kind)))")
             }
-            if chapter.time == 0, own.contains(where: { $0.kind == .wronglyRefused }) {
-                add("no fault causes these: another node had borrowed the tokens of a busy key")
-            }
+            guard chapter.isHarmless, own.contains(where: { $0.kind == .wronglyRefused }) else { continue }
+            let isAfterHarm: Bool = chapters.contains { $0.time < chapter.time && !$0.isHarmless }
+            add("the missing tokens were \(isAfterHarm ? "lost to an earlier fault, or " : "")borrowed for a busy key")
         }
         return lines.joined(separator: "\n")
     }

@@ -24,7 +24,7 @@ package struct Load: Sendable, Equatable {
     /// The number of different keys.
     package var keys: Int
     /// Requests a second over all nodes and keys; 0 for bursts only.
-    package var perSecond: Int64
+    package var perSecond: Double
     /// The range of the cost of a request, in tokens. All values are equally likely.
     package var cost: ClosedRange<Int64>
     package var pattern: Pattern
@@ -39,7 +39,7 @@ package struct Load: Sendable, Equatable {
     package var work: Int64?
 
     package init(
-        rule: String, keys: Int = 1, perSecond: Int64, cost: ClosedRange<Int64> = 1...1, pattern: Pattern = .steady,
+        rule: String, keys: Int = 1, perSecond: Double, cost: ClosedRange<Int64> = 1...1, pattern: Pattern = .steady,
         at: Arrival = .all
     ) {
         self.rule = rule
@@ -53,7 +53,7 @@ package struct Load: Sendable, Equatable {
     /// The maximum number of requests in this many seconds.
     package func requests(in seconds: Int) -> Int64 {
         // This cannot overflow, because every factor has a limit.
-        var requests = perSecond * Int64(seconds)
+        var requests = Int64((perSecond * Double(seconds)).rounded(.up))
         if case .bursts(let every, let of) = pattern {
             requests += (Int64(seconds) * 1_000_000_000 / every + 1) * of
         }

@@ -200,9 +200,15 @@ struct WorkloadReader {
 
     private mutating func perSecond(
         _ node: Document?, of load: Document, pattern: Load.Pattern?, path: String
-    ) -> Int64? {
+    ) -> Double? {
+        if case .bare(let word)? = node?.content, word.wholeMatch(of: #/[0-9]{1,6}\.[0-9]{1,2}|0\.[0-9]{3,6}/#) != nil,
+            let fraction = Double(word), fraction > 0
+        {
+            return fraction
+        }
         if let node {
             return reader.integer(node, path: path, name: "perSecond", range: 1...Workload.maximumPerSecond)
+                .map { Double($0) }
         }
         // Bursts need no steady load. An invalid pattern may have been meant as bursts.
         if case .bursts = pattern { return 0 }

@@ -97,6 +97,9 @@ enum WorkloadFile {
         else {
             throw stop("\(path) cannot be read as text", code: 78)
         }
+        if text.prefix(40).filter({ !$0.isWhitespace }).hasPrefix(#"{"recording":"#) {
+            throw stop("\(path) is a recording: use `simulate replay-traffic \(path) --profile split`", code: 78)
+        }
         do { return try WorkloadFiles.Workload.read(text, file: path) } catch { throw stop("\(error)", code: 78) }
     }
 }
@@ -107,7 +110,7 @@ extension Simulator.Workload {
         var loads: [Load] = []
         for load in file.loads {
             let arrivals = load.at == .one || load.pattern == .hot ? 1 : file.nodes
-            let perNode = Double(load.perSecond) / Double(arrivals)
+            let perNode = load.perSecond / Double(arrivals)
             func entry(_ perSecond: Double, _ pattern: Load.Pattern) -> Load {
                 var entry = Load(load.rule, keys: load.keys, perSecond: perSecond, cost: load.cost, pattern: pattern)
                     .with(

@@ -21,10 +21,13 @@ struct Choice: ParsableArguments {
 
     @Option(
         help: """
-            The load: standard, hot, cold, slow or quiet, or a file of your own (docs/guides/trying-limits.md has its format). \
+            The load: \(Simulator.Workload.all.map(\.name).joined(separator: ", ")), or a file of your own \
+            (docs/guides/trying-limits.md has its format). \
             By default, the seed chooses.
             """)
     var workload: String?
+
+    var hasWorkloadFile: Bool { workload.map { Simulator.Workload.named($0) == nil } ?? false }
 
     func validate() throws {
         if let profile, Profile(rawValue: profile) == nil {
@@ -36,7 +39,7 @@ struct Choice: ParsableArguments {
         if let seconds, !(1...3600).contains(seconds) {
             throw ValidationError("--seconds must be from 1 to 3600, not \(seconds)")
         }
-        if let workload, Simulator.Workload.named(workload) == nil, !FileManager.default.fileExists(atPath: workload) {
+        if let workload, hasWorkloadFile, !FileManager.default.fileExists(atPath: workload) {
             throw ValidationError(
                 "there is no file or workload '\(workload)': name a file, or choose one of \(Simulator.Workload.all.map(\.name).joined(separator: ", "))"
             )
@@ -47,7 +50,7 @@ struct Choice: ParsableArguments {
     func maker() throws -> @Sendable (UInt64) -> Schedule {
         var (profile, nodes, seconds) = (profile, nodes, seconds)
         var load = workload.flatMap { Simulator.Workload.named($0) }
-        let isUsers: Bool = workload != nil && load == nil
+        let isUsers: Bool = hasWorkloadFile
         if let workload, isUsers {
             var file = try WorkloadFile.read(workload)
             file.nodes = nodes ?? file.nodes

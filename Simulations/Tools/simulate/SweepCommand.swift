@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import RunReports
 import Simulator
 import TerminalOutput
 
@@ -22,7 +23,7 @@ struct SweepCommand: AsyncParsableCommand {
     func validate() throws {
         guard let range = SweepCommand.range(seeds), range.count <= 10_000_000 else {
             throw ValidationError(
-                "--seeds must be FIRST..LAST, as in 1..1000, as in 1..1000, of at most ten million, not '\(seeds)'")
+                "--seeds must be FIRST..LAST, as in 1..1000, of at most ten million, not '\(seeds)'")
         }
         guard (1...256).contains(jobs) else { throw ValidationError("--jobs must be from 1 to 256, not \(jobs)") }
     }
@@ -40,13 +41,14 @@ struct SweepCommand: AsyncParsableCommand {
         let began = Date()
         let (schedule, twice, jobs) = (try choice.maker(), twice, UInt64(jobs))
         // Each job takes every jobs-th seed, so the result does not depend on which job is faster.
-        let progress = SweepProgress(total: range.count)
+        let (progress, isUsers) = (SweepProgress(total: range.count), choice.hasWorkloadFile)
         let summary = try await withThrowingTaskGroup(of: Sweep.Summary.self) { group in
             for job in 0..<min(jobs, UInt64(range.count)) {
                 group.addTask {
                     var summary = Sweep.Summary()
                     for seed in stride(from: range.lowerBound + job, through: range.upperBound, by: Int(jobs)) {
-                        var result = try Run.run(schedule(seed))
+                        var result = try Run.run(schedule(seed), keepsRequests: isUsers)
+                        if isUsers { await progress.add(try RuleOutcomes(of: result.requests, in: result.schedule)) }
                         if twice {
                             let again = try Run.run(schedule(seed)).hash
                             if again != result.hash {
@@ -65,8 +67,11 @@ struct SweepCommand: AsyncParsableCommand {
         }
         await progress.end()
         let profile: String = schedule(range.lowerBound).profile
-        let missing = missingMarks(summary, profile: profile)
-        report(summary, missing, profile: profile, took: Date().timeIntervalSince(began))
+        if let outcomes = await progress.outcomes { say(outcomes.text + "\n") }
+        report(summary, profile: profile, took: Date().timeIntervalSince(began))
+        // A user's workload need not reach all parts of the product.
+        let missing: [Marks.Mark] = isUsers ? [] : missingMarks(summary, profile: profile)
+        if !isUsers { reportMarks(summary, missing) }
         if !summary.failed.isEmpty || !missing.isEmpty { throw ExitCode(1) }
     }
 
@@ -75,7 +80,7 @@ struct SweepCommand: AsyncParsableCommand {
         return Sweep.required(Profile(rawValue: profile)!).filter { summary.marks[$0] == 0 }
     }
 
-    private func report(_ summary: Sweep.Summary, _ missing: [Marks.Mark], profile: String, took: Double) {
+    private func report(_ summary: Sweep.Summary, profile: String, took: Double) {
         say(
             "\(summary.runs) runs of profile \(profile), \(summary.failed.count) failed; "
                 + String(
@@ -84,6 +89,9 @@ struct SweepCommand: AsyncParsableCommand {
                     summary.simulatedSeconds, took, summary.simulatedSeconds / processorSeconds(),
                     Double(summary.runs) / took * 3600, summary.events))
         say("hash of all runs: " + String(summary.hash, radix: 16))
+    }
+
+    private func reportMarks(_ summary: Sweep.Summary, _ missing: [Marks.Mark]) {
         say("reached: " + Marks.Mark.allCases.map { "\($0.rawValue) \(summary.marks[$0])" }.joined(separator: ", "))
         let never = Marks.Mark.allCases.filter { summary.marks[$0] == 0 }
         if !never.isEmpty { say("never reached: " + never.map(\.rawValue).joined(separator: ", ")) }
@@ -97,6 +105,8 @@ struct SweepCommand: AsyncParsableCommand {
 private actor SweepProgress {
     private let progress: CommandProgress
     private var failed = 0
+    /// The sum of all runs, for a user's workload.
+    private(set) var outcomes: RuleOutcomes?
 
     init(total: Int) { progress = CommandProgress("sweep", total: total) }
 
@@ -109,6 +119,8 @@ private actor SweepProgress {
         }
         progress.advance("\(failed) failed")
     }
+
+    func add(_ more: RuleOutcomes) { if outcomes == nil { outcomes = more } else { outcomes!.add(more) } }
 
     func end() { progress.end() }
 }

@@ -142,6 +142,7 @@ extension Holder {
                             sent: waiting.sent, store: store, now: now)
                     }
                     waiting.step?.axis = verdict.axis
+                    if verdict.isCertain { waiting.step?.isCertain = true }
                     if waiting.request.purpose == .reset { forget(reset: waiting.request, store: store, now: now) }
                     var decision = decision(waiting.request, verdict, number: k, now: now)
                     // Others now wait longer than the table knows, unless this verdict has come with an answer.

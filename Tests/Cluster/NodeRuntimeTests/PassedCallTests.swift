@@ -132,6 +132,20 @@ struct PassedCallTests {
         #expect(throws: ClientViolation.self) { try client.reply(.answered(Self.allowed, joint)) }
     }
 
+    @Test(arguments: [(4, 60 * second), (5, AccountAnswer.maximumLife)] as [(Int64, Int64)])
+    func aReplyKeepsBorrowedTokensOutOfTheDebt(borrowed: Int64, debt: Int64) throws {
+        let quota = LimitStanding(kind: .quota, limit: 10, used: 15, resetAfter: 60 * second, window: 60 * second)
+        var charged: Decision = Self.allowed
+        charged.account = AccountDetails(
+            plan: (nil, false), limits: [quota], blockedUntil: nil, tokens: 15, view: nil, borrowed: borrowed)
+        let bytes: [UInt8] = ClientCodec.encode(.callReply(number: 1, .answered(charged, JointAnswer())))
+        guard case .callReply(_, .answered(let heard, _)) = try ClientCodec.decode(bytes[...]) else {
+            Issue.record("another message")
+            return
+        }
+        #expect(heard.debt == debt)
+    }
+
     @Test func changedMessagesAreRefusedOrKeepTheirBytes() throws {
         let client = try Client()
         client.reserve()

@@ -46,6 +46,14 @@ struct BlockTests {
         #expect(answers.count { $0.status == .ok } == 100 && answers.suffix(10).allSatisfy { $0.blocked == [true] })
     }
 
+    @Test(arguments: 0..<3)
+    func aCrashSparesOnlyTheKeysThatItMayHaveCostTokens(node: Int) {
+        let run = ModelRun(Model.Rule("r", rate: .init(10, per: 60), blockFor: hour))
+        run.perform(.crash([node]))
+        run.perform(.wait(seconds: 7))
+        #expect(run.perform(.hurriedCall(one, node: 0, times: 11)).last?.blocked == [true])
+    }
+
     @Test func aRefusalByTheRateDoesNotHideAQuotaThatWasJustUsedUp() {
         let run = ModelRun(Model.Rule("r", rate: .init(1, per: 1), quotas: quota(1, in: hour)))
         #expect(run.perform(.call(one, times: 3)).map { $0.retryAfter > 3_590 } == [false, true, true])

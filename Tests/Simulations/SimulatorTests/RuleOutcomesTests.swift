@@ -61,6 +61,25 @@ import Testing
         #expect(try row("rate: 100/s", "??            ?").longestPause == 100 * ms)
     }
 
+    @Test func theTimeOfMessagesMakesNoRefusalWrong() throws {
+        // So small a bucket lends nothing.
+        var schedule: Schedule = try schedule("{name: r, rate: 100/s, burst: 2}")
+        (schedule.workload.loads[0].perSecond, schedule.faultTime) = (100, 100 * ms)
+        let row = try RuleOutcomes(of: try Run.run(schedule, keepsRequests: true).requests, in: schedule).rows[0]
+        #expect(row.refused > 1_000 && row.wronglyRefused == 0)
+    }
+
+    @Test func aCleanStopIsNotBlamedForWhatACrashHasLost() throws {
+        var schedule: Schedule = try schedule("{name: r, rate: 1/1h}")
+        schedule.faults = [(1_000, Fault.Kind.crash), (3_000, .stop)].map {
+            Fault(at: $0 * ms, kind: $1, target: .leader, duration: 1_000 * ms)
+        }
+        var request = SeenRequest(rule: "r", key: "k", cost: 1, asked: 4_500 * ms)
+        request.hear(Decision(outcome: .limited, limit: 1), at: request.asked)
+        let story = FaultStory(try Run.run(schedule, keepsTrace: true), try RuleOutcomes(of: [request], in: schedule))
+        #expect(story.text.contains(#/(?s)stops cleanly.*1 wrong refusal.*lost to an earlier fault/#), "\(story.text)")
+    }
+
     @Test func onlyRulesThatAskForItGoOverTheirLimits() throws {
         var schedule: Schedule = try schedule(
             """
@@ -73,11 +92,16 @@ import Testing
         let outcomes = try RuleOutcomes(of: result.requests, in: schedule)
         #expect(outcomes.rows.map { $0.overLimit > 0 } == [false, false, true, true], "\(outcomes.text)")
         #expect(outcomes.rows.prefix(2).map(\.admitted) == [4, 2], "\(outcomes.text)")
+        var twice: RuleOutcomes = outcomes
+        twice.add(outcomes)
+        #expect(twice.text.contains(#/\nstrict +8 .*\n  plan pro +8 /#), "\(twice.text)")
+        #expect(twice.rows.map(\.longestPause) == outcomes.rows.map(\.longestPause))
         let story: String = FaultStory(result, outcomes).text
         let effects = try #require(story.firstMatch(of: #/(?s)\(the leader\) is cut off from the others for 3.5 s.*/#))
             .0
         for words in [
-            "is elected leader", "new owners take", "Callers of open see", "unanswered requests", "excess admission",
+            "is elected leader", "other nodes take over", "Callers of open see", "unanswered requests",
+            "excess admission",
         ] {
             #expect(effects.contains(words), "\(story)")
         }

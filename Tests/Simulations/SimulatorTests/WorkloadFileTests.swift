@@ -58,7 +58,7 @@ import WorkloadFiles
               - rule: login
                 pattern: {bursts: {every: 500ms, of: 50}}
                 at: one
-              - {rule: login, perSecond: 2, cost: 3, pattern: steady}
+              - {rule: login, perSecond: 0.5, cost: 3, pattern: steady}
             """
         let workload = try Workload.read(text, file: "w.yaml")
         let expected = Workload(
@@ -70,7 +70,7 @@ import WorkloadFiles
             loads: [
                 Load(rule: "api", keys: 10, perSecond: 300, cost: 1...5, pattern: .hot),
                 Load(rule: "login", perSecond: 0, pattern: .bursts(every: 500_000_000, of: 50), at: .one),
-                Load(rule: "login", perSecond: 2, cost: 3...3),
+                Load(rule: "login", perSecond: 0.5, cost: 3...3),
             ])
         #expect(workload == expected)
     }
@@ -134,7 +134,7 @@ import WorkloadFiles
     }
 
     @Test(arguments: [
-        ("perSecond: 1.5", "6:28: load[0]: field 'perSecond': found '1.5' (whole numbers in plain digits only)"),
+        ("perSecond: 0x1F", "6:28: load[0]: field 'perSecond': found '0x1F' (whole numbers in plain digits only)"),
         ("perSecond: \"9\"", "6:28: load[0]: field 'perSecond': found the text \"9\" (numbers stand without quotes)"),
         ("perSecond: 1, at: some", "6:35: load[0]: field 'at': found 'some'; expected all, one"),
         ("perSecond: 1, pattern: stead", "6:40: load[0]: field 'pattern': found 'stead': did you mean 'steady'?"),
@@ -236,7 +236,7 @@ import WorkloadFiles
 
     @Test(arguments: [
         ("keys: 1000000, perSecond: 1", "keys: 1000001, perSecond: 1"),
-        ("perSecond: 500000", "perSecond: 500001"),
+        ("perSecond: 500000", "perSecond: 500001"), ("perSecond: 0.000001", "perSecond: 0.0"),
         ("perSecond: 1, cost: 200", "perSecond: 1, cost: 201"),
         ("pattern: {bursts: {every: 1ms, of: 1}}", "pattern: {bursts: {every: 999us, of: 1}}"),
         ("pattern: {bursts: {every: 1h, of: 1}}", "pattern: {bursts: {every: 3601s, of: 1}}"),

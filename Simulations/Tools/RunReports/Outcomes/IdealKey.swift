@@ -4,8 +4,10 @@ import Simulator
 /// One key in a limiter without faults, which sees the same requests as the cluster. It finds wrong refusals.
 ///
 /// It counts what the cluster has admitted, and also each wrong refusal. Otherwise one lost token would make all later
-/// refusals wrong.
+/// refusals wrong. Tokens refill as late and as slowly as messages and clocks allow.
 struct IdealKey {
+    /// How much clocks may differ in rate, as a fraction.
+    private let rho: Double
     /// The tokens that its bucket lacks, and when.
     private var used: Double = 0
     private var usedAt: Int64 = 0
@@ -14,7 +16,10 @@ struct IdealKey {
     /// When the callers that have slots will finish.
     private var workEnds: [Int64] = []
 
-    init(wallStart: Int64) { windows = WindowCounts(wallStart: wallStart, doubt: .countAsUsed) }
+    init(_ conditions: Schedule.Conditions) {
+        rho = Double(conditions.rho) / 1e9
+        windows = WindowCounts(wallStart: conditions.wallStart, doubt: .countAsUsed)
+    }
 
     /// Takes the next request that was admitted or refused. Returns whether it was refused although it fits.
     mutating func isWronglyRefused(_ request: SeenRequest, rule: Rule, quotas: [Quota]) -> Bool {
@@ -40,9 +45,11 @@ struct IdealKey {
 
     private mutating func bucketHasTokens(for request: SeenRequest) -> Bool {
         guard let rate = request.rate else { return true }
-        used = max(0, used - rate.terms.worth(of: max(0, request.asked - usedAt)))
-        usedAt = max(usedAt, request.asked)
-        return request.cost <= rate.burst && used + Double(request.cost) <= capacity(of: rate)
+        let time: Int64 = request.outcome == .refused ? request.asked : request.heard
+        used = max(0, used - rate.terms.worth(of: max(0, time - usedAt)) / (1 + rho))
+        usedAt = max(usedAt, time)
+        let notRefilled: Double = rate.terms.worth(of: usedAt - time)
+        return request.cost <= rate.burst && used + notRefilled + Double(request.cost) <= capacity(of: rate)
     }
 
     /// The tokens that a request may leave used, with those that it would wait for.

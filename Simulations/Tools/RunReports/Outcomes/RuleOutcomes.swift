@@ -2,8 +2,8 @@ import LimiterCore
 package import Simulator
 
 /// What became of the requests of a run, for each rule of its workload.
-package struct RuleOutcomes {
-    package struct Row: Equatable {
+package struct RuleOutcomes: Sendable {
+    package struct Row: Equatable, Sendable {
         package var name: String
         package var admitted: Int = 0
         package var refused: Int = 0
@@ -14,6 +14,16 @@ package struct RuleOutcomes {
         package var wronglyRefused: Int = 0
         /// The longest time in which a key's callers got no right answer, in nanoseconds.
         package var longestPause: Int64 = 0
+        /// The part of the keys that have a plan, for each of the rule's plans.
+        package var plans: [Row] = []
+
+        fileprivate mutating func add(_ other: Row) {
+            (admitted, refused) = (admitted + other.admitted, refused + other.refused)
+            (unanswered, overLimit) = (unanswered + other.unanswered, overLimit + other.overLimit)
+            wronglyRefused += other.wronglyRefused
+            longestPause = max(longestPause, other.longestPause)
+            for i in other.plans.indices { plans[i].add(other.plans[i]) }
+        }
     }
 
     enum Trouble {
@@ -31,20 +41,26 @@ package struct RuleOutcomes {
             let policy = AccountPolicy(rule)
             for isSlots in [false, true] where isSlots ? rule.concurrency != nil : rule.limitsTokens {
                 var row = Row(name: rule.name + (isSlots ? " (slots)" : ""))
+                if !isSlots { row.plans = rule.plans.map { Row(name: $0.name) } }
                 let own: [SeenRequest] = (byRule[rule.name] ?? []).filter { ($0.workEnd != nil) == isSlots }
                 for requests in Dictionary(grouping: own, by: \.key).values {
-                    count(requests, of: (rule, policy), in: &row, schedule.conditions)
+                    let key: Row = count(requests, of: (rule, policy), schedule.conditions)
+                    let plan: String? = requests.first { $0.outcome != .unanswered }?.plan
+                    row.add(key)
+                    if let i = row.plans.firstIndex(where: { $0.name == plan }) { row.plans[i].add(key) }
                 }
                 rows.append(row)
             }
         }
     }
 
-    /// Adds the requests of one key.
+    /// Adds the rows of another run of the same workload.
+    package mutating func add(_ other: RuleOutcomes) { for i in rows.indices { rows[i].add(other.rows[i]) } }
+
+    /// Judges the requests of one key.
     private mutating func count(
-        _ requests: [SeenRequest], of limits: (rule: Rule, policy: AccountPolicy), in row: inout Row,
-        _ conditions: Schedule.Conditions
-    ) {
+        _ requests: [SeenRequest], of limits: (rule: Rule, policy: AccountPolicy), _ conditions: Schedule.Conditions
+    ) -> Row {
         func quotas(_ i: Int) -> [Quota] { limits.policy.tiers.first { $0.name == requests[i].plan }?.quotas ?? [] }
         var found: [Trouble?] = requests.map { $0.outcome == .unanswered ? .unanswered : nil }
 
@@ -54,23 +70,23 @@ package struct RuleOutcomes {
             if excess.isOver(requests[i], rule: limits.rule, quotas: quotas(i)) { found[i] = .overLimit }
         }
         // A refusal comes after all admissions that may have caused it.
-        var ideal = IdealKey(wallStart: conditions.wallStart)
+        var ideal = IdealKey(conditions)
         let order: [Int64] = requests.map { $0.outcome == .refused ? $0.heard + 1 : $0.asked }
         for i in requests.indices.sorted(by: { order[$0] < order[$1] })
         where found[i] == nil && requests[i].outcome != .shadowed {
             if ideal.isWronglyRefused(requests[i], rule: limits.rule, quotas: quotas(i)) { found[i] = .wronglyRefused }
         }
 
-        let shadowed: Int = requests.count { $0.outcome == .shadowed }
-        row.admitted += shadowed + requests.count { $0.outcome == .admitted }
-        row.refused += requests.count { $0.outcome == .refused }
-        row.unanswered += found.count { $0 == .unanswered }
-        row.overLimit += shadowed + found.count { $0 == .overLimit }
-        row.wronglyRefused += found.count { $0 == .wronglyRefused }
-        row.longestPause = max(row.longestPause, RuleOutcomes.longestPause(of: requests, found))
         for (request, kind) in zip(requests, found) {
             if let kind { troubles.append((request.asked, kind, request.rule)) }
         }
+        let shadowed: Int = requests.count { $0.outcome == .shadowed }
+        return Row(
+            name: requests[0].key, admitted: shadowed + requests.count { $0.outcome == .admitted },
+            refused: requests.count { $0.outcome == .refused }, unanswered: found.count { $0 == .unanswered },
+            overLimit: shadowed + found.count { $0 == .overLimit },
+            wronglyRefused: found.count { $0 == .wronglyRefused },
+            longestPause: RuleOutcomes.longestPause(of: requests, found))
     }
 
     /// A pause begins with a request. It ends with the next right answer, or with the last failure if nobody is waiting
@@ -96,9 +112,13 @@ package struct RuleOutcomes {
         var cells: [[String]] = [
             ["rule", "admitted", "refused", "no answer", "over the limit", "wrongly refused", "longest pause"]
         ]
-        for row in rows {
+        func add(_ row: Row, as name: String) {
             let counts: [Int] = [row.admitted, row.refused, row.unanswered, row.overLimit, row.wronglyRefused]
-            cells.append([row.name] + counts.map { Figures.grouped(Int64($0)) } + [Figures.roughSpan(row.longestPause)])
+            cells.append([name] + counts.map { Figures.grouped(Int64($0)) } + [Figures.roughSpan(row.longestPause)])
+        }
+        for row in rows {
+            add(row, as: row.name)
+            for plan in row.plans where plan.admitted + plan.refused > 0 { add(plan, as: "  plan \(plan.name)") }
         }
         let widths: [Int] = cells[0].indices.map { column in cells.map { $0[column].count }.max() ?? 0 }
         return cells.map { line in

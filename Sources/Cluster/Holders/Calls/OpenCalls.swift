@@ -53,6 +53,8 @@ struct OpenCalls {
         /// A reading that the axis had reached at the decision.
         var axis: AxisTime = .never
         var admission: AdmissionID?
+        /// See ``Verdict/isCertain``.
+        var isCertain: Bool = false
 
         init(_ kind: Kind, of call: Call?, permit: Int = 0, now: ClockTime) {
             (self.kind, self.call, self.permit, since) = (kind, call, permit, now)

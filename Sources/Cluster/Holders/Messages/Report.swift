@@ -254,6 +254,8 @@ public struct Verdict: Hashable, Sendable, BitwiseCopyable {
     public var refusalTat: AxisTime
     /// The epoch of the spans, for requests that gather; 0 otherwise.
     public var epoch: UInt64 = 0
+    /// Whether no crash has cost the bucket any of its tokens. For nodes only, and from log format 12 on.
+    package var isCertain: Bool = false
 
     public init(
         firstTicket: UInt64, count: UInt32, outcome: Outcome, admitted: UInt32 = 0, axis: AxisTime = .never,

@@ -151,6 +151,7 @@ extension Owner {
         guard waiter.group.time > 0, waiter.group.purpose != .giveBack else {  // read-only
             var look = Verdict(looking: waiter.group, at: axis, tat: tenures[range].shownTat(of: bucket, axis: axis))
             look.refusalTat = look.tat - tenures[range].borrowedTime(of: bucket.id, axis: axis)
+            look.isCertain = !bucket.record.isEstimate && state.format >= .calls
             give(look, to: waiter.conversation)
             return false
         }
@@ -197,6 +198,7 @@ extension Owner {
             verdict.refusalTat = standing
             if decided > ruling.admitted {
                 verdict.refusalTat = tenures[range].refusalTat(standing + closed, for: group, of: bucket, axis: axis)
+                verdict.isCertain = !bucket.record.isEstimate && state.format >= .calls
             } else if group.purpose == .charge {
                 verdict.refusalTat = standing - tenures[range].borrowedTime(of: bucket.id, axis: axis)
             }

@@ -68,7 +68,7 @@ extension Tenure {
         let note: RecordNote? = log.bounds.notes.epoch == epoch ? RecordNote(bits: bits) : nil
         var record: BucketRecord =
             note?.record(of: bound, axis: axis)
-            ?? BucketRecord(tat: bound.time + parameters.margin, proposed: bound.time, isEstimate: axis < crashedUntil)
+            ?? BucketRecord(tat: bound.time + parameters.margin, proposed: bound.time, isEstimate: log.floor > .never)
         if note == nil { (record.spentStart, record.spentEnd) = (axis, record.tat) }
         // The bound includes what was carried over.
         record.carriedOver = AxisTime(ns: 0)
@@ -88,7 +88,7 @@ extension Tenure {
         else { return nil }
         let tag: LimitTag = tags[record.tag]
         let isAsLogged: Bool =
-            record.tat == record.proposed + parameters.margin && (record.isEstimate || axis >= crashedUntil)
+            record.tat == record.proposed + parameters.margin && (record.isEstimate || log.floor == .never)
             && !record.mayFall && !record.hasLent
             && record.spentStart <= axis && record.spentEnd == record.tat
         let bits: UInt64? = isAsLogged ? 0 : RecordNote(record, interval: tag.emissionInterval, axis: axis)?.bits

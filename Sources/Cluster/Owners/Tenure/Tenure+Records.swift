@@ -43,7 +43,7 @@ extension Tenure {
         var bucket = OwnedBucket(id: id, terms: named.terms, record: record)
         bucket.bound = bound(of: record, id, log: log, axis: axis)
         // Nothing that has expired weighs on a bucket once it has been full.
-        if record.tat <= axis, axis >= crashedUntil { bucket.record.isEstimate = false }
+        if record.tat <= axis { bucket.record.isEstimate = false }
         if !isLegacy, !tags[record.tag].hasSameRate(as: tag) {
             // Two rates whose requests wait for the log would displace each other for ever.
             guard intent == .change, !(awaitsBound(bucket, log: log, axis: axis) && hasWaiters(id)) else {
