@@ -52,10 +52,8 @@ let yams = product("Yams", of: "Yams", for: "Server")
 
 func name(of path: String) -> String { String(path.split(separator: "/").last!) }
 
-func library(_ path: String, _ dependencies: Dependency..., exclude: [String] = [], embed: [String] = []) -> Target {
-    .target(
-        name: name(of: path), dependencies: dependencies, path: path, exclude: exclude,
-        resources: embed.map(Resource.embedInCode), swiftSettings: settings)
+func library(_ path: String, _ dependencies: Dependency..., exclude: [String] = []) -> Target {
+    .target(name: name(of: path), dependencies: dependencies, path: path, exclude: exclude, swiftSettings: settings)
 }
 
 func program(_ path: String, _ dependencies: Dependency..., exclude: [String] = []) -> Target {
@@ -114,11 +112,12 @@ let sources: [Target] = [
         logging,
         nioHPACK,
         nioHTTP2, nioPosix),
+    .target(name: "CServedFiles", path: "Sources/Frontends/CServedFiles"),
     library(
-        "Sources/Frontends/HTTPFrontend", "AccessTokens", "AdminAPI", "EnvoyRateLimit", "Gubernator", "Observations",
-        "RuleFiles",
-        "Slots", httpTypes, hummingbirdCore, lifecycle, logging, nioHTTP1, nioHTTPTypes, nioPosix,
-        embed: ["Page/page.html", "Page/page.css", "Page/page.js", "OpenAPI/openapi.json"]),
+        "Sources/Frontends/HTTPFrontend", "AccessTokens", "AdminAPI", "CServedFiles", "EnvoyRateLimit", "Gubernator",
+        "Observations", "RuleFiles", "Slots", httpTypes, hummingbirdCore, lifecycle, logging, nioHTTP1, nioHTTPTypes,
+        nioPosix,
+        exclude: ["Page/page.html", "Page/page.css", "Page/page.js", "OpenAPI/openapi.json"]),
     library(
         "Sources/Frontends/RESPFrontend", "AccessTokens", "Accounts", "Connections", "Slots", crypto, lifecycle,
         logging,

@@ -92,7 +92,9 @@ package struct FaultStory {
             }
             guard chapter.isHarmless, own.contains(where: { $0.kind == .wronglyRefused }) else { continue }
             let isAfterHarm: Bool = chapters.contains { $0.time < chapter.time && !$0.isHarmless }
-            add("the missing tokens were \(isAfterHarm ? "lost to an earlier fault, or " : "")borrowed for a busy key")
+            add(
+                "the missing tokens were \(isAfterHarm ? "lost to an earlier fault, or " : "")set aside for other nodes"
+            )
         }
         return lines.joined(separator: "\n")
     }

@@ -254,12 +254,12 @@ import Testing
         let cluster = cluster(seed: 2, clients: 3, [try Rule(name: "r", limit: limit(1_000, burst: 1_000))])
         for i in 0..<3 { cluster.clientLoad(i, rule: "r", key: "k", perSecond: 600, until: cluster.time + 6 * second) }
         cluster.run(for: second)
-        cluster.change(0, [.put(try Rule(name: "r", limit: limit(100, burst: 100)))])
+        cluster.change(0, [.put(try Rule(name: "r", limit: limit(100, burst: 1_000)))])
         let from = cluster.time
         cluster.run(for: 4 * second)
         let granted = (0..<3).reduce(0) { $0 + cluster.ledger(rule: "r", key: "k").granted(node: 3 + $1, from: from) }
-        // At most what refills; what the old bucket's users had spent was carried over.
-        #expect((350...520).contains(granted), "\(granted)")
+        // About 800 tokens were still used, and 400 refill.
+        #expect((520...680).contains(granted), "\(granted)")
         cluster.run(for: 2 * second)
         judge(cluster)
     }

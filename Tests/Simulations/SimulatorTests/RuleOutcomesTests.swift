@@ -19,9 +19,9 @@ import Testing
         return schedule
     }
 
-    /// The row of one key whose requests get these answers at once, 100 ms apart: admitted (+), refused (-) or none.
+    /// The row of one key whose requests get these answers, 100 ms apart: admitted (+), refused (-) or none.
     /// A space stands for no request.
-    private func row(_ limits: String, _ answers: String) throws -> RuleOutcomes.Row {
+    private func row(_ limits: String, _ answers: String, answersTake time: Int64 = 0) throws -> RuleOutcomes.Row {
         let schedule: Schedule = try schedule("{name: r, \(limits)}")
         let rule: Rule = try schedule.workload.rules[0].rule()
         let requests: [SeenRequest] = answers.enumerated().filter { $1 != " " }.map { i, answer in
@@ -31,7 +31,7 @@ import Testing
             }
             if rule.concurrency != nil { request.workEnd = 60_000 * ms }
             let outcome: Decision.Outcome = answer == "+" ? .allowed : answer == "-" ? .limited : .unavailable
-            request.hear(Decision(outcome: outcome, limit: 3), at: request.asked)
+            request.hear(Decision(outcome: outcome, limit: 3), at: request.asked + time)
             return request
         }
         return try RuleOutcomes(of: requests, in: schedule).rows[0]
@@ -61,12 +61,9 @@ import Testing
         #expect(try row("rate: 100/s", "??            ?").longestPause == 100 * ms)
     }
 
-    @Test func theTimeOfMessagesMakesNoRefusalWrong() throws {
-        // So small a bucket lends nothing.
-        var schedule: Schedule = try schedule("{name: r, rate: 100/s, burst: 2}")
-        (schedule.workload.loads[0].perSecond, schedule.faultTime) = (100, 100 * ms)
-        let row = try RuleOutcomes(of: try Run.run(schedule, keepsRequests: true).requests, in: schedule).rows[0]
-        #expect(row.refused > 1_000 && row.wronglyRefused == 0)
+    @Test func theTimeOfAMessageMakesNoRefusalWrong() throws {
+        #expect(try row("rate: 1/150ms", "+ -").wronglyRefused == 1)
+        #expect(try row("rate: 1/150ms", "+ -", answersTake: 60 * ms).wronglyRefused == 0)
     }
 
     @Test func aCleanStopIsNotBlamedForWhatACrashHasLost() throws {

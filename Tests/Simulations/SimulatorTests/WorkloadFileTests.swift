@@ -134,7 +134,7 @@ import WorkloadFiles
     }
 
     @Test(arguments: [
-        ("perSecond: 0x1F", "6:28: load[0]: field 'perSecond': found '0x1F' (whole numbers in plain digits only)"),
+        ("perSecond: few", "6:28: load[0]: field 'perSecond': found 'few' (whole numbers in plain digits only)"),
         ("perSecond: \"9\"", "6:28: load[0]: field 'perSecond': found the text \"9\" (numbers stand without quotes)"),
         ("perSecond: 1, at: some", "6:35: load[0]: field 'at': found 'some'; expected all, one"),
         ("perSecond: 1, pattern: stead", "6:40: load[0]: field 'pattern': found 'stead': did you mean 'steady'?"),

@@ -1,3 +1,4 @@
+import CServedFiles
 import HummingbirdCore
 import NIOCore
 
@@ -6,7 +7,7 @@ import NIOCore
 /// Tests compare its paths and methods with ``Route``, and its limits with those of the code. Another one lets
 /// schemathesis try all of it against a running node.
 enum OpenAPI {
-    static let text = String(decoding: PackageResources.openapi_json, as: UTF8.self)
+    static let text = String(cString: millrace_openapi_json())
 
     static let response = AdminRoutes.ok(ByteBuffer(string: text), type: "application/json")
 }

@@ -1,3 +1,4 @@
+import CServedFiles
 import HTTPTypes
 import HummingbirdCore
 import NIOCore
@@ -29,10 +30,10 @@ enum Page {
 
     /// The text between the nonces: for a node that needs no token, and for one that does.
     private static let parts: [[Substring]] = [false, true].map { needsToken in
-        String(decoding: PackageResources.page_html, as: UTF8.self)
+        String(cString: millrace_page_html())
             .replacing("{{needsToken}}", with: String(needsToken))
-            .replacing("{{style}}", with: String(decoding: PackageResources.page_css, as: UTF8.self))
-            .replacing("{{script}}", with: String(decoding: PackageResources.page_js, as: UTF8.self))
+            .replacing("{{style}}", with: String(cString: millrace_page_css()))
+            .replacing("{{script}}", with: String(cString: millrace_page_js()))
             .split(separator: "{{nonce}}")
     }
 }

@@ -135,9 +135,9 @@ extension SplitMix64 {
 
     mutating func group() -> WaitingGroup {
         var group = WaitingGroup(
-            firstTicket: number(), count: number(UInt32.self) & 0x03ff_ffff, purpose: pick(Purpose.allCases),
+            firstTicket: number(), count: number(UInt32.self) & 0x01ff_ffff, purpose: pick(Purpose.allCases),
             time: number(), maximumWait: number())
-        group.gathers = chance(oneIn: 2)
+        (group.gathers, group.mayRefund) = (chance(oneIn: 2), chance(oneIn: 2))
         group.priority = chance(oneIn: 2) ? .critical : .normal
         group.closed = chance(oneIn: 2) ? 0 : number()
         group.reservation = chance(oneIn: 2) ? 0 : number()
@@ -168,6 +168,7 @@ extension SplitMix64 {
             admitted: number(), axis: axis(), tat: tat)
         verdict.refusalTat = chance(oneIn: 2) ? tat : axis()
         verdict.epoch = chance(oneIn: 2) ? 0 : number()
+        verdict.isCertain = chance(oneIn: 2)
         return verdict
     }
 }
