@@ -103,12 +103,14 @@ struct BorrowedTokenTests {
         #expect(run.look()?.quotas.first?.used == 60 && run.disagreement == nil)
     }
 
-    @Test(arguments: [Model.Call.put(Model.Rule("r", quotas: monthly(500))), .delete(rule: "r")])
-    func aLoanComesBackWhileItsRateIsGone(change: Model.Call) {
+    @Test(arguments: [Model.Call.put(Model.Rule("r", quotas: monthly(500))), .delete(rule: "r")], [0, 30_000_000])
+    func aLoanComesBackWhileItsRateIsGone(change: Model.Call, pause: Int64) {
         let run = runWithLoan()
-        run.perform(.hurriedCall(change, node: 0))
-        run.call(.put(Model.Rule("r", rate: daily(100), quotas: monthly(400))))
-        #expect(run.look()?.rateRemaining == 85)
+        _ = run.answers(to: change, at: 0)
+        run.cluster.run(for: pause)
+        _ = run.answers(to: .put(Model.Rule("r", rate: daily(100), quotas: monthly(400))), at: 0)
+        run.cluster.run(for: 2_000_000_000)
+        #expect(run.answers(to: .key(rule: "r", key: "k", .look), at: 0)[0].state?.rateRemaining == 85)
     }
 
     private func charge(_ cost: Int64, in run: ModelRun, at node: Int) -> Decision {

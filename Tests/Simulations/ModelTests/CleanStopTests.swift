@@ -44,6 +44,6 @@ struct CleanStopTests {
         let refused: [Call] = stride(from: 0, to: 12, by: 2).map { i in
             Call(taking: [(keys[i], 5), (keys[i + 1], 600)].map { .init(bucket: $0.bucket, key: $0.key, cost: $1) })
         }
-        #expect(remaining(after: refused, times: 200, every: 3_000_000).isSubset(of: [499, 500]))
+        #expect(remaining(after: refused, times: 500, every: 700_000).isSubset(of: [499, 500]))
     }
 }
