@@ -4,6 +4,7 @@ extension Schedule {
     package var forUsers: Schedule {
         var schedule: Schedule = self
         schedule.faults.removeAll { [.changeRule, .replaceRule, .forge].contains($0.kind) }
+        if profile == Profile.calm.rawValue { schedule.faults = [] }
         schedule.conditions = Conditions()
         (schedule.conditions.tableCapacity, schedule.conditions.wallSkew) = (262_144, 0)
         schedule.conditions.logsInFiles = conditions.logsInFiles

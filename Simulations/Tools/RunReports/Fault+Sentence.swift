@@ -11,9 +11,9 @@ extension Fault {
         let clients: String = Figures.count(Int(amount), "embedded client")
         switch kind {
         case .crash: return "\(who) crashes, and stays down for \(time)"
-        case .crashEverybody: return "all nodes crash, and stay down for up to \(time)"
+        case .crashEverybody: return "all running nodes crash, and stay down for up to \(time)"
         case .stop: return "\(who) stops cleanly, and stays down for \(time)"
-        case .stopEverybody: return "all nodes stop cleanly, and stay down for up to \(time)"
+        case .stopEverybody: return "all running nodes stop cleanly, and stay down for up to \(time)"
         case .drain: return "\(who) begins to stop, is killed meanwhile, and stays down for \(time)"
         case .pause: return "\(who) stands still for \(time)"
         case .suspend: return "the machine of \(who) sleeps for \(time)"
@@ -22,7 +22,7 @@ extension Fault {
             let side: [Int] = (0..<schedule.nodes).filter { amount >> Int64($0) & 1 == 1 }
             let others: [Int] = (0..<schedule.nodes).filter { !side.contains($0) }
             return "the network separates \(Figures.nodes(side)) from \(Figures.nodes(others)) for \(time)"
-        case .oneWay where Int(amount) % schedule.nodes == node: return "a link that \(who) does not use is cut"
+        case .oneWay where Int(amount) % schedule.nodes == node: return "a link is cut that carries no messages"
         case .oneWay: return "nothing from \(who) reaches node \(Int(amount) % schedule.nodes + 1) for \(time)"
         case .cutFromLog: return "\(who) gets all messages but those of Raft, for \(time)"
         case .slowLinks: return "messages to and from \(who) take \(delay) longer, for \(time)"
@@ -35,14 +35,14 @@ extension Fault {
         case .rot: return "a bit flips on the disk of \(who)"
         case .misdirect: return "the next write of \(who) goes to the wrong place"
         case .lie: return "the disk of \(who) only pretends to sync from now on"
-        case .wipe: return "\(who) goes down for \(time), to get an empty disk"
-        case .oldDisk: return "the disk of \(who) is copied, to be put back when it is out of date"
+        case .wipe: return "\(who) goes down for at least \(time), to get an empty disk"
+        case .oldDisk: return "\(who) will soon restart from an outdated copy of its disk"
         case .unmount: return "a majority of the nodes restarts without its disks, for \(time)"
         case .move: return "\(who) restarts at another address"
         case .leave:
             let others = Int(max(0, min(Int64(schedule.nodes - 2), amount)))
             let leaving: [Int] = (0...others).map { (node + $0) % schedule.nodes }.sorted()
-            return "an operator takes \(Figures.nodes(leaving)) out of the cluster for \(time)"
+            return "an operator asks \(Figures.nodes(leaving)) to leave the cluster, and to return after \(time)"
         case .campaign, .stand: return "\(who) starts a needless election"
         case .clientCrash: return "a crash ends up to \(clients)"
         case .clientPause: return "a pause of \(time) stops up to \(clients)"

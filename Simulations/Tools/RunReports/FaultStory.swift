@@ -10,14 +10,17 @@ package struct FaultStory {
         /// Whether what it tells loses no tokens.
         var isHarmless: Bool = true
         var effects: [String] = []
-        /// The key ranges that have got a new owner, and when the last one did.
-        var moved: (count: Int, last: Int64) = (0, 0)
+        /// How long after it keys last got a new owner.
+        var lastMove: Int64?
+        /// The nodes that were down before it.
+        var down: [Int] = []
 
         var label: String { "\(Figures.fixed(Double(time) / 1e9, 2)) s" }
     }
 
     private var chapters: [Chapter] = []
     private var leader: Int?
+    private var down: Set<Int> = []
     private let outcomes: RuleOutcomes
 
     /// The run must have kept its trace.
@@ -61,10 +64,12 @@ package struct FaultStory {
         case "start" where line.time > 0: chapters[last].effects.append("\(subject) starts again")
         case "removed": chapters[last].effects.append("\(subject) has left the cluster")
         case "refused": chapters[last].effects.append("\(subject) cannot use its disk")
-        case "takeover" where last > 0:
-            chapters[last].moved = (chapters[last].moved.count + Int(line.int("ranges") ?? 0), delay)
+        case "takeover" where last > 0: chapters[last].lastMove = delay
         default: break
         }
+        if chapters.count > last + 1 { chapters[last + 1].down = down.sorted() }
+        if line.event == "crash" { down.insert(node) }
+        if line.event == "start" { down.remove(node) }
     }
 
     package var text: String {
@@ -78,12 +83,9 @@ package struct FaultStory {
             add(chapter.heading, after: chapter.label)
             let lasting: [String] = chapters.filter { $0.time < chapter.time && $0.end > chapter.time }.map(\.label)
             if !lasting.isEmpty { add("not yet over: what began at \(lasting.joined(separator: ", "))") }
+            if !chapter.down.isEmpty { add("still down: \(Figures.nodes(chapter.down))") }
             for effect in chapter.effects { add(effect) }
-            if case (1..., let last) = chapter.moved {
-                add(
-                    "within \(Figures.roughSpan(last)), other nodes take over \(Figures.count(chapter.moved.count, "range")) of keys"
-                )
-            }
+            if let last = chapter.lastMove { add("within \(Figures.roughSpan(last)), keys move to new owners") }
             let own = troubles.prefix { $0.time < end }
             troubles = troubles.dropFirst(own.count)
             if own.isEmpty { add("no request fails") }

@@ -201,14 +201,19 @@ struct WorkloadReader {
     private mutating func perSecond(
         _ node: Document?, of load: Document, pattern: Load.Pattern?, path: String
     ) -> Double? {
-        if case .bare(let word)? = node?.content, word.wholeMatch(of: #/[0-9]{1,6}\.[0-9]{1,2}|0\.[0-9]{3,6}/#) != nil,
-            let fraction = Double(word), fraction > 0
-        {
-            return fraction
-        }
         if let node {
-            return reader.integer(node, path: path, name: "perSecond", range: 1...Workload.maximumPerSecond)
-                .map { Double($0) }
+            // A whole number has the messages of rules files. They also warn of 1.000.
+            guard case .bare(let word) = node.content, WholeNumber(word) == nil else {
+                let range: ClosedRange<Int64> = 1...Workload.maximumPerSecond
+                return reader.integer(node, path: path, name: "perSecond", range: range).map { Double($0) }
+            }
+            if word.wholeMatch(of: #/[0-9]{1,6}\.[0-9]{1,6}/#) != nil, let value = Double(word), value > 0 {
+                return value
+            }
+            reader.report(
+                node.position, "\(path): field 'perSecond': found \(node.summary); expected a number such as 300 or 0.2"
+            )
+            return nil
         }
         // Bursts need no steady load. An invalid pattern may have been meant as bursts.
         if case .bursts = pattern { return 0 }

@@ -122,7 +122,8 @@ struct ReportOptions: ParsableArguments {
     func tell(_ schedule: Schedule, tellsAlways: Bool = false) throws {
         say(
             "seed \(schedule.seed), profile \(schedule.profile), \(schedule.nodes) nodes, workload \(schedule.workload.name), "
-                + "\(schedule.faults.count) faults" + (schedule.label.map { "; outside the promise: \($0)" } ?? ""))
+                + "\(schedule.faults.count) faults planned"
+                + (schedule.label.map { "; outside the promise: \($0)" } ?? ""))
         if let save { try ScheduleFile.write(schedule, to: save) }
         let began = processorSeconds()
         let result = try Run.run(

@@ -48,7 +48,9 @@ struct SweepCommand: AsyncParsableCommand {
                     var summary = Sweep.Summary()
                     for seed in stride(from: range.lowerBound + job, through: range.upperBound, by: Int(jobs)) {
                         var result = try Run.run(schedule(seed), keepsRequests: isUsers)
-                        if isUsers { await progress.add(try RuleOutcomes(of: result.requests, in: result.schedule)) }
+                        if isUsers {
+                            await progress.add(try RuleOutcomes(of: result.requests, in: result.schedule), of: seed)
+                        }
                         if twice {
                             let again = try Run.run(schedule(seed)).hash
                             if again != result.hash {
@@ -67,7 +69,9 @@ struct SweepCommand: AsyncParsableCommand {
         }
         await progress.end()
         let profile: String = schedule(range.lowerBound).profile
-        if let outcomes = await progress.outcomes { say(outcomes.text + "\n") }
+        if let outcomes = await progress.outcomes {
+            say("\(outcomes.text)\n\nThe longest pause is in `run --seed \(await progress.worst.seed) --story`.")
+        }
         report(summary, profile: profile, took: Date().timeIntervalSince(began))
         // A user's workload need not reach all parts of the product.
         let missing: [Marks.Mark] = isUsers ? [] : missingMarks(summary, profile: profile)
@@ -107,6 +111,7 @@ private actor SweepProgress {
     private var failed = 0
     /// The sum of all runs, for a user's workload.
     private(set) var outcomes: RuleOutcomes?
+    private(set) var worst: (pause: Int64, seed: UInt64) = (0, 0)
 
     init(total: Int) { progress = CommandProgress("sweep", total: total) }
 
@@ -120,7 +125,11 @@ private actor SweepProgress {
         progress.advance("\(failed) failed")
     }
 
-    func add(_ more: RuleOutcomes) { if outcomes == nil { outcomes = more } else { outcomes!.add(more) } }
+    func add(_ more: RuleOutcomes, of seed: UInt64) {
+        if outcomes == nil { outcomes = more } else { outcomes!.add(more) }
+        let pause: Int64 = more.rows.map(\.longestPause).max() ?? 0
+        if (pause, seed) > worst { worst = (pause, seed) }
+    }
 
     func end() { progress.end() }
 }

@@ -74,10 +74,10 @@ struct BorrowedTokenTests {
         return (run, rule)
     }
 
-    @Test(arguments: 0..<3, [0, 50])
-    func aSlowerRateCountsOnlyWhatShortAllowancesHaveSpent(way: Int, lastCost: Int) throws {
-        let (run, slow) = runWithShortLoans()
-        if lastCost > 0 { #expect(run.answers(to: .acquire([permit(lastCost)]), at: 1)[0].status == .ok) }
+    @Test(arguments: [(0, nil), (1, nil), (2, nil), (0, 0), (0, 1), (0, 2), (1, 1), (2, 1)] as [(Int, Int?)])
+    func aSlowerRateCountsOnlyWhatShortAllowancesHaveSpent(way: Int, lastCaller: Int?) throws {
+        let ((run, slow), lastCost) = (runWithShortLoans(), lastCaller == nil ? 0 : 50)
+        if let lastCaller { #expect(run.answers(to: .acquire([permit(50)]), at: lastCaller)[0].status == .ok) }
         let changes: [Model.Call] = [
             .put(slow), .key(rule: "r", key: "k", .plan("b")), .acquire([Model.Permit("r", "k", plan: "b")]),
         ]

@@ -14,9 +14,7 @@ import Testing
         var loads: [Workload.Load] = rules.map { Workload.Load($0.name, perSecond: 2) }
         for i in loads.indices { (loads[i].plan, loads[i].work) = (rules[i].plans.first?.name, 60_000 * ms) }
         let workload = Workload(name: "w", rules: rules.map { .init($0) }, loads: loads)
-        var schedule: Schedule = Profile.calm.schedule(seed: 1, nodes: 3, seconds: 5, workload: workload).forUsers
-        schedule.faults = []
-        return schedule
+        return Profile.calm.schedule(seed: 1, nodes: 3, seconds: 5, workload: workload).forUsers
     }
 
     /// The row of one key whose requests get these answers, 100 ms apart: admitted (+), refused (-) or none.
@@ -51,6 +49,10 @@ import Testing
         #expect([row.overLimit, row.wronglyRefused] == [over, wrong])
     }
 
+    @Test func aRuleWithoutRequestsDoesNotLookUnharmed() throws {
+        #expect(try RuleOutcomes(of: [], in: schedule("{name: r, rate: 1/s}")).text.contains("r had no requests"))
+    }
+
     @Test func aRefusalDuringABlockIsRight() throws {
         #expect(try row("rate: 1/150ms", "+--").wronglyRefused == 1)
         #expect(try row("rate: 1/150ms, blockFor: 1h", "+--").wronglyRefused == 0)
@@ -68,13 +70,16 @@ import Testing
 
     @Test func aCleanStopIsNotBlamedForWhatACrashHasLost() throws {
         var schedule: Schedule = try schedule("{name: r, rate: 1/1h}")
-        schedule.faults = [(1_000, Fault.Kind.crash), (3_000, .stop)].map {
+        schedule.faults = [(1_000, Fault.Kind.crash), (1_800, .stop)].map {
             Fault(at: $0 * ms, kind: $1, target: .leader, duration: 1_000 * ms)
         }
         var request = SeenRequest(rule: "r", key: "k", cost: 1, asked: 4_500 * ms)
         request.hear(Decision(outcome: .limited, limit: 1), at: request.asked)
         let story = FaultStory(try Run.run(schedule, keepsTrace: true), try RuleOutcomes(of: [request], in: schedule))
-        #expect(story.text.contains(#/(?s)stops cleanly.*1 wrong refusal.*lost to an earlier fault/#), "\(story.text)")
+        #expect(
+            story.text.contains(
+                #/(?s)stops cleanly.*Still down: node \d\..*1 wrong refusal.*lost to an earlier fault/#),
+            "\(story.text)")
     }
 
     @Test func onlyRulesThatAskForItGoOverTheirLimits() throws {
@@ -97,7 +102,7 @@ import Testing
         let effects = try #require(story.firstMatch(of: #/(?s)\(the leader\) is cut off from the others for 3.5 s.*/#))
             .0
         for words in [
-            "is elected leader", "other nodes take over", "Callers of open see", "unanswered requests",
+            "is elected leader", "keys move to new owners", "Callers of open see", "unanswered requests",
             "excess admission",
         ] {
             #expect(effects.contains(words), "\(story)")

@@ -121,11 +121,15 @@ package struct RuleOutcomes: Sendable {
             for plan in row.plans where plan.admitted + plan.refused > 0 { add(plan, as: "  plan \(plan.name)") }
         }
         let widths: [Int] = cells[0].indices.map { column in cells.map { $0[column].count }.max() ?? 0 }
-        return cells.map { line in
+        let unasked: [String] = rows.filter { $0.admitted + $0.refused + $0.unanswered == 0 }.map {
+            "\($0.name) had no requests: give it a load, more seconds, or a sweep."
+        }
+        let table: [String] = cells.map { line in
             line.indices.map { column in
                 let space = String(repeating: " ", count: widths[column] - line[column].count)
                 return column == 0 ? line[column] + space : space + line[column]
             }.joined(separator: "  ")
-        }.joined(separator: "\n")
+        }
+        return (table + unasked).joined(separator: "\n")
     }
 }

@@ -42,7 +42,8 @@ extension Tenure {
             let unused: Int64 = longAllowances.remove(rest, of: id)
             long += unused
             if short < loans.short.time, !rest.isLong(at: axis) {
-                short += rest.length - unused
+                // What had expired was never counted.
+                short += max(0, rest.end - max(rest.start, axis) - unused)
             } else if spent + unused == 0 {
                 others.append(span)
             }

@@ -1,5 +1,5 @@
 /// A whole number in any of YAML's spellings: `1000`, `+1_000`, `0x3E8`, `0o1750`, `1000.0`, or Helm's `1e+06`.
-struct WholeNumber {
+package struct WholeNumber {
     /// The nearest `Int64`.
     var value: Int64
     /// Whether it begins with 0. Then YAML 1.1 reads it as octal, like ``value``, and YAML 1.2 does not.
@@ -8,7 +8,7 @@ struct WholeNumber {
     var looksGrouped: Bool = false
 
     /// Nil if the word is not a number, or has a fraction.
-    init?(_ word: String) {
+    package init?(_ word: String) {
         guard !word.hasPrefix("_"), !word.hasSuffix("_") else { return nil }
         let text: String = word.filter { $0 != "_" }.lowercased()
         let digits: Substring = text.dropFirst(text.hasPrefix("-") || text.hasPrefix("+") ? 1 : 0)
