@@ -253,13 +253,17 @@ import Testing
     @Test func rulesReachClients() throws {
         let cluster = cluster(seed: 2, clients: 3, [try Rule(name: "r", limit: limit(1_000, burst: 1_000))])
         for i in 0..<3 { cluster.clientLoad(i, rule: "r", key: "k", perSecond: 600, until: cluster.time + 6 * second) }
+        let start: Int64 = cluster.time
+        func granted(from: Int64) -> Int64 {
+            (0..<3).reduce(0) { $0 + Int64(cluster.ledger(rule: "r", key: "k").granted(node: 3 + $1, from: from)) }
+        }
         cluster.run(for: second)
+        let used: Int64 = granted(from: start) - 1_000
         cluster.change(0, [.put(try Rule(name: "r", limit: limit(100, burst: 1_000)))])
         let from = cluster.time
         cluster.run(for: 4 * second)
-        let granted = (0..<3).reduce(0) { $0 + cluster.ledger(rule: "r", key: "k").granted(node: 3 + $1, from: from) }
-        // About 800 tokens were still used, and 400 refill.
-        #expect((520...680).contains(granted), "\(granted)")
+        // The rest of the burst, and 400 that refill. Reports of clients take up to 60 ms.
+        #expect((1_340...1_420).contains(used + granted(from: from)), "\(used) were used")
         cluster.run(for: 2 * second)
         judge(cluster)
     }

@@ -8,11 +8,11 @@ import Testing
 struct BorrowedTokenTests {
     private func permit(_ cost: Int, of rule: String = "r") -> Model.Permit { Model.Permit(rule, "k", cost: cost) }
 
-    /// The first node has taken 15 of 100 tokens, and holds some more.
-    private func runWithLoan(quotas: [Model.Quota] = []) -> ModelRun {
+    /// A node has taken 15 of 100 tokens, and holds some more.
+    private func runWithLoan(quotas: [Model.Quota] = [], at node: Int = 0) -> ModelRun {
         let run = ModelRun(Model.Rule("r", rate: daily(100), quotas: quotas), Model.Rule("s", quotas: quota(1, in: 30)))
         run.take(0)
-        run.perform(.hurriedCall(.acquire([permit(1)]), node: 0, times: 15))
+        run.perform(.hurriedCall(.acquire([permit(1)]), node: node, times: 15))
         return run
     }
 
@@ -77,6 +77,8 @@ struct BorrowedTokenTests {
     @Test(arguments: [(0, nil), (1, nil), (2, nil), (0, 0), (0, 1), (0, 2), (1, 1), (2, 1)] as [(Int, Int?)])
     func aSlowerRateCountsOnlyWhatShortAllowancesHaveSpent(way: Int, lastCaller: Int?) throws {
         let ((run, slow), lastCost) = (runWithShortLoans(), lastCaller == nil ? 0 : 50)
+        // Part of an allowance expires.
+        run.cluster.run(for: 40_000_000)
         if let lastCaller { #expect(run.answers(to: .acquire([permit(50)]), at: lastCaller)[0].status == .ok) }
         let changes: [Model.Call] = [
             .put(slow), .key(rule: "r", key: "k", .plan("b")), .acquire([Model.Permit("r", "k", plan: "b")]),
@@ -103,11 +105,13 @@ struct BorrowedTokenTests {
         #expect(run.look()?.quotas.first?.used == 60 && run.disagreement == nil)
     }
 
-    @Test(arguments: [Model.Call.put(Model.Rule("r", quotas: monthly(500))), .delete(rule: "r")], [0, 30_000_000])
-    func aLoanComesBackWhileItsRateIsGone(change: Model.Call, pause: Int64) {
-        let run = runWithLoan()
+    @Test(arguments: [Model.Call.put(Model.Rule("r", quotas: monthly(500))), .delete(rule: "r")], [nil, 1, 2])
+    func aLoanComesBackAlthoughItsRateWasGone(change: Model.Call, sleeper: Int?) {
+        let run = runWithLoan(at: sleeper ?? 0)
+        // Its holder sleeps through both changes, or has time to return it in between.
+        if let sleeper { run.cluster.pause(sleeper, for: 100_000_000) }
         _ = run.answers(to: change, at: 0)
-        run.cluster.run(for: pause)
+        run.cluster.run(for: 30_000_000)
         _ = run.answers(to: .put(Model.Rule("r", rate: daily(100), quotas: monthly(400))), at: 0)
         run.cluster.run(for: 2_000_000_000)
         #expect(run.answers(to: .key(rule: "r", key: "k", .look), at: 0)[0].state?.rateRemaining == 85)
