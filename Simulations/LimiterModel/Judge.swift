@@ -201,7 +201,9 @@ package struct Judge {
         let (waits, left) = (readings.map(\.answer.retryAfter), readings.map { $0.answer.state?.rateRemaining ?? 0 })
         // While a key is busy, borrowed tokens may come back sooner.
         let shortest: Double = isAlone ? waits.min()! - 2 * precision : -1
-        guard let first = fitting.first, (left.min()!...left.max()!).contains(answer.state?.rateRemaining ?? 0),
+        // A look counts allowances as used. They hold fewer tokens than a busy key has just had calls.
+        let lent: Int = lastCalls.count { names(of: call).contains($0.name) && isBusy($0.name) }
+        guard let first = fitting.first, (left.min()! - lent...left.max()!).contains(answer.state?.rateRemaining ?? 0),
             answer.status != .refused || answer == .bareRefusal
                 || (shortest...waits.max()! + 2 * precision).contains(answer.retryAfter)
         else { return readings[0].answer }

@@ -67,6 +67,9 @@ struct ContentionTable {
         /// unsatisfied.
         var closed: Int64 = 0
 
+        /// How much of that the holder may refuse by. More would lengthen its waits beyond the contention.
+        var shownClosed: Int64 { min(closed, 100_000_000) }
+
         /// The holder's part of `time` nanoseconds, rounded towards zero.
         func portion(of time: Int64) -> Int64 { Amount(time).share(weight, of: total) }
     }

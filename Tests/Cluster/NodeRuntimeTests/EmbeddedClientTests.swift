@@ -259,9 +259,9 @@ import Testing
         }
         cluster.run(for: second)
         let used: Int64 = granted(from: start) - 1_000
-        cluster.change(0, [.put(try Rule(name: "r", limit: limit(100, burst: 1_000)))])
         let from = cluster.time
-        cluster.run(for: 4 * second)
+        cluster.change(0, [.put(try Rule(name: "r", limit: limit(100, burst: 1_000)))])
+        cluster.run(until: from + 4 * second)
         // The rest of the burst, and 400 that refill. Reports of clients take up to 60 ms.
         #expect((1_340...1_420).contains(used + granted(from: from)), "\(used) were used")
         cluster.run(for: 2 * second)

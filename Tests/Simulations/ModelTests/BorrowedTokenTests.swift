@@ -41,6 +41,16 @@ struct BorrowedTokenTests {
         #expect(node == 0 ? fitting.status == .ok : fitting.status == .refused && fitting.retryAfter < 1)
     }
 
+    /// The first node has got less than it wanted, so a token is closed to the second.
+    @Test(arguments: 0..<3)
+    func anotherNodesLoanAndShareCauseNoLongWait(node: Int) {
+        let run = ModelRun(Model.Rule("r", rate: Model.Rate(20, per: 60)))
+        for caller in [node, (node + 1) % 3] {
+            let answers = run.perform(.hurriedCall(.acquire([permit(1)]), node: caller, times: 12))
+            #expect(answers.allSatisfy { $0.retryAfter < 2 })
+        }
+    }
+
     @Test func aSlowerRateCountsAllThatLongAllowancesHaveSpent() {
         var rule = Model.Rule("r", rate: Model.Rate(100, per: 60))
         rule.plans["b"] = Model.Plan()

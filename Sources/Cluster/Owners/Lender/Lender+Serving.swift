@@ -56,7 +56,7 @@ extension Lender {
         shares.end(turn, granted: (granted + (allowance?.length ?? 0)).value, of: item.terms, now: now)
         // The owner sees this node as a single holder, so the node reports the total weight of its unsatisfied clients.
         holder.weigh(item.id, clients: shares.refusedWeight(of: item.id, now: now), now: now)
-        return (allowance, share.closed)
+        return (allowance, share.shownClosed)
     }
 
     /// The decision about a group of equal requests, based on the node's own allowances. The first ones pass, and the

@@ -123,7 +123,7 @@ extension Owner {
         // A key may be reset or get a faster limit at any time. Holders must not refuse it for long after that.
         let mayFall = bucket.record.mayFall || item.key != nil && shown - axis > Owner.longestRefusal
         return AnswerItem(
-            range: range, id: item.id, tat: shown + closed,
+            range: range, id: item.id, tat: shown + turn.share.shownClosed,
             mayFall: mayFall, allowance: allowance)
     }
 
@@ -197,7 +197,8 @@ extension Owner {
                 admitted: UInt32(ruling.admitted), axis: axis, tat: tat)
             verdict.refusalTat = standing
             if decided > ruling.admitted {
-                verdict.refusalTat = tenures[range].refusalTat(standing + closed, for: group, of: bucket, axis: axis)
+                verdict.refusalTat = tenures[range].refusalTat(
+                    standing, closed: closed, for: group, of: bucket, axis: axis)
                 verdict.isCertain = !bucket.record.isEstimate && state.format >= .calls
             } else if group.purpose == .charge {
                 verdict.refusalTat = standing - tenures[range].borrowedTime(of: bucket.id, axis: axis)

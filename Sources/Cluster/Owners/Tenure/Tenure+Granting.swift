@@ -77,11 +77,14 @@ extension Tenure {
             end: start + (fitting * group.time - free))
     }
 
-    /// The ``Verdict/refusalTat`` for requests that a bucket with this `tat` has refused.
-    func refusalTat(_ tat: AxisTime, for group: WaitingGroup, of bucket: OwnedBucket, axis: AxisTime) -> AxisTime {
-        let tat: AxisTime = max(.never, tat - (group.purpose == .charge ? bucket.terms.maximumDebt : 0))
+    /// The ``Verdict/refusalTat`` for requests that a bucket with this `tat` has refused. Like what is borrowed, the part
+    /// that is `closed` to their holder may soon be theirs.
+    func refusalTat(_ tat: AxisTime, closed: Int64, for group: WaitingGroup, of bucket: OwnedBucket, axis: AxisTime)
+        -> AxisTime
+    {
+        let tat: AxisTime = max(.never, tat + closed - (group.purpose == .charge ? bucket.terms.maximumDebt : 0))
         let wait: Int64 = (Amount(tat - axis) + group.time - bucket.terms.room(for: group.priority)).value
-        return tat - (wait - Loans.wait(wait, borrowed: borrowedTime(of: bucket.id, axis: axis)))
+        return tat - (wait - Loans.wait(wait, borrowed: closed + borrowedTime(of: bucket.id, axis: axis)))
     }
 
     // MARK: Allowances
