@@ -168,8 +168,9 @@ extension Holder {
     /// The allowance that a holder would like to have: what it expects to spend, less what it still has.
     private mutating func want(_ item: ReportItem, store: some AllowanceStore, scaled: Int64, now: ClockTime) -> Int64 {
         guard borrows, let ahead = expectedSpending(of: item.id, item.terms, now: now) else { return 0 }
-        // Looks do not tell the owner how large the requests are, so it might lend too little for any of them.
-        if !item.waiting.isEmpty, item.used == 0, item.waiting.allSatisfy({ $0.time == 0 }) { return 0 }
+        // Looks do not tell the owner how large the requests are, and a settlement is no sign that more will come.
+        let isAsked: Bool = item.waiting.isEmpty ? item.refused > 0 : item.waiting.contains { $0.time > 0 }
+        guard isAsked || item.used > 0 else { return 0 }
         guard item.terms.tolerance <= HeldSpan.longLife || loans.hasRoom(for: item.id) else { return 0 }
         // Returned tokens are for everybody, and must not come straight back as an allowance.
         if item.settlement?.spans.contains(where: { $0.used < $0.end - $0.start }) == true { return 0 }

@@ -41,6 +41,14 @@ struct BorrowedTokenTests {
         #expect(node == 0 ? fitting.status == .ok : fitting.status == .refused && fitting.retryAfter < 1)
     }
 
+    @Test(arguments: 0..<3)
+    func oneCallWithTwoPermitsBorrowsNothing(node: Int) {
+        let run = ModelRun(Model.Rule("r", rate: daily(100)), Model.Rule("s", quotas: monthly(40)))
+        run.take(0, at: node)
+        run.perform(.hurriedCall(.acquire([permit(25), permit(8, of: "s")]), node: node))
+        #expect(run.answers(to: .key(rule: "r", key: "k", .look), at: 0)[0].state?.rateRemaining == 75)
+    }
+
     /// The first node has got less than it wanted, so a token is closed to the second.
     @Test(arguments: 0..<3)
     func anotherNodesLoanAndShareCauseNoLongWait(node: Int) {
