@@ -69,7 +69,7 @@ extension Holder {
                 if use.refused > 0 { entry.shortfall.noteRefusal(now: now) }
             }
             let i = conversation(with: owner, now: now)
-            // If an owner stays silent for a long time, the rest is dropped: usage is for statistics only.
+            // If an owner stays silent for a long time, the rest is dropped. No promise depends on usage.
             if conversations[i].usage.count < Holder.maximumUsage { conversations[i].usage.append(use) }
         }
         settle(ended, now: now)

@@ -77,8 +77,8 @@ extension Tenure {
             end: start + (fitting * group.time - free))
     }
 
-    /// The ``Verdict/refusalTat`` for requests that a bucket with this `tat` has refused. Like what is borrowed, the part
-    /// that is `closed` to their holder may soon be theirs.
+    /// The ``Verdict/refusalTat`` for requests that a bucket with this `tat` has refused. Like what is borrowed, the
+    /// part that is `closed` to their holder may soon be theirs.
     func refusalTat(_ tat: AxisTime, closed: Int64, for group: WaitingGroup, of bucket: OwnedBucket, axis: AxisTime)
         -> AxisTime
     {

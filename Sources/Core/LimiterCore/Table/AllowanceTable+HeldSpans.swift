@@ -156,7 +156,7 @@ extension AllowanceTable {
 
     /// Counts tokens that were taken out as used.
     public mutating func noteUse(of tokens: Int64, _ id: BucketID) {
-        // The record may have been removed. Usage is for statistics only.
+        // The record may have been removed. No promise depends on usage.
         guard let at = table.find(id) else { return }
         noteUse(at, id, tokens)
     }
