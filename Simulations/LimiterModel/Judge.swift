@@ -65,8 +65,8 @@ package struct Judge {
         advance(to: time)
         for name in doubts.keys {
             doubts[name]!.seconds += afterCrash ? Judge.crashCost : precision
-            // The next owner has had no reports on them.
-            doubts[name]!.lent = 0
+            // The reports on them were in the owner's memory.
+            if afterCrash { doubts[name]!.lent = 0 }
         }
         guard afterCrash else { return }
         // A busy key may also lose what it has spent in its busiest two seconds.
@@ -289,7 +289,8 @@ package struct Judge {
             doubts[name]!.fewer += tokens
             doubts[name]!.more += tokens
             // Of short allowances, only what the new rate refills in their lifetime may stay used.
-            let lent: Double = model.now < crashedAt + Judge.crashDoubt ? 0 : doubts[name]!.lent
+            let mayLackCost: Bool = model.now < crashedAt + Judge.crashDoubt && doubt(of: name).seconds > 0
+            let lent: Double = mayLackCost ? 0 : doubts[name]!.lent
             if doubts[name]!.returnsAt == .infinity {
                 doubts[name]!.lent = max(0, lent - Judge.shortLife * new.perSecond)
                 doubts[name]!.returnsAt = model.now + Judge.shortLife

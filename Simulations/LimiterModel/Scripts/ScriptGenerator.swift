@@ -29,7 +29,11 @@ package struct ScriptGenerator {
         let looks: [ScriptStep] = ["r", "s"].map { .call(.key(rule: $0, key: "k", .look)) }
         let middle: [ScriptStep] = (0..<steps).flatMap { _ in
             if hasRaces { return chance(12) ? [race()] + looks : [step(pick(kinds))] }
-            guard chance(18), !isInRealTime else { return [step(pick(kinds))] }
+            guard chance(18), !isInRealTime else {
+                let next: ScriptStep = step(pick(kinds))
+                guard !isInRealTime, case .call(let call, let node, 1) = next, chance(4) else { return [next] }
+                return [perhapsInHandover(call, at: node)]
+            }
             return chance(18) ? rush() : chance(6) ? slowDown() : echo(around: pick(kinds))
         }
         return first + middle + looks
@@ -66,7 +70,7 @@ package struct ScriptGenerator {
         let node: Int = pick([0, 1, 2])
         let start: [ScriptStep] = [.call(.put(rule)), .hurriedCall(.acquire([small]), node: node, times: times)]
         guard chance(60) else { return start + detour(from: rule, with: small, at: node) }
-        return start + [.call(.acquire([large] + others), node: pick([node, 0, 1, 2]))]
+        return start + [perhapsInHandover(.acquire([large] + others), at: pick([node, 0, 1, 2]))]
     }
 
     /// Calls at all nodes under a fast rate, and then a slow one: by the rule, a stored plan or a request's plan.
@@ -87,7 +91,12 @@ package struct ScriptGenerator {
             .hurriedCall(.acquire([Model.Permit(rule.name, key)]), node: $0, times: 12)
         }
         let look: Model.Call = .key(rule: rule.name, key: key, plan: "b", .look)
-        return [.call(.put(rule))] + calls + [.call(change, node: pick([0, 1, 2])), .call(look)]
+        return [.call(.put(rule))] + calls + [perhapsInHandover(change, at: pick([0, 1, 2])), .call(look)]
+    }
+
+    private mutating func perhapsInHandover(_ call: Model.Call, at node: Int) -> ScriptStep {
+        guard chance(30) else { return .call(call, node: node) }
+        return .handover(from: (node + pick([1, 2])) % 3, milliseconds: pick([2, 10, 20, 60]), call, node: node)
     }
 
     /// Replaces or deletes a rule while its tokens are borrowed, and brings it back.

@@ -38,6 +38,7 @@ extension ScriptStep {
                     .race(Array(calls[..<$0] + calls[($0 + 1)...]), fault)
                 }
         case .hurriedCall(let call, let node, _): [.call(call, node: node)]
+        case .handover(_, _, let call, let node): [.call(call, node: node)]
         case .crash(let nodes): [.restart(nodes)]
         case .call, .wait, .restart, .wrongClocks: []
         }

@@ -82,9 +82,15 @@ package final class ModelRun {
         case .restart(let nodes):
             catchUp()
             cluster.stop(nodes)
-            _ = cluster.run(atMost: 5 * ModelRun.second) { cluster in nodes.allSatisfy { !cluster.living.contains($0) }
-            }
-            start(nodes, afterCrash: false)
+            startWhenStopped(nodes)
+        case .handover(let stopping, let milliseconds, let call, let node):
+            catchUp()
+            cluster.stop([stopping])
+            cluster.run(for: Int64(milliseconds) * ModelRun.second / 1_000)
+            let answers: [Model.Answer] = judged(call, at: node, times: 1)
+            cluster.run(for: 2 * ModelRun.second)
+            startWhenStopped([stopping])
+            return answers
         case .crash(let nodes):
             catchUp()
             for node in nodes { cluster.crash(node, parts: 3) }
@@ -118,6 +124,11 @@ package final class ModelRun {
 
     /// A leader moves the log's clock each second, but not in time that was skipped. It must do so before it stops.
     private func catchUp() { if caughtUpAt > cluster.time { cluster.run(for: caughtUpAt - cluster.time) } }
+
+    private func startWhenStopped(_ nodes: [Int]) {
+        _ = cluster.run(atMost: 5 * ModelRun.second) { cluster in nodes.allSatisfy { !cluster.living.contains($0) } }
+        start(nodes, afterCrash: false)
+    }
 
     func start(_ nodes: [Int], afterCrash: Bool) {
         for node in nodes { cluster.start(node) }

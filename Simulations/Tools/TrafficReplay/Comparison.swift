@@ -83,7 +83,8 @@ package struct Comparison: Sendable {
         }
         if recording.lost > 0 { remarks.append("The recorder missed \(recording.lost) requests.") }
         if let incident = after.replay.incident {
-            let (start, end) = (Figures.span(incident.start), Figures.span(incident.start + incident.duration))
+            let start: String = Figures.span(incident.start)
+            let end: String = Figures.span(min(incident.start + incident.duration, recording.duration))
             remarks.append(
                 "\(before.replay.incident == nil ? "In the second run" : "In both runs"), from \(start) to \(end), "
                     + "\(incident.text).")

@@ -39,12 +39,22 @@ package struct Handover: Hashable, Sendable {
         }
     }
 
+    /// What a key with short allowances is known to have used. The rest below its `tat` may never be spent.
+    package struct Usage: Hashable, Sendable {
+        package var key: BucketID
+        package var tat: AxisTime
+
+        package init(key: BucketID, tat: AxisTime) { (self.key, self.tat) = (key, tat) }
+    }
+
     /// Those of one key come oldest first.
     package var reservations: [Reservation]
     /// All pieces of some keys, each key's in ascending order.
     package var pieces: [Piece] = []
     /// Whether no other key has any.
     package var hasAllPieces: Bool = false
+    /// Each counts as a piece towards the limit.
+    package var usage: [Usage] = []
     /// From this time on, nobody can spend a span that was handed out.
     package var lentUntil: AxisTime
 

@@ -16,6 +16,9 @@ extension Holder {
         conversations[i].lastHeard = now
         conversations[i].readings = answer.readings
         for reading in answer.readings { bracket(reading, sent: conversations[i].firstSent, store: store, now: now) }
+        // An owner reads the axes of the ranges that it serves.
+        let served: UInt64 = answer.readings.reduce(0) { $0 | $1.range.bit }
+        for item in asked where served & item.range.bit == 0 { keepUnheard(item.used, of: item.id, in: item.range) }
         var next: Int = 0
         for item in answer.items where !conversations[i].outdated.contains(item.id) {
             let bracket = brackets[item.range.index]

@@ -41,7 +41,10 @@ extension Holder {
                 conversations[i].queue = staying
             }
         }
-        conversations.removeAll { $0.waiting <= 0 && !owners.contains($0.processID) }
+        for i in conversations.indices.reversed()
+        where conversations[i].waiting <= 0 && !owners.contains(conversations[i].processID) {
+            keepUnheard(of: conversations.remove(at: i), now: now)
+        }
         for i in unrouted.indices { unrouted[i].notBefore = now }
         routeWaiting(now: now)
     }

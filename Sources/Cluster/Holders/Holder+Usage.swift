@@ -1,3 +1,4 @@
+import Basics
 package import LimiterCore
 
 // What this holder and its clients have spent, on its way to the owners.
@@ -32,10 +33,30 @@ extension Holder {
         let asked = (Amount(spent) + min(maximumTokens, refused)) * interval
         keys.ask(bucket, key: KeyBytes(key), asked: asked.value, now: now)
         keys.update(bucket.id) { $0.traffic.count(admitted: used, refused: refused) }
-        guard let owner = owners[bucket.range.index] else { return }
+        report(AllowanceTable.Usage(id: bucket.id, used: used, refused: Int(refused)), in: bucket.range, now: now)
+    }
+
+    /// Puts usage into the next report to its range's owner.
+    private mutating func report(_ use: AllowanceTable.Usage, in range: RangeID, now: ClockTime) {
+        guard let owner = owners[range.index] else { return keepUnheard(use.used, of: use.id, in: range) }
         let i = conversation(with: owner, now: now)
-        guard conversations[i].usage.count < Holder.maximumUsage else { return }
-        conversations[i].usage.append(AllowanceTable.Usage(id: bucket.id, used: used, refused: Int(refused)))
+        // If an owner stays silent for a long time, the rest is dropped. No promise depends on usage.
+        if conversations[i].usage.count < Holder.maximumUsage { conversations[i].usage.append(use) }
+    }
+
+    /// Keeps spent tokens for a range's next owner.
+    mutating func keepUnheard(_ used: Int64, of id: BucketID, in range: RangeID) {
+        guard used > 0, !role.isClient, unheardUsage.count < Holder.maximumUsage else { return }
+        unheardUsage.append((range, AllowanceTable.Usage(id: id, used: used, refused: 0)))
+    }
+
+    /// Keeps what a former owner has not confirmed. If it has long been silent, no owner waits for that any more.
+    mutating func keepUnheard(of conversation: Conversation, now: ClockTime) {
+        guard now - (conversation.unansweredSince ?? now) < Holder.reportingTime else { return }
+        for item in conversation.outstanding?.items ?? [] { keepUnheard(item.used, of: item.id, in: item.range) }
+        for use in conversation.usage {
+            if let range = keys.bucket(use.id)?.range { keepUnheard(use.used, of: use.id, in: range) }
+        }
     }
 
     /// Collects what this process's callers have used, and their ended reservations.
@@ -55,10 +76,13 @@ extension Holder {
             if !table.accounts.returned.isEmpty { returned += table.accounts.returned.takeAll() }
         }
         sendReturned(returned, now: now)
+        if unheardUsage.contains(where: { owners[$0.range.index] != nil }) {
+            for (range, use) in unheardUsage.takeAll() { report(use, in: range, now: now) }
+        }
         for use in usage {
             if use.used > 0 { settleSpent(of: use.id, store: store, now: now) }
             // A key that was replaced in the cache has no demand to report.
-            guard let entry = keys[use.id], let owner = owners[entry.bucket.range.index] else { continue }
+            guard let entry = keys[use.id] else { continue }
             let interval = entry.bucket.terms.emissionInterval
             let spent = Amount(entry.demand.hasBegun ? use.used / entry.bucket.terms.unit : 0) * interval
             // Refusals count as demand for one whole bucket at most.
@@ -68,9 +92,7 @@ extension Holder {
                 entry.traffic.count(admitted: use.used, refused: Int64(use.refused))
                 if use.refused > 0 { entry.shortfall.noteRefusal(now: now) }
             }
-            let i = conversation(with: owner, now: now)
-            // If an owner stays silent for a long time, the rest is dropped. No promise depends on usage.
-            if conversations[i].usage.count < Holder.maximumUsage { conversations[i].usage.append(use) }
+            report(use, in: entry.bucket.range, now: now)
         }
         settle(ended, now: now)
     }

@@ -96,6 +96,8 @@ public struct Holder: ~Copyable {
     var deadlines = Deadlines()
     /// Requests whose range has no known owner.
     var unrouted: [Waiting] = []
+    /// Spent tokens that no owner has taken note of, because their range was changing hands.
+    var unheardUsage: [(range: RangeID, use: AllowanceTable.Usage)] = []
     /// When to retry ``unrouted`` next.
     var nextLook = ClockTime(ns: .min)
     /// The process that answers for each range, as far as is known: for a node the range's owner, for a client the node
@@ -157,6 +159,8 @@ public struct Holder: ~Copyable {
     static let maximumSettled = 16_384
     /// The maximum number of buckets whose usage waits for the next report to an owner.
     static let maximumUsage = Report.maximumItems
+    /// How long an owner waits for the report of a token that was spent, in nanoseconds.
+    package static let reportingTime: Int64 = 500_000_000
     /// The maximum number of tokens that one message can report as used. Larger numbers are capped.
     static let maximumNotedUse: Int64 = 1 << 40
     /// How long a report waits for its answer before it is repeated.

@@ -1,6 +1,7 @@
 import LimiterCore
 import LimiterModel
 import ModelRuns
+import NodeRuntime
 import Simulator
 import Testing
 
@@ -80,10 +81,11 @@ struct BorrowedTokenTests {
     }
 
     /// A fast rate, whose plan `b` is slow. Each node has had calls, and holds an allowance of about 100 tokens.
-    private func runWithShortLoans() -> (ModelRun, slow: Model.Rule) {
+    private func runWithShortLoans(after steps: [ScriptStep] = []) -> (ModelRun, slow: Model.Rule) {
         var rule = Model.Rule("r", rate: Model.Rate(1_000, per: 1))
         rule.plans["b"] = Model.Plan(rate: daily(200))
         let run = ModelRun(rule)
+        for step in steps { run.perform(step) }
         for i in 0..<60 {
             _ = run.answers(to: .acquire([permit(1)]), at: i % 3)
             run.cluster.run(for: 2_000_000)
@@ -109,6 +111,46 @@ struct BorrowedTokenTests {
         let look = run.answers(to: .key(rule: "r", key: "k", plan: "b", .look), at: 0)[0]
         // The last calls drain from when the owner hears of them, which takes up to a tick of 10 ms.
         #expect((190 - lastCost...min(200, 210 - lastCost)).contains(try #require(look.state?.rateRemaining)))
+    }
+
+    /// Names the slow plan, and returns what is left of it when the allowances have come back.
+    private func remainingOfSlowPlan(in run: ModelRun, at node: Int) throws -> Int {
+        _ = run.answers(to: .acquire([Model.Permit("r", "k", plan: "b")]), at: node)
+        run.cluster.run(for: 800_000_000)
+        let look = run.answers(to: .key(rule: "r", key: "k", plan: "b", .look), at: node)[0]
+        return try #require(look.state?.rateRemaining)
+    }
+
+    private func owner(in run: ModelRun) -> Int? {
+        let (name, key) = (Array("r".utf8), Array("k".utf8))
+        let process = run.cluster.nodes[run.cluster.living[0]].process!
+        let range = process.directory!.bucket(rule: name.span.bytes, key: key.span.bytes)!.range
+        return run.cluster.living.first { run.cluster.nodes[$0].process!.runtime.served & range.bit != 0 }
+    }
+
+    /// A call spends 50 tokens of an allowance: before the release, while nobody serves the key, or after that.
+    @Test(arguments: 0..<3, 1..<3)
+    func aHandoverPassesOnWhatShortAllowancesHaveSpent(phase: Int, distance: Int) throws {
+        let (run, _) = runWithShortLoans()
+        let old = try #require(owner(in: run))
+        let caller = (old + distance) % 3
+        var spentAt = Int64(0)
+        run.cluster.stop([old])
+        let phases: [(Int?) -> Bool] = [{ _ in true }, { $0 != old }, { $0 != nil }]
+        for (step, isReached) in phases.enumerated() {
+            #expect(run.cluster.run(atMost: 100_000_000) { _ in isReached(owner(in: run)) })
+            guard step == phase else { continue }
+            spentAt = run.cluster.time
+            #expect(run.answers(to: .acquire([permit(50)]), at: caller)[0].status == .ok)
+        }
+        let drained = Int((run.cluster.time - spentAt) / 1_000_000)
+        #expect(drained < 45)
+        #expect((139...153 + drained).contains(try remainingOfSlowPlan(in: run, at: caller)))
+    }
+
+    @Test func shortAllowancesAreKnownAgainOnceTheCostOfACrashHasDrained() throws {
+        let (run, _) = runWithShortLoans(after: [.crash([0, 1, 2]), .wait(seconds: 2)])
+        #expect((190...200).contains(try remainingOfSlowPlan(in: run, at: 0)))
     }
 
     @Test(arguments: [0, 60])
@@ -145,6 +187,8 @@ struct BorrowedTokenTests {
         let run = runWithLoan()
         let decision = charge(85, in: run, at: 0)
         #expect(decision.isAllowed && decision.debt == 0)
+        run.cluster.run(for: 1_400_000_000)
+        #expect((860...864).contains(run.answers(to: .acquire([permit(1)]), at: 1)[0].retryAfter))
     }
 
     @Test(arguments: [(daily(1_000), []), (nil, monthly(1_000))] as [(Model.Rate?, [Model.Quota])])

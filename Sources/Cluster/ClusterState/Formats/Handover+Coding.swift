@@ -18,6 +18,10 @@ extension ByteWriter {
             writer.write(piece.end.ns)
         }
         write(handover.hasAllPieces)
+        write(each: handover.usage) { writer, usage in
+            writer.write(usage.key)
+            writer.write(usage.tat.ns)
+        }
     }
 }
 
@@ -40,6 +44,10 @@ extension ByteReader {
             return Handover.Piece(key: key, kind: kind, start: try reader.readPoint(), end: try reader.readPoint())
         }
         handover.hasAllPieces = try readBool()
+        handover.usage = try readEach(limit: Handover.maximumPieces, bytesEach: 24) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> Handover.Usage in
+            Handover.Usage(key: try reader.readBucketID(), tat: try reader.readPoint())
+        }
         return handover
     }
 }

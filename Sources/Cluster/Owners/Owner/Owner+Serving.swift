@@ -151,7 +151,7 @@ extension Owner {
         guard waiter.group.time > 0, waiter.group.purpose != .giveBack else {  // read-only
             var look = Verdict(looking: waiter.group, at: axis, tat: tenures[range].shownTat(of: bucket, axis: axis))
             look.refusalTat = look.tat - tenures[range].borrowedTime(of: bucket.id, axis: axis)
-            look.isCertain = !bucket.record.isEstimate && state.format >= .calls
+            look.isCertain = bucket.record.isCertain(in: state.format)
             give(look, to: waiter.conversation)
             return false
         }
@@ -199,7 +199,7 @@ extension Owner {
             if decided > ruling.admitted {
                 verdict.refusalTat = tenures[range].refusalTat(
                     standing, closed: closed, for: group, of: bucket, axis: axis)
-                verdict.isCertain = !bucket.record.isEstimate && state.format >= .calls
+                verdict.isCertain = bucket.record.isCertain(in: state.format)
             } else if group.purpose == .charge {
                 verdict.refusalTat = standing - tenures[range].borrowedTime(of: bucket.id, axis: axis)
             }

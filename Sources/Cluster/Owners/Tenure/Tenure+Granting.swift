@@ -125,11 +125,10 @@ extension Tenure {
             activities[at].lentAt = axis
             longAllowances.add(allowance, of: bucket.id, at: axis)
             bucket.record.mayFall = true
-        } else {
-            // Nobody settles what expires of it.
-            bucket.record.isEstimate = true
         }
         awaitReports(on: allowance, of: bucket, axis: axis)
+        // Nobody settles what expires of a short one.
+        if !allowance.isLong(at: axis) { bucket.record.isEstimate = true }
         bucket.tat = allowance.end
         lentUntil = max(lentUntil, axis + Loans.longestLife)
         wasUsed = true
@@ -139,7 +138,7 @@ extension Tenure {
     /// A long allowance must be able to come back, so there is none while the range is about to move. Returned time
     /// would be lost in a crash, so requests use it up first if there is much of it.
     private func mayLendLong(_ bucket: OwnedBucket, axis: AxisTime) -> Bool {
-        guard axis - wantedAt > Loans.returningTime, canWatch(bucket.id), longAllowances.hasRoom else { return false }
+        guard !isAboutToMove(at: axis), canWatch(bucket.id), longAllowances.hasRoom else { return false }
         let gaps = bucket.tat - shownTat(of: bucket, axis: axis)
         return gaps <= max(Holder.minimumCredit, spending(of: bucket.id, at: axis) / 4)
     }

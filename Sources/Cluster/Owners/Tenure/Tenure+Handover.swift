@@ -11,11 +11,13 @@ extension Tenure {
     /// A refund loses the refill of its call's time. A span that is no longer than that is as well lost.
     private static let negligibleSpan: Int64 = 20_000_000
 
+    func isAboutToMove(at axis: AxisTime) -> Bool { axis - wantedAt <= Loans.returningTime }
+
     /// Whether requests that can do without their spans get them. Only this tenure can take those back, so they get
     /// none while the range is about to move.
     mutating func mayGather(_ group: WaitingGroup, axis: AxisTime) -> Bool {
         guard group.time > Tenure.negligibleSpan else { return true }
-        guard axis - wantedAt > Loans.returningTime else { return false }
+        guard !isAboutToMove(at: axis) else { return false }
         gatheredAt = axis
         return true
     }
@@ -34,6 +36,7 @@ extension Tenure {
             let fits: Bool = handover.pieces.count + pieces.count <= Handover.maximumPieces
             if fits { handover.pieces += pieces } else { handover.hasAllPieces = false }
         }
+        handover.usage = Array(knownUsage(axis: axis).prefix(Handover.maximumPieces - handover.pieces.count))
         return handover
     }
 
@@ -68,6 +71,7 @@ extension Tenure {
         reserved = ReservedTokens(handover?.reservations ?? [])
         let byKey: [BucketID: [Handover.Piece]] = Dictionary(grouping: handover?.pieces ?? [], by: \.key)
         for id in byKey.keys.sorted() { inherit(byKey[id]!, of: id, log: log, axis: axis) }
+        for usage in handover?.usage ?? [] { inherit(usage, log: log, axis: axis) }
     }
 
     private mutating func inherit(

@@ -19,7 +19,7 @@ extension Tenure {
         let (old, all) = (tags[bucket.record.tag], max(0, shownTat(of: bucket, axis: axis) - axis))
         let (used, short): (Int64, UnreportedTime?) = (max(0, all - time), unreportedTime(of: bucket, axis: axis))
         let known: Int64 =
-            axis < crashedUntil
+            axis < crashedUntil && short == nil
             ? max(all - Tenure.crashCost, ownSpentTime(of: bucket, axis: axis))
             : max(0, used - (short?.time ?? HeldSpan.longLife))
         if let short, axis >= short.until { return axis + old.convert(known, to: tag) }

@@ -13,6 +13,8 @@ extension Tenure {
         var tat: AxisTime
         /// By when all that its short allowances can admit has been reported.
         var completeAt: AxisTime
+        /// Until this axis time, `tat` may include what a crash has cost, unless the axis reaches it before.
+        var doubtfulUntil: AxisTime = .never
     }
 
     /// Virtual time of short allowances that nobody has reported as spent.
@@ -22,20 +24,19 @@ extension Tenure {
         var until: AxisTime
     }
 
-    /// How long the owner waits for the report of a token that was spent, in nanoseconds.
-    private static let reportingTime: Int64 = 500_000_000
-
-    /// Notes an allowance before its bucket's `tat` has moved.
+    /// Notes an allowance before its bucket's record has changed.
     mutating func awaitReports(on allowance: Allowance, of bucket: OwnedBucket, axis: AxisTime) {
         // A new record knows nothing of its key's earlier ones.
         if !bucket.record.hasLent, let at = reported.find(bucket.id) { reported.remove(at: at) }
         guard !allowance.isLong(at: axis) else { return }
-        let completeAt: AxisTime = allowance.end + Tenure.reportingTime
+        let completeAt: AxisTime = allowance.end + Holder.reportingTime
         if let at = reported.find(bucket.id) {
             reported[at].completeAt = max(reported[at].completeAt, completeAt)
         } else if reported.count < Tenure.maximumActivities {
             let tat: AxisTime = shownTat(of: bucket, axis: axis) - longAllowances.time(of: bucket.id)
-            _ = reported.insert(bucket.id, ReportedUsage(tat: tat, completeAt: completeAt))
+            let doubtfulUntil: AxisTime = bucket.record.isEstimate ? crashedUntil : .never
+            _ = reported.insert(
+                bucket.id, ReportedUsage(tat: tat, completeAt: completeAt, doubtfulUntil: doubtfulUntil))
         }
     }
 
@@ -43,6 +44,7 @@ extension Tenure {
     mutating func noteSpent(_ time: Int64, of id: BucketID, _ record: BucketRecord, axis: AxisTime) {
         guard record.hasLent, let at = reported.find(id) else { return }
         let known: AxisTime = max(reported[at].tat, axis)
+        if known == axis { reported[at].doubtfulUntil = .never }
         reported[at].tat = known + min(time, max(0, record.tat - known))
     }
 
@@ -60,11 +62,33 @@ extension Tenure {
 
     /// Nil if the owner does not know. Reports may be lost, so it is never more than short allowances can hold.
     func unreportedTime(of bucket: OwnedBucket, axis: AxisTime) -> UnreportedTime? {
-        guard bucket.record.hasLent, axis >= crashedUntil, let at = reported.find(bucket.id) else { return nil }
+        guard bucket.record.hasLent, let at = reported.find(bucket.id),
+            axis >= min(reported[at].doubtfulUntil, reported[at].tat)
+        else { return nil }
         let lent: Int64 = shownTat(of: bucket, axis: axis) - max(reported[at].tat, axis)
         return UnreportedTime(
             time: min(max(0, lent - longAllowances.time(of: bucket.id)), HeldSpan.longLife),
-            until: min(reported[at].completeAt, axis + Tenure.reportingTime))
+            until: min(reported[at].completeAt, axis + Holder.reportingTime))
+    }
+
+    /// What the next owner needs to go on counting.
+    func knownUsage(axis: AxisTime) -> [Handover.Usage] {
+        var usage: [Handover.Usage] = []
+        reported.forEach { id, _ in
+            guard let bucket = storedBucket(id), bucket.tat > axis, let short = unreportedTime(of: bucket, axis: axis)
+            else { return }
+            usage.append(Handover.Usage(key: id, tat: shownTat(of: bucket, axis: axis) - short.time))
+        }
+        return usage
+    }
+
+    /// Goes on counting for the last owner. Holders repeat the reports that it has not taken.
+    mutating func inherit(_ usage: Handover.Usage, log: borrowing RangeState, axis: AxisTime) {
+        guard var bucket = bucket(of: usage.key, log: log, axis: axis), reported.find(usage.key) == nil else { return }
+        (bucket.record.loans, bucket.record.isEstimate) = (.something, true)
+        update(bucket, axis: axis)
+        let completeAt: AxisTime = axis + HeldSpan.longLife + Holder.reportingTime
+        _ = reported.insert(usage.key, ReportedUsage(tat: usage.tat, completeAt: completeAt))
     }
 
     /// Forgets the keys whose buckets are full.
