@@ -22,6 +22,16 @@ struct PlanRateTests {
         #expect(run.take(90).status == .refused && run.disagreement == nil)
     }
 
+    @Test func aStoredPlanThatGetsARateActsBeforeTheNextRequest() {
+        let run = ModelRun(Model.Rule("r", rate: .init(100, per: 10)))
+        run.take(100)
+        run.call(.put(Model.Rule("r", quotas: monthly(500), plans: ["b": Model.Plan()])))
+        run.change(.plan("b"))
+        run.call(.put(Model.Rule("r", quotas: monthly(500), plans: ["b": Model.Plan(rate: daily(100))])))
+        run.perform(.wait(seconds: 10))
+        #expect(run.take(90).status == .refused && run.disagreement == nil)
+    }
+
     @Test func aCrashCostsTimeAndNotTheTokensOfAnotherPlan() {
         let run = ModelRun(
             Model.Rule("r", rate: .init(100, per: 1, burst: 10_000), plans: ["slow": Model.Plan(rate: daily(1_000))]))

@@ -14,7 +14,7 @@ extension Owner {
     public mutating func follow(_ directory: RuleDirectory) {
         rules = RulesInForce(directory, after: rules)
         unsearched = served
-        if unsearched == 0 { rules.forgetNewPlans() }
+        if unsearched == 0 { rules.forgetNewRates() }
     }
 
     /// Lets a key's usage drain at the rate of the plan that it has from now on.
@@ -82,7 +82,7 @@ extension Owner {
                 cells -= tenures[range].findOutdated(in: range, by: rules, log: state[range])
             }
             if !tenures[range].outdated.isEmpty { converting |= range.bit }
-            if unsearched & served == 0 { rules.forgetNewPlans() }
+            if unsearched & served == 0 { rules.forgetNewRates() }
         }
         for range in RangeMask(converting & served) where steps > 0 {
             let axis = tenures[range].axis(at: now)

@@ -10,8 +10,8 @@ struct RulesInForce: Sendable {
         var plans: [UInt32: (terms: BucketTerms?, last: BucketTerms?, isUnlimited: Bool, since: UInt64)] = [:]
         /// Whether a plan has a rate of its own.
         var differ: Bool
-        /// Whether the last change has added a plan, which keys may have stored before.
-        var hasNewPlan: Bool = false
+        /// Whether a plan has got a rate since the last search. Keys may have stored it before, under any other tag.
+        var hasNewRate: Bool = false
     }
 
     /// By ``LimitTag/limit``.
@@ -29,6 +29,7 @@ struct RulesInForce: Sendable {
         for (index, (versioned, hash)) in zip(directory.rules, directory.ruleHashes).enumerated() {
             var rates = Rates(version: versioned.version, differ: versioned.rule.plans.contains { $0.limit != nil })
             let known: Rates? = earlier.rules[LimitTag.limit(ofRule: hash)]
+            rates.hasNewRate = known?.hasNewRate == true
             let former: Rates? = known ?? earlier.deleted[LimitTag.limit(ofRule: hash)]
             for (place, tier) in directory.policies[index].tiers.enumerated() {
                 let terms: BucketTerms? = tier.limit.map { _ in directory.terms(ofRule: index, tier: place) }
@@ -37,7 +38,7 @@ struct RulesInForce: Sendable {
                     $0.last.hasRate(of: last) ? $0.since : nil
                 }
                 rates.plans[tier.id.number] = (terms, last, tier.isUnlimited, since ?? versioned.version)
-                if place > 0, known?.plans[tier.id.number] == nil { rates.hasNewPlan = true }
+                if place > 0, terms != nil, known?.plans[tier.id.number]?.terms == nil { rates.hasNewRate = true }
             }
             rules[LimitTag.limit(ofRule: hash)] = rates
             for override in versioned.rule.overrides {
@@ -69,11 +70,11 @@ struct RulesInForce: Sendable {
     /// Whether keys with this tag may have another rate or plan now.
     func mayBeOutdated(_ tag: LimitTag) -> Bool {
         guard let rates = rules[tag.limit] else { return false }
-        return rates.hasNewPlan || rate(of: .none, writtenIn: tag, plan: nil)?.tag ?? tag != tag
+        return rates.hasNewRate || rate(of: .none, writtenIn: tag, plan: nil)?.tag ?? tag != tag
     }
 
-    /// Notes that all ranges were searched for the keys of new plans.
-    mutating func forgetNewPlans() { for at in rules.values.indices { rules.values[at].hasNewPlan = false } }
+    /// Notes that all ranges were searched for the keys of plans with a new rate.
+    mutating func forgetNewRates() { for at in rules.values.indices { rules.values[at].hasNewRate = false } }
 
     func overriddenKeys(in range: RangeID) -> [BucketID] { overridden[range.index] }
 
