@@ -96,7 +96,7 @@ package struct ScriptGenerator {
 
     private mutating func perhapsInHandover(_ call: Model.Call, at node: Int) -> ScriptStep {
         guard chance(30) else { return .call(call, node: node) }
-        return .handover(from: (node + pick([1, 2])) % 3, milliseconds: pick([2, 10, 20, 60]), call, node: node)
+        return .handover(from: [(node + pick([1, 2])) % 3], milliseconds: pick([2, 10, 20, 60]), call, node: node)
     }
 
     /// Replaces or deletes a rule while its tokens are borrowed, and brings it back.
@@ -145,7 +145,8 @@ package struct ScriptGenerator {
             case .acquire, .reservation, .look, .once, .again: 10
             case .permits, .plan, .change, .rule, .callersLimit, .shortWait, .longWait, .credits, .terms: 5
             case .burst, .charge, .export: 3
-            case .restart, .crash, .clocks: 1
+            case .restart: 2
+            case .crash, .clocks: 1
             }
         }
     }
@@ -197,6 +198,9 @@ package struct ScriptGenerator {
             return call(.throttle(key: "bucket", rate(), cost: chance(20) ? -asked.cost : asked.cost))
         case .callersLimit:
             return call(.count(key: "counter", tokens: tokens(), seconds: pick([20, 3_600]), cost: asked.cost))
+        case .restart where !isInRealTime && chance(60):
+            let last: Model.Call = chance(60) ? reservation(of: asked) : pick([.acquire([asked]), .charge(asked)])
+            return .handover(from: pick([[node], [0, 1, 2]]), milliseconds: pick([2, 10, 20, 60]), last, node: node)
         case .restart: return .restart(pick([[node], [0, 1, 2]]))
         case .crash: return .crash(pick([[node], [0, 1, 2]]))
         case _ where isInRealTime: return make(.look)

@@ -7,8 +7,8 @@ package enum ScriptStep: Hashable, Sendable {
     case wait(seconds: Double)
     /// Stops nodes as SIGTERM does, and starts them again.
     case restart([Int])
-    /// The same for one node. While its ranges change hands, another one gets a call.
-    case handover(from: Int, milliseconds: Int, Model.Call, node: Int)
+    /// The same, with a call while they give their ranges back. A node that stops may leave it without an answer.
+    case handover(from: [Int], milliseconds: Int, Model.Call, node: Int)
     /// Kills nodes, and starts them again.
     case crash([Int])
     /// Moves all wall clocks by so many days for three seconds.
@@ -44,7 +44,7 @@ extension ScriptStep: CustomStringConvertible {
         case .wait(let seconds): "wait \(seconds.text)"
         case .restart(let nodes): "stop and start node \(names(nodes))"
         case .handover(let stopping, let milliseconds, let call, let node):
-            "stop and start node \(stopping + 1), and \(milliseconds) ms into that, node \(node + 1): \(call)"
+            "stop and start node \(names(stopping)), and \(milliseconds) ms into that, node \(node + 1): \(call)"
         case .crash(let nodes): "kill and start node \(names(nodes))"
         case .wrongClocks(let days): "move all wall clocks by \(days) days for 3s"
         }

@@ -3,37 +3,53 @@ import LimiterModel
 import Simulator
 
 extension ModelRun {
+    private typealias Begun = (call: Model.Call, node: Int, isCharge: Bool)
+
     /// Makes a call at each node at once, lets the fault strike and end, and judges the answers.
     func race(_ calls: [Model.Call], _ fault: ScriptStep.Fault?) {
         while judge.isNearAnEnd(now) { wait(1) }
         let time: Double = now
-        var requests: [(node: Int, isCharge: Bool)] = []
-        for (node, call) in calls.enumerated() {
-            if case .commit(let id, _) = call.plain, unconfirmed.contains(id) { continue }
-            guard let request = try? request(for: call, in: cluster.nodes[node].process!.directory!) else { continue }
-            cluster.begin([request], from: node, at: node)
-            requests.append((node, request.request.purpose == .charge))
-        }
+        let begun: [Begun] = calls.enumerated().compactMap { begin($1, at: $0) }
         if let fault {
             judge.restarted(at: time, afterCrash: true)
             strike(fault)
         }
         cluster.run(for: ModelRun.second / 2)
-        let raced: [Histories.Concurrent] = requests.map { node, isCharge in
-            var answer: Model.Answer? = cluster.scriptAnswers!.decided.removeValue(forKey: node).map {
-                Model.Answer($0.decision, $0.joint, isOfCharge: isCharge)
-            }
-            if fault == nil {
-                answer = answer ?? Model.Answer(.unavailable)
-            } else if answer?.status == .unavailable {
-                answer = nil
-            }
-            if answer == nil, case .reserve(let id, _, _) = calls[node].plain { unconfirmed.insert(id) }
-            return Histories.Concurrent(calls[node], answer: answer, metFault: fault != nil)
+        let raced: [Histories.Concurrent] = begun.map {
+            let answer: Model.Answer? = answer(to: $0, mayFail: fault != nil)
+            return Histories.Concurrent($0.call, answer: answer, metFault: fault != nil)
         }
         disagreement = disagreement ?? judge.check(raced, at: time)
         if fault != nil { start((0..<3).filter { !cluster.living.contains($0) }, afterCrash: true) }
         wait(1)
+    }
+
+    /// Makes a call at a node that is stopping. That is no fault, so it excuses nothing but the lack of an answer.
+    func race(_ call: Model.Call, withStopOf node: Int) {
+        let time: Double = now
+        guard judge.areFew, !judge.isNearAnEnd(time), let begun = begin(call, at: node) else { return }
+        _ = cluster.run(atMost: 5 * ModelRun.second) { !$0.living.contains(node) }
+        let raced = Histories.Concurrent(call, answer: answer(to: begun, mayFail: true), metFault: false)
+        disagreement = disagreement ?? judge.check([raced], at: time)
+    }
+
+    private func begin(_ call: Model.Call, at node: Int) -> Begun? {
+        guard !endsUnconfirmed(call), let directory = cluster.nodes[node].process?.directory,
+            let request = try? request(for: call, in: directory)
+        else { return nil }
+        cluster.begin([request], from: node, at: node)
+        return (call, node, request.request.purpose == .charge)
+    }
+
+    /// Nil if the call has got no verdict, and `mayFail`.
+    private func answer(to begun: Begun, mayFail: Bool) -> Model.Answer? {
+        let decided: Call.Answer? = cluster.scriptAnswers!.decided.removeValue(forKey: begun.node)
+        let answer: Model.Answer =
+            decided.map { Model.Answer($0.decision, $0.joint, isOfCharge: begun.isCharge) }
+            ?? Model.Answer(.unavailable)
+        guard mayFail, answer.status == .unavailable else { return answer }
+        if case .reserve(let id, _, _) = begun.call.plain { unconfirmed.insert(id) }
+        return nil
     }
 
     private func strike(_ fault: ScriptStep.Fault) {

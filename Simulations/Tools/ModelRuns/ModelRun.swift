@@ -63,8 +63,8 @@ package final class ModelRun {
     @discardableResult
     package func perform(_ step: ScriptStep) -> [Model.Answer] {
         switch step {
-        case .call(.commit(let id, _), _, _) where unconfirmed.contains(id),
-            .call(.once(_, .commit(let id, _)), _, _) where unconfirmed.contains(id):
+        case .call(let call, _, _) where endsUnconfirmed(call),
+            .handover(_, _, let call, _) where endsUnconfirmed(call):
             break
         case .race(let calls, let fault) where judge.areFew: race(calls, fault)
         case .race(let calls, _): for (node, call) in calls.enumerated() { perform(.call(call, node: node)) }
@@ -85,12 +85,15 @@ package final class ModelRun {
             startWhenStopped(nodes)
         case .handover(let stopping, let milliseconds, let call, let node):
             catchUp()
-            cluster.stop([stopping])
+            cluster.stop(stopping)
             cluster.run(for: Int64(milliseconds) * ModelRun.second / 1_000)
-            let answers: [Model.Answer] = judged(call, at: node, times: 1)
-            cluster.run(for: 2 * ModelRun.second)
-            startWhenStopped([stopping])
-            return answers
+            if stopping.contains(node) {
+                race(call, withStopOf: node)
+            } else {
+                perform(.hurriedCall(call, node: node))
+                cluster.run(for: 2 * ModelRun.second)
+            }
+            startWhenStopped(stopping)
         case .crash(let nodes):
             catchUp()
             for node in nodes { cluster.crash(node, parts: 3) }
@@ -105,6 +108,11 @@ package final class ModelRun {
             }
         }
         return []
+    }
+
+    /// Whether it ends a reservation whose id no caller can know.
+    func endsUnconfirmed(_ call: Model.Call) -> Bool {
+        if case .commit(let id, _) = call.plain { unconfirmed.contains(id) } else { false }
     }
 
     private func judged(_ call: Model.Call, at node: Int, times: Int) -> [Model.Answer] {

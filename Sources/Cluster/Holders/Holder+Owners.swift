@@ -59,6 +59,7 @@ extension Holder {
     }
 
     mutating func routeWaiting(now: ClockTime) {
+        sendLateRefunds(now: now)
         // Usually no request can be routed. This check avoids copying tens of thousands of them.
         guard unrouted.contains(where: { $0.notBefore <= now && owner(for: $0) != nil }) else { return }
         let waiting = unrouted

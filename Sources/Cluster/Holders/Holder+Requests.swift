@@ -89,6 +89,7 @@ extension Holder {
     mutating func decideAlone(_ waiting: Waiting, cause: Decision.Cause = .isolated, now: ClockTime) {
         let bucket = waiting.request.bucket
         counters.isolated += 1
+        if let refund = waiting.step?.refund { repeatLater(refund, in: bucket.range) }
         // Only the owner can charge a bucket or take tokens back.
         guard waiting.request.purpose == .take else {
             return decide(waiting, .unavailable(cause, limit: waiting.request.bucket.burst))

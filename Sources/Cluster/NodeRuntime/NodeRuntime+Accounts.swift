@@ -184,7 +184,10 @@ extension NodeRuntime {
         for i in outcomes.indices {
             switch batch.operations[i] {
             case .change(let request, _): if case .changed(.done) = outcomes[i] { changed(by: request, now: now) }
-            case .end: if case .ended(let ended?) = outcomes[i] { holder.expectRest(of: ended, store: store, now: now) }
+            case .end:
+                guard case .ended(let ended?) = outcomes[i] else { break }
+                holder.expectRest(of: ended, store: store, now: now)
+                if callers.isEmpty, batch.proposer.node == configuration.node { holder.repeatRefunds(of: ended) }
             case .plain(let commands): applied(commands, now: now)
             default: break
             }

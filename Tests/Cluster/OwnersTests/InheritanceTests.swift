@@ -69,6 +69,16 @@ struct InheritanceTests {
         #expect(bench.used == 0)
     }
 
+    @Test func aRefundThatItsRepeatHasOvertakenBringsNothing() {
+        let bench = OwnerBench(seconds: 3_600, burst: 20)
+        bench.take(6) { $0.reservation = 1 }
+        bench.take(10)
+        bench.refund(6)
+        bench.handOver()
+        bench.refund(6, drainTime: 6 * 3_600_000_000_000)
+        #expect(bench.used == 10)
+    }
+
     @Test(arguments: [false, true])
     func aSlowerRateForgivesNothingFifteenSecondsAfterACrash(isOpenedEarly: Bool) {
         let bench = OwnerBench(seconds: 1, burst: 100)

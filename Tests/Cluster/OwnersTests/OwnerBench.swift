@@ -88,11 +88,12 @@ final class OwnerBench {
         return Int(owner.counters.admitted - before)
     }
 
-    /// Cancels reservation 1, as a holder does that does not know what became of its first attempt.
-    func refund(_ cost: Int64, epoch: UInt64? = nil) {
+    /// Cancels reservation 1, as a holder does that does not know what became of its first attempt. Only
+    /// that one has a `drainTime`.
+    func refund(_ cost: Int64, epoch: UInt64? = nil, drainTime: Int64 = 0) {
         let refund = Refund(
-            key: id(0), bucket: id(1 << 40), reservation: 1, cost: cost, unused: cost, takenAt: .never, drainTime: 0,
-            epoch: epoch ?? state.epoch(of: range))
+            key: id(0), bucket: id(1 << 40), reservation: 1, cost: cost, unused: cost, takenAt: AxisTime(ns: 0),
+            drainTime: drainTime, epoch: epoch ?? state.epoch(of: range))
         report { $0.refunds = [refund] }
     }
 

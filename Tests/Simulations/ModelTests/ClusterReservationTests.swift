@@ -1,5 +1,7 @@
+import LimiterCore
 import LimiterModel
 import ModelRuns
+import Simulator
 import Testing
 
 /// A reservation belongs to the cluster, and brings back what has not drained.
@@ -43,6 +45,22 @@ struct ClusterReservationTests {
         run.perform(.restart([0, 1, 2]))
         run.call(.commit(id: 1, actual: 0))
         #expect(run.look()?.rateRemaining == 30)
+    }
+
+    /// The log outlives the owners. The last node may go on running, without a majority.
+    @Test(arguments: [[0, 1, 2], [0, 1]], [2, 30])
+    func itsRestComesBackAlthoughTheClusterStops(stopping: [Int], milliseconds: Int64) {
+        let run = ModelRun(Model.Rule("r", rate: daily(100)))
+        run.reserve(80, as: 1)
+        run.cluster.stop(stopping)
+        run.cluster.run(for: milliseconds * 1_000_000)
+        run.cluster.begin([Call(ending: 1, actual: 2)], from: 0, at: 2)
+        run.cluster.run(for: 3_000_000_000)
+        run.cluster.scriptAnswers = ScriptAnswers()
+        for _ in 0..<2 {
+            run.perform(.restart(stopping))
+            #expect(run.answers(to: .key(rule: "r", key: "k", .look), at: 0)[0].state?.rateRemaining == 98)
+        }
     }
 
     @Test func itsRestComesBackUnderAnotherRate() {

@@ -110,25 +110,6 @@ extension Holder {
         }
     }
 
-    /// Tells a key's owner how many of the tokens were used.
-    mutating func refund(
-        _ part: Reserved.Part, used: Int64, as reservation: UInt64, for call: OpenCalls.Call?,
-        store: some AllowanceStore, now: ClockTime
-    ) {
-        guard let rate = part.rate else { return }
-        settleSpent(of: rate.bucket, store: store, now: now)
-        // It travels with a look that names no rule, since the rule may have changed or gone.
-        let terms = BucketTerms(emissionInterval: 1, tolerance: 1, unit: 1, isExact: false)
-        let look = PendingRequest(
-            bucket: RequestedBucket(id: part.account, range: rate.range, terms: terms), key: [], cost: 0, number: 0)
-        let waiting: Waiting = waiting(look, sink: 0, now: now)
-        waiting.step = OpenCalls.Step(.refund, of: call, now: now)
-        waiting.step!.refund = Refund(
-            key: part.account, bucket: rate.bucket, reservation: reservation, cost: part.cost, unused: part.cost - used,
-            takenAt: rate.takenAt, drainTime: rate.drainTime)
-        route(waiting, now: now)
-    }
-
     private mutating func tell(_ used: Int64, of part: Reserved.Part, now: ClockTime) {
         guard used > 0, !part.watchedKey.isEmpty, let directory,
             let place = directory.ruleHashes.firstIndex(of: part.rule)

@@ -17,6 +17,8 @@ package struct Refund: Hashable, Sendable {
     package var drainTime: Int64
     /// The range's epoch in its holder's log. An earlier tenure takes no repeat: a later one may have had the first.
     package var epoch: UInt64 = 0
+
+    package var isRepeat: Bool { drainTime <= 0 }
 }
 
 extension Refund {

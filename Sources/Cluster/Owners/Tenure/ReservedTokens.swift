@@ -1,4 +1,5 @@
 import ClusterState
+import Holders
 import LimiterCore
 
 /// When the tokens of a tenure's open reservations will have drained. A key's tokens drain in the order in which they
@@ -30,11 +31,16 @@ struct ReservedTokens {
     }
 
     /// Ends a reservation, and returns how much of its last `unused` time has not drained. Nil if it is not known.
-    mutating func end(_ id: UInt64, unused: Int64, of key: BucketID, axis: AxisTime) -> Int64? {
-        guard let at = entries[key]?.firstIndex(where: { $0.id == id }) else { return nil }
-        let time: Int64 = max(0, min(unused, entries[key]!.remove(at: at).end - axis))
+    mutating func end(_ refund: Refund, unused: Int64, axis: AxisTime) -> Int64? {
+        let key: BucketID = refund.key
+        guard let at = entries[key]?.firstIndex(where: { $0.id == refund.reservation }) else { return nil }
+        let time: Int64 = max(0, min(unused, entries[key]![at].end - axis))
+        advance(of: key, by: time, from: at + 1)
+        // A repeat may overtake the first attempt, which must then find that nothing is left.
+        (entries[key]![at].soonest, entries[key]![at].end) = (.never, .never)
+        guard !refund.isRepeat else { return time }
+        entries[key]!.remove(at: at)
         count -= 1
-        advance(of: key, by: time, from: at)
         if entries[key]!.isEmpty { entries[key] = nil }
         return time
     }

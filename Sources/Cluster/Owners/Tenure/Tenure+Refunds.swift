@@ -15,15 +15,15 @@ extension Tenure {
 
     /// Takes back the unused tokens that have not drained. Returns their time, and the rate in which that is written.
     mutating func take(_ refund: Refund, log: borrowing RangeState, axis: AxisTime) -> (Int64, BucketTerms)? {
-        guard refund.drainTime > 0 || refund.epoch <= epoch else { return nil }
+        guard !refund.isRepeat || refund.epoch <= epoch else { return nil }
         guard var bucket = bucket(of: refund.key, log: log, axis: axis) else {
-            _ = reserved.end(refund.reservation, unused: 0, of: refund.key, axis: axis)
+            _ = reserved.end(refund, unused: 0, axis: axis)
             return nil
         }
         let tag: LimitTag = tags[bucket.record.tag]
         func time(of tokens: Int64) -> Int64 { (Amount(tokens / tag.unit) * tag.emissionInterval).value }
         let unused: Int64 = time(of: refund.unused)
-        let known: Int64? = reserved.end(refund.reservation, unused: unused, of: refund.key, axis: axis)
+        let known: Int64? = reserved.end(refund, unused: unused, axis: axis)
         // If nobody knows what was ahead of them, they count as the first to drain.
         let drainTime: Int64 = min(refund.drainTime, time(of: refund.cost))
         let left: Int64 = max(0, drainTime - max(0, axis - refund.takenAt))
