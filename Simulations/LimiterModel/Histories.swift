@@ -29,6 +29,8 @@ package struct Histories {
         for i in judges.indices { judges[i].restarted(at: time, afterCrash: afterCrash) }
     }
 
+    package mutating func blockedInHandover() { for i in judges.indices { judges[i].blockedInHandover() } }
+
     /// See ``Judge/check(_:_:isAlone:from:at:)``.
     package mutating func check(_ call: Model.Call, _ answers: [Model.Answer], from node: Int? = nil, at time: Double)
         -> String?

@@ -27,7 +27,7 @@ package struct Judge {
     /// The calls of the last ``shortLife`` seconds that came one by one.
     private var lastCalls: [(name: Model.Name, node: Int?, time: Double)] = []
     /// How far a call's time may be from the one that the judge is told, in seconds.
-    private let precision: Double
+    private var precision: Double
 
     /// What a crash may cost a quiet key, and how long it can hold back returned tokens, in seconds of refill.
     private static let crashCost: Double = 6
@@ -57,6 +57,9 @@ package struct Judge {
             || model.reservations.values.contains { (-margin..<30).contains(time - $0.deadline) }
             || model.keys.values.contains { $0.ids.values.contains { (-margin..<90).contains(time - $0.until) } }
     }
+
+    /// Notes that a block has begun while the leader may have changed. The log has it within a second of its refusal.
+    mutating func blockedInHandover() { precision = max(precision, 0.5) }
 
     /// Notes that nodes were stopped or killed, and serve again at `time`.
     package mutating func restarted(at time: Double, afterCrash: Bool) {

@@ -90,7 +90,7 @@ package final class ModelRun {
             if stopping.contains(node) {
                 race(call, withStopOf: node)
             } else {
-                perform(.hurriedCall(call, node: node))
+                if perform(.hurriedCall(call, node: node))[0].blocked.contains(true) { judge.blockedInHandover() }
                 cluster.run(for: 2 * ModelRun.second)
             }
             startWhenStopped(stopping)

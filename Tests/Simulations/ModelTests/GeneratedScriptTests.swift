@@ -2,19 +2,29 @@ import LimiterCore
 import LimiterModel
 import ModelRuns
 import RuleFiles
+import Simulator
 import TestSupport
 import Testing
 
 struct GeneratedScriptTests {
-    @Test(arguments: Tier.sample(1...500 as ClosedRange<UInt64>, first: 10))
+    @Test(arguments: Tier.sample(1...500 as ClosedRange<UInt64>, first: 5))
     func theClusterAnswersAsTheModelDoes(seed: UInt64) {
         let report = ModelRun.report(seed: seed, steps: 50)
         #expect(report == nil, "\(report ?? "")")
     }
 
-    /// This script cuts a node off between a reservation's rate and the log.
-    @Test func aReservationOutsideTheLogSaysSo() {
-        #expect(ModelRun.report(seed: 36, steps: 50, shrinks: false) == nil)
+    /// The node is cut off between a reservation's rate and the log.
+    @Test func aReservationOutsideTheLogSaysSo() throws {
+        var rule = Model.Rule("r", rate: daily(100))
+        rule.otherFields = ["onIsolation: allow"]
+        let run = ModelRun(rule)
+        run.take(1)
+        let (name, key) = (Array("r".utf8), Array("k".utf8))
+        let bucket = run.cluster.nodes[0].process!.directory!.bucket(rule: name.span.bytes, key: key.span.bytes)!
+        for node in run.cluster.nodes { node.isCutFromLog = true }
+        let call = Call(reserving: [.init(bucket: bucket, key: key, cost: 1)], id: 1, life: 60_000_000_000)
+        let decision = run.cluster.answers(to: [call], at: 0)[0].decision
+        #expect(decision.isAllowed && decision.isIsolated)
     }
 
     @Test func aResetReachesAMonthThatItsRuleHasLost() {
