@@ -27,7 +27,7 @@ extension SystemTests {
                 try scene.network.cut(scene.followers.map { (scene.leader, $0) })
                 return [scene.leader]
             },
-            NetworkScenario("a follower is cut off", seconds: usual) { scene in
+            NetworkScenario("a follower is cut off", seconds: usual, isVariant: true) { scene in
                 let (first, second) = (scene.followers[0], scene.followers[1])
                 try scene.network.cut([(first, scene.leader), (first, second)])
                 return [first]
@@ -37,7 +37,8 @@ extension SystemTests {
                 return [scene.leader]
             },
             NetworkScenario(
-                "the leader and a follower are cut, and connections are reset", seconds: usual, recovery: 0.8
+                "the leader and a follower are cut, and connections are reset", seconds: usual, recovery: 0.8,
+                isVariant: true
             ) {
                 try $0.network.reset($0.leader, $0.followers[0])
                 return []
@@ -50,8 +51,8 @@ extension SystemTests {
                 try scene.network.cut([(scene.leader, scene.followers[0])])
                 return []
             },
-            NetworkScenario("the leader is cut off every 0.8 s", seconds: 0) { scene in
-                for _ in 0..<(Tier.isLong ? 12 : 3) {
+            NetworkScenario("the leader is cut off every 0.8 s", seconds: 0, isVariant: true) { scene in
+                for _ in 0..<12 {
                     try scene.network.cut(scene.followers.map { (scene.leader, $0) })
                     pause(seconds: 0.4)
                     try scene.network.heal()
@@ -70,7 +71,7 @@ extension SystemTests {
                 try scene.network.lose(percent: 20)
                 return []
             },
-            NetworkScenario("packets need 20 ms", seconds: usual, recovery: 0.5) { scene in
+            NetworkScenario("packets need 20 ms", seconds: usual, recovery: 0.5, isVariant: true) { scene in
                 try scene.network.delay(milliseconds: 20)
                 return []
             },
@@ -86,7 +87,8 @@ extension SystemTests {
                     return [id]
                 }
             } + [
-                NetworkScenario("the leader is cut off, and a follower is killed", seconds: usual) { scene in
+                NetworkScenario("the leader is cut off, and a follower is killed", seconds: usual, isVariant: true) {
+                    scene in
                     try scene.network.cut(scene.followers.map { (scene.leader, $0) })
                     scene.cluster.kill(scene.node(scene.followers[0]))
                     return [1, 2, 3]

@@ -24,7 +24,7 @@ extension SystemTests {
             ("only TCP is cut", { try $0.cut(pairs, only: "tcp") }),
         ]
 
-        @Test("Nodes with datagrams keep the promise, whichever packets are lost")
+        @Test("Nodes with datagrams keep the promise, whichever packets are lost", .long)
         func promise() throws {
             let isStudy = ProcessInfo.processInfo.environment["MILLRACE_STUDY"] == "datagrams"
             for arguments in isStudy ? [[], ["--udp"]] : [["--udp"]] {

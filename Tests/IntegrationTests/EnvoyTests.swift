@@ -102,7 +102,8 @@ extension SystemTests {
 
         /// Each Envoy decides alone. But it only has what its node has taken from the bucket.
         @Test(
-            "Three Envoys with quotas at three nodes share the limit by demand, and deny everything without the nodes")
+            "Three Envoys with quotas at three nodes share the limit by demand, and deny everything without the nodes",
+            .long)
         func quotas() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
                 let rate = 30

@@ -24,7 +24,9 @@ extension SystemTests {
             }
         }
 
-        @Test("Four crashes take nothing from monthly quotas that were used once before each", arguments: [3, 1])
+        @Test(
+            "Four crashes take nothing from monthly quotas that were used once before each",
+            arguments: Tier.sample([3, 1]))
         func monthlyQuota(nodes: Int) throws {
             try ClusterHarness.run(nodes: nodes) { cluster in
                 let keys = numberedKeys("quota", 60)
@@ -127,7 +129,7 @@ extension SystemTests {
             return Refill(short: tokens.0, meter: tokens.1, up: up / 1_000_000 + 1, down: down / 1_000_000 + 1)
         }
 
-        @Test("An outage refills buckets, for no longer than it lasted", arguments: [3, 1])
+        @Test("An outage refills buckets, for no longer than it lasted", arguments: Tier.sample([3, 1]))
         func refillAfterACrash(nodes: Int) throws {
             try ClusterHarness.run(nodes: nodes) { cluster in
                 let refill = try outage(of: cluster, by: SIGKILL, seconds: 4)

@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 extension SystemTests {
@@ -93,7 +94,7 @@ extension SystemTests {
             #expect(left == 200)
         }
 
-        @Test("A monthly rule can change 40 times, and its keys keep what they have used")
+        @Test("A monthly rule can change 40 times, and its keys keep what they have used", .long)
         func manyChanges() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
                 let clients = try cluster.nodes.map { try $0.client() }

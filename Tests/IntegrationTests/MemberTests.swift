@@ -33,7 +33,7 @@ extension SystemTests {
             }
         }
 
-        @Test("A node whose replacement never comes still votes after a restart, and the advice brings it back")
+        @Test("A node whose replacement never comes still votes after a restart, and the advice brings it back", .long)
         func unfinishedReplacement() throws {
             try ClusterHarness.run(nodes: 3, spares: 1) { cluster in
                 let nodes = cluster.nodes
@@ -92,7 +92,8 @@ extension SystemTests {
         }
 
         @Test(
-            "A cluster grows to five, replaces a machine that is gone for good, and shrinks again, while it keeps the promise"
+            "A cluster grows to five, replaces a machine that is gone for good, and shrinks again, while it keeps the promise",
+            .long
         )
         func years() throws {
             try ClusterHarness.run(nodes: 3, spares: 3) { cluster in
@@ -291,7 +292,7 @@ extension SystemTests {
             }
         }
 
-        @Test("The founders of a cluster that has grown form no second one after they have all lost their disks")
+        @Test("The founders of a cluster that has grown form no second one after they have all lost their disks", .long)
         func foundersEmptied() throws {
             try ClusterHarness.run(nodes: 3, spares: 1) { cluster in
                 let (founders, last) = (cluster.nodes.prefix(3), cluster.nodes[3])

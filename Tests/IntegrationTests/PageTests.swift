@@ -76,7 +76,8 @@ extension SystemTests {
         }
 
         @Test(
-            "Binary keys have their own rows and can be followed, rows stay in place, and a bad search gets a message")
+            "Binary keys have their own rows and can be followed, rows stay in place, and a bad search gets a message",
+            .long)
         func following() throws {
             try ClusterHarness.run(nodes: 1) { cluster in
                 let node = cluster.nodes[0]

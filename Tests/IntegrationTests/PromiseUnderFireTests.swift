@@ -8,14 +8,15 @@ extension SystemTests {
     struct PromiseUnderFireTests {
         @Test("Three nodes keep the promise while they are killed, restarted and frozen")
         func three() throws {
-            try ClusterHarness.run(nodes: 3) { try Ordeal($0, calm: 6, rest: 4, coldKeys: 5_000).run() }
+            let (calm, rest) = Tier.isLong ? (6.0, 4.0) : (4, 3)
+            try ClusterHarness.run(nodes: 3) { try Ordeal($0, calm: calm, rest: rest).run() }
         }
 
         @Test(
             "Five nodes keep the promise while they are killed, restarted and frozen",
             .long)
         func five() throws {
-            try ClusterHarness.run(nodes: 5) { try Ordeal($0, calm: 4, rest: 3, coldKeys: 2_000).run() }
+            try ClusterHarness.run(nodes: 5) { try Ordeal($0, calm: 4, rest: 3).run() }
         }
     }
 }
@@ -34,11 +35,11 @@ private struct Ordeal {
 
     private static let second: Int64 = 1_000_000_000
 
-    init(_ cluster: ClusterHarness, calm: Double, rest: Double, coldKeys: Int) throws {
+    init(_ cluster: ClusterHarness, calm: Double, rest: Double) throws {
         self.cluster = cluster
         self.calm = calm
         self.rest = rest
-        let coldKeys = Tier.isLong ? 50_000 : coldKeys
+        let coldKeys = Tier.isLong ? 50_000 : 2_000
         let share = 3.0 / Double(cluster.nodes.count)
 
         let file = try cluster.folder.write(

@@ -20,7 +20,7 @@ extension SystemTests {
             {"name":"login","rate":"5/day"}]}
             """
 
-        @Test("No window admits more than its quota while nodes are killed, and keys lose little")
+        @Test("No window admits more than its quota while nodes are killed, and keys lose little", .long)
         func windowsRollOver() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
                 try cluster.apply(rules)

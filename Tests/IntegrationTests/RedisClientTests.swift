@@ -55,7 +55,7 @@ extension SystemTests {
         func failover() throws {
             let python = try Tool.path("python3")
             try ClusterHarness.run(nodes: 3) { cluster in
-                for isKilled in [true, false] {
+                for isKilled in Tier.sample([true, false]) {
                     let old = try Self.primary(of: cluster)
                     let log = cluster.folder.file("client-\(isKilled)")
                     let client = try ChildProcess(python, Self.arguments("failover", cluster), output: log, errors: log)

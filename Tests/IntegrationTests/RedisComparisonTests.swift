@@ -15,7 +15,7 @@ extension SystemTests {
             try ClusterHarness.run(nodes: 3) { cluster in
                 let leader: ClusterHarness.Node = try cluster.leader()
                 let follower: ClusterHarness.Node = try #require(cluster.nodes.first { $0.id != leader.id })
-                for (seed, node) in [leader, follower].enumerated() {
+                for (seed, node) in Tier.sample([follower, leader]).enumerated() {
                     var pair = Pair(ours: try node.client(timeout: 60), theirs: redis.client)
                     var commands = RandomCommands(seed: UInt64(seed))
                     for _ in 0..<60 { try pair.compare(commands.batch()) }

@@ -6,7 +6,7 @@ extension SystemTests {
     /// The example `docs/examples/replicated-store`, with real processes, files and `kill -9`.
     @Suite(.timeLimit(.minutes(5)))
     struct ReplicatedStoreTests {
-        @Test("Every acknowledged write survives `kill -9` of any process, or of all at once")
+        @Test("Every acknowledged write survives `kill -9` of any process, or of all at once", .long)
         func killedProcesses() throws {
             let cluster = try StoreCluster()
             defer { cluster.destroy() }

@@ -41,7 +41,7 @@ extension SystemTests {
         /// A recording says when requests arrived, and a live bucket sees them when its owner runs. If the owner stands
         /// still while the bucket is full, the refill of that time is lost, and the replay cannot know. With these
         /// limits, a pause of up to two seconds stays within the bound.
-        @Test("A replay refuses what the rule tried live did, within 1 % of each key's refusals or one request")
+        @Test("A replay refuses what the rule tried live did, within 1 % of each key's refusals or one request", .long)
         func sameRefusals() throws {
             let refusals = try measure(Self.load([(2, 1, 20), (1, 2, 100), (1, 3, 30)]), seconds: 4)
             for key in refusals { #expect(key.difference <= max(1, key.tried / 100), "\(key)") }

@@ -117,7 +117,7 @@ struct BoundTableTests {
 
     @Test(
         "Forgetting never refills: no bound is below that of an unlimited table",
-        arguments: Tier.sample(0..<10, first: 2))
+        arguments: Tier.sample(0..<10))
     func forgetting(block: Int) {
         for seed in (block * 20)..<(block * 20 + 20) {
             var generator = SplitMix64(seed: UInt64(seed))

@@ -1,6 +1,7 @@
 @testable import ClusterState
 import LimiterCore
 import Raft
+import TestSupport
 import Testing
 
 /// Who changed which rule, and the way back.
@@ -99,7 +100,7 @@ struct RuleHistoryTests {
         #expect(state.rules.map(\.rule) == [Self.rule("a", 2)])
     }
 
-    @Test("The future and what is forgotten are refused")
+    @Test("The future and what is forgotten are refused", .long)
     func refusals() {
         var state = state()
         #expect(change(&state, .rollBack(to: 6, prefix: ""), at: 6)?.contains("no version 6 yet") == true)

@@ -22,7 +22,7 @@ struct SnapshotTests {
 
     @Test(
         "A restored state has the same bytes, and behaves the same from then on",
-        arguments: Tier.sample(0..<8, first: 2))
+        arguments: Tier.sample(0..<8))
     func restored(block: Int) throws {
         for seed in (block * 10)..<(block * 10 + 10) {
             let length = LogIndex(20 + 30 * (seed % 10))

@@ -108,7 +108,7 @@ import Testing
     }
 
     /// The promise, whatever happens to messages.
-    @Test(arguments: 1...30) func nobodyAdmitsMoreThanWasBought(seed: UInt64) throws {
+    @Test(arguments: Tier.sample(1...30, first: 10)) func nobodyAdmitsMoreThanWasBought(seed: UInt64) throws {
         var random = SplitMix64(seed: seed)
         let tokens = random.within(1...200)
         let limit = try Self.limit(tokens, per: [1, 1, 10, 60][random.below(4)], burst: random.within(1...400))

@@ -1,6 +1,7 @@
 import LimiterCore
 import Raft
 import Simulator
+import TestSupport
 import Testing
 
 @testable import NodeRuntime
@@ -20,7 +21,7 @@ struct CompactionTests {
 
     @Test func boundsOfSlowLimitsAreCompactedSoon() throws { #expect(hasSnapshot(try filled(period: day))) }
 
-    @Test func boundsOfFastLimitsAreCompactedLater() throws {
+    @Test(.long) func boundsOfFastLimitsAreCompactedLater() throws {
         let cluster = try filled(period: second)
         #expect(!hasSnapshot(cluster))
         for _ in 0..<5 {

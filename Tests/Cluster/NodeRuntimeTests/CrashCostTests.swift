@@ -21,7 +21,7 @@ import Testing
         var limit: Limit
     }
 
-    @Test(arguments: Tier.sample([24, 25] as [UInt64]), [false, true])
+    @Test(arguments: Tier.sample([24, 25] as [UInt64]), Tier.sample([true, false]))
     func aCrashCostsTheSlackAndAHorizon(seed: UInt64, isLeader: Bool) throws {
         let rules = try Self.limits.enumerated().map { i, terms in
             let limit = try Limit(tokens: terms.tokens, per: terms.seconds * second, burst: terms.burst)

@@ -66,7 +66,7 @@ import Testing
     }
 
     /// The bound that a request waits for must still lie ahead when the log has it.
-    @Test(arguments: [10_000_000, 1_000, 100, 3] as [Int64], [1, 20, 80] as [Int64])
+    @Test(arguments: [10_000_000, 1_000, 100, 3] as [Int64], Tier.sample([80, 20, 1] as [Int64]))
     func aBucketMayRefillFasterThanTheLogCommits(perSecond: Int64, syncMilliseconds: Int64) throws {
         let rules = try [false, true].map {
             try Rule(name: $0 ? "exact" : "plain", limit: limit(perSecond, burst: 1), exact: $0)

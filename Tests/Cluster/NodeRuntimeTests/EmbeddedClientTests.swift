@@ -182,7 +182,7 @@ import Testing
 
     /// A client cannot spend an allowance that has expired: the bucket has refilled, so the tokens would be spent
     /// twice.
-    @Test(arguments: Tier.sample([1, 3, 5, 2, 4] as [Int64], first: 3))
+    @Test(arguments: Tier.sample([1, 3, 5, 2, 4] as [Int64]))
     func whatHasExpiredIsNotSpent(tenths: Int64) throws {
         let cluster = cluster(seed: 4, clients: 2, [try Rule(name: "r", limit: limit(1_000, burst: 1_000))])
         for i in 0..<2 { cluster.clientLoad(i, rule: "r", key: "k", perSecond: 200, until: cluster.time + second) }

@@ -33,7 +33,7 @@ import Testing
         return keys
     }
 
-    @Test(arguments: Tier.sample([21, 22, 23] as [UInt64]), [false, true])
+    @Test(arguments: Tier.sample([21, 22, 23] as [UInt64]), Tier.sample([true, false]))
     func aDeadOwnersKeysAreServedAgain(seed: UInt64, isLeader: Bool) throws {
         let cluster = cluster(seed: seed, try FailoverTests.rules())
         let victim = isLeader ? cluster.leader! : (cluster.leader! + 1) % 3
@@ -54,7 +54,7 @@ import Testing
     }
 
     /// If only the process dies, its machine refuses connections. Then nobody waits for the detection time.
-    @Test(arguments: Tier.sample(101...110 as ClosedRange<UInt64>), [false, true])
+    @Test(arguments: Tier.sample(101...110 as ClosedRange<UInt64>), Tier.sample([true, false]))
     func anEndedProcessIsReplacedAtOnce(seed: UInt64, isLeader: Bool) throws {
         let cluster = cluster(seed: seed, try FailoverTests.rules())
         let victim = isLeader ? cluster.leader! : (cluster.leader! + 1) % 3
@@ -190,7 +190,7 @@ import Testing
     }
 
     /// Nothing planned pauses a key for longer than 100 ms, beyond the key's own interval.
-    @Test(arguments: Tier.sample(80...85 as ClosedRange<UInt64>), [false, true])
+    @Test(arguments: Tier.sample(80...85 as ClosedRange<UInt64>), Tier.sample([true, false]))
     func aRemovedNodeGivesItsRangesAwayFirst(seed: UInt64, isLeader: Bool) throws {
         let cluster = cluster(seed: seed, try FailoverTests.rules())
         let victim = isLeader ? cluster.leader! : (cluster.leader! + 1) % 3
@@ -316,7 +316,9 @@ import Testing
 
     /// When its owner dies, a slow and drained key loses the tokens of the outage and one reserved stretch. That also
     /// holds if the owner comes back at once, with a clock that knows nothing of the time before.
-    @Test(arguments: Tier.sample([51, 52] as [UInt64]), [3_600 * second, 20 * millisecond, 300 * millisecond])
+    @Test(
+        arguments: Tier.sample([51, 52] as [UInt64]),
+        Tier.sample([3_600 * second, 20 * millisecond, 300 * millisecond]))
     func aDrainedSlowKeyLosesLittle(seed: UInt64, restart: Int64) throws {
         let slow = try Rule(name: "slow", limit: limit(60, per: 60 * second, burst: 30))
         let cluster = cluster(seed: seed, [slow])

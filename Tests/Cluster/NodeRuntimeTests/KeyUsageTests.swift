@@ -2,6 +2,7 @@ import ClusterState
 import LimiterCore
 import NodeRuntime
 import Simulator
+import TestSupport
 import Testing
 
 /// Usage belongs to the key, whatever its limit.
@@ -79,7 +80,7 @@ struct KeyUsageTests {
         #expect(cluster.remaining("k") == 100)
     }
 
-    @Test(arguments: [1, 3]) func aBusyKeyWithTwoLimitsInTurnGetsTheLargerOne(nodes: Int) throws {
+    @Test(arguments: Tier.sample([3, 1])) func aBusyKeyWithTwoLimitsInTurnGetsTheLargerOne(nodes: Int) throws {
         let cluster = cluster(seed: 10, [])
         let limits = [try limit(100, per: day, burst: 100), try limit(1_100, per: day, burst: 1_100)]
         var admitted = 0

@@ -4,6 +4,7 @@ import LimiterCore
 import NodeRuntime
 import Owners
 import Simulator
+import TestSupport
 import Testing
 
 /// Nobody within the limit is refused (docs/internals/proof.md).
@@ -70,7 +71,7 @@ struct SecondPromiseTests {
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
 
-    @Test(arguments: [(3, [0, 1, 2]), (3, [0]), (3, [1]), (3, [2]), (1, [0])])
+    @Test(arguments: Tier.sample([(3, [0, 1, 2]), (3, [0]), (1, [0]), (3, [1]), (3, [2])], first: 3))
     func aCleanStopCostsNothing(nodes: Int, stopping: [Int]) throws {
         let rules = [try rule("r", 10_000, per: month), try rule("hourly", 3_600, per: 3_600 * second)]
         let cluster = cluster(seed: 6, nodes: nodes, rules)
@@ -116,7 +117,7 @@ struct SecondPromiseTests {
         #expect(cluster.decide(keys).count(where: \.isAllowed) == 30)
     }
 
-    @Test func aRestartedNodeTakesAnIdleRangeOverWithItsRefill() throws {
+    @Test(.long) func aRestartedNodeTakesAnIdleRangeOverWithItsRefill() throws {
         let cluster = cluster(seed: 13, [try rule("r", 100, per: 1_000 * second)]) { $0.outageRefill = .never }
         let keys = (0..<40).map { "k\($0)" }
         for _ in 0..<3 { _ = cluster.decide(keys) }

@@ -34,7 +34,9 @@ import Testing
         #expect(cluster.problems().isEmpty)
     }
 
-    @Test("Ranges stay where they are if the misses are few, or shared", arguments: [[60, 0, 0], [200, 50, 0]])
+    @Test(
+        "Ranges stay where they are if the misses are few, or shared",
+        arguments: Tier.sample([[60, 0, 0], [200, 50, 0]]))
     func noSoleOwner(rates: [Double]) throws {
         let cluster = try threeNodes(seed: 2)
         let before = cluster.servedCounts

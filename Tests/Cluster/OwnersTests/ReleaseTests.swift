@@ -3,6 +3,7 @@ import Basics
 import LimiterCore
 @testable import Owners
 import Raft
+import TestSupport
 import Testing
 
 /// The owner's side of giving a range back.
@@ -31,7 +32,7 @@ struct ReleaseTests {
         return proposed
     }
 
-    @Test("A release waits while those in flight have too many buckets", arguments: [65_535, 65_536])
+    @Test("A release waits while those in flight have too many buckets", .long, arguments: [65_535, 65_536])
     func pacing(buckets: Int) {
         var owner = Owner(processID: NodeProcessID(node: NodeID(1), incarnation: 7))
         var state = ReplicatedState()

@@ -120,7 +120,7 @@ import Testing
         #expect(world.parts.count == 64)
     }
 
-    @Test("A range keeps the returned time of 4,096 buckets, and room comes with the axis")
+    @Test("A range keeps the returned time of 4,096 buckets, and room comes with the axis", .long)
     func manyBuckets() {
         var returned = ReturnedSpans()
         func add(_ i: Int, at axis: Int64) {

@@ -49,7 +49,7 @@ struct AllowanceTableTwinTests {
 
     @Test(
         "random histories of answers, requests and reports never break an assumption of the proof",
-        arguments: 0..<30 as Range<UInt64>)
+        arguments: Tier.sample(0..<30 as Range<UInt64>, first: 10))
     func histories(seed: UInt64) {
         var random = SplitMix64(seed: seed)
         var world = World()

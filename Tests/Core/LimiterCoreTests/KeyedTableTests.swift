@@ -51,7 +51,7 @@ struct KeyedTableTests {
 
     @Test(
         "every insertion, change, removal and sweep agrees with a dictionary", arguments: Layout.allCases,
-        0..<6 as Range<UInt64>)
+        Tier.sample(0..<6 as Range<UInt64>, first: 2))
     func twin(layout: Layout, seed: UInt64) {
         var random = SplitMix64(seed: seed)
         let capacity = random.pick([1, 3, 6, 20, 96, 200])

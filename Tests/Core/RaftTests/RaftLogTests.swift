@@ -16,7 +16,9 @@ struct RaftLogTests {
         }
     }
 
-    @Test("Random appends, truncations and compactions, against an array", arguments: 1...20 as ClosedRange<UInt64>)
+    @Test(
+        "Random appends, truncations and compactions, against an array",
+        arguments: Tier.sample(1...20 as ClosedRange<UInt64>, first: 6))
     func twin(seed: UInt64) {
         var random = SplitMix64(seed: seed)
         var log = RaftLog(snapshot: nil, entries: [])

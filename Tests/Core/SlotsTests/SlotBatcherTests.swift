@@ -1,4 +1,5 @@
 import LimiterCore
+import TestSupport
 import Testing
 
 @testable import Slots
@@ -50,7 +51,7 @@ import Testing
         #expect(renew(1, at: ClockTime(ns: SlotBatcher.logTimeout)) == [])
     }
 
-    @Test("The last places in the table are kept for rules that have few")
+    @Test("The last places in the table are kept for rules that have few", .long)
     mutating func greedyRule() throws {
         let directory = try directory(slots: 1)
         var table = SlotTable()

@@ -203,7 +203,7 @@ import Testing
 
     @Test(
         "Random operations: never too many, no slot twice, and a snapshot continues as the table would",
-        arguments: Tier.sample(0..<30 as Range<UInt64>, first: 6))
+        arguments: Tier.sample(0..<30 as Range<UInt64>, first: 2))
     func random(seed: UInt64) throws {
         var random = SplitMix64(seed: seed)
         var log = Log()

@@ -31,7 +31,7 @@ struct PlainCounterTests {
         return answer
     }
 
-    @Test(arguments: Tier.sample(UInt64(1)...100, first: 2))
+    @Test(arguments: Tier.sample(UInt64(1)...100))
     func countersAreLinearizableUnderFaults(seed: UInt64) {
         let cluster: SimulatedCluster = formed(seed: seed)
         let keys: [BucketID] = ["a", "b"].map { bucket($0, in: cluster).id }

@@ -58,7 +58,7 @@ import TestSupport
     }
 
     /// Decisions with extreme numbers for requests that wait, are answered, or were never made.
-    @Test(arguments: 0..<20)
+    @Test(arguments: Tier.sample(0..<20, first: 6))
     func anyDecisionsInAnyOrder(seed: UInt64) throws {
         var random = SplitMix64(seed: seed)
         let node = try TestNode()

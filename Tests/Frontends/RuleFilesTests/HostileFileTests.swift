@@ -126,7 +126,9 @@ import TestSupport
         #expect(NearestName.near(wanted, among: Array(repeating: other, count: 16) + [wanted], limit: 1).isEmpty)
     }
 
-    @Test(arguments: ["[", "{a: ", "- ", "? ", "[[{a: ", "- - ? "]) func nestingIsBounded(opening: String) {
+    @Test(arguments: Tier.sample(["[", "{a: ", "- ", "? ", "[[{a: ", "- - ? "], first: 4)) func nestingIsBounded(
+        opening: String
+    ) {
         #expect(refusal(String(repeating: opening, count: 200_000)) != nil)
         #expect(refusal(String(repeating: opening, count: 200_000), format: .json) != nil)
         #expect(refusal(String(repeating: "[", count: 900) + String(repeating: "]", count: 900)) != nil)

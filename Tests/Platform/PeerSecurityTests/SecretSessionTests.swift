@@ -87,7 +87,8 @@ struct SecretSessionTests {
     func changedGreeting() {
         let secret = ClusterSecret.random()
         for isAnswer in [false, true] {
-            for bit in 0..<(8 * (Frame.lengthBytes + 1 + 2 + NoiseHandshake.messageBytes)) {
+            for bit in 0..<(8 * (Frame.lengthBytes + 1 + 2 + NoiseHandshake.messageBytes))
+            where Tier.isLong || bit % 8 == bit / 8 % 8 {
                 var conversation = Conversation(secret, [secret])
                 var packet = conversation.greeting
                 if isAnswer { packet = conversation.deliver(packet)[0] }

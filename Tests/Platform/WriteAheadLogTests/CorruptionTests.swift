@@ -1,4 +1,5 @@
 import Raft
+import TestSupport
 import Testing
 import WriteAheadLog
 
@@ -54,7 +55,7 @@ import WriteAheadLog
             && Array(restored.entries.dropFirst(between.count)) == state.entries
     }
 
-    @Test(arguments: [true, false]) func noFlippedBitLosesARecordSilently(closed: Bool) throws {
+    @Test(arguments: Tier.sample([true, false])) func noFlippedBitLosesARecordSilently(closed: Bool) throws {
         let (sample, state) = try Self.sample(closed: closed)
         var refused = 0
         for file in sample.fileNames {

@@ -119,7 +119,7 @@ struct LogTwin {
         }
     }
 
-    @Test(arguments: Tier.sample(0..<150, first: 40)) func aRandomRunAgreesWithItsTwin(seed: Int) throws {
+    @Test(arguments: Tier.sample(0..<150, first: 15)) func aRandomRunAgreesWithItsTwin(seed: Int) throws {
         var workload = Workload(generator: SplitMix64(seed: UInt64(seed)))
         var generator = SplitMix64(seed: UInt64(seed) ^ 0xD15C)
         let options = LogOptions(

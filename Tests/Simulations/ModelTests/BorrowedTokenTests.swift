@@ -3,6 +3,7 @@ import LimiterModel
 import ModelRuns
 import NodeRuntime
 import Simulator
+import TestSupport
 import Testing
 
 /// Tokens that a node has borrowed are back within two seconds, so they cause no longer wait.
@@ -165,7 +166,9 @@ struct BorrowedTokenTests {
         #expect(run.look()?.quotas.first?.used == 60 && run.disagreement == nil)
     }
 
-    @Test(arguments: [Model.Call.put(Model.Rule("r", quotas: monthly(500))), .delete(rule: "r")], [nil, 1, 2])
+    @Test(
+        arguments: [Model.Call.put(Model.Rule("r", quotas: monthly(500))), .delete(rule: "r")],
+        Tier.sample([nil, 1, 2], first: 2))
     func aLoanComesBackAlthoughItsRateWasGone(change: Model.Call, sleeper: Int?) {
         let run = runWithLoan(at: sleeper ?? 0)
         // Its holder sleeps through both changes, or has time to return it in between.

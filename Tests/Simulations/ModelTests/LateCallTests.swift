@@ -4,6 +4,7 @@ import ModelRuns
 import NodeRuntime
 import Raft
 import Simulator
+import TestSupport
 import Testing
 
 /// A call that has got 503 does not come back later.
@@ -23,7 +24,7 @@ struct LateCallTests {
         return run.change(.look, at: node).state
     }
 
-    @Test(arguments: 0..<3)
+    @Test(arguments: Tier.sample(0..<3))
     func itDoesNotOverwriteAConfirmedChange(node: Int) {
         let (free, pro) = (
             Model.Call.key(rule: "r", key: "k", .plan("free")), Model.Call.key(rule: "r", key: "k", .plan("pro"))

@@ -11,10 +11,10 @@ struct OutageTests {
     private let second: Int64 = 1_000_000_000
 
     /// All nodes crash at some step between an assignment and the moment at which they have stored its epoch.
-    @Test(arguments: Move.allCases, [false, true])
+    @Test(arguments: Move.allCases, Tier.sample([false, true]))
     func anOutageRefillsRangesThatAreMoving(move: Move, reboots: Bool) throws {
         let delays: [Int] = [0, 300, 1_000, 2_000, 4_000, 8_000, 12_000]
-        for (seed, microseconds) in delays.enumerated() where Tier.isLong || [1, 5].contains(seed) {
+        for (seed, microseconds) in delays.enumerated() where Tier.isLong || seed == 5 {
             let cluster = SimulatedCluster(seed: UInt64(seed))
             cluster.judge(by: Invariant.all(rho: cluster.parameters.rho), until: 130 * second)
             cluster.form()

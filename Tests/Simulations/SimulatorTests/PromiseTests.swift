@@ -1,4 +1,5 @@
 import LimiterCore
+import TestSupport
 import Testing
 
 @testable import Simulator
@@ -8,20 +9,20 @@ import Testing
     @Test func agreesWithEveryWindow() throws {
         var draws = Draws(seed: 7)
         var (broken, kept) = (0, 0)
+        let cluster = SimulatedCluster(seed: 1)
         for _ in 0..<400 {
             let rho = [0, 500_000, 20_000_000][draws.below(3, .tests)]
             let tolerance: Int64 = 1_000
-            let cluster = SimulatedCluster(seed: 1)
             let promise = Promise(rho: Int64(rho))
             let limit = try Limit(tokens: 1, per: 10, burst: 100)
             let bucket = RequestedBucket(id: BucketID(high: 1, low: 1), range: RangeID(0), limit: limit)
             var admitted: [(time: Int64, span: Int64)] = []
-            var time: Int64 = 0
+            var time: Int64 = cluster.time
             for _ in 0..<40 {
                 time += draws.within(0...120, .tests)
                 let span = draws.within(1...16, .tests) * 10
                 admitted.append((time, span))
-                cluster.run(until: max(cluster.time, time))
+                cluster.run(until: time)
                 promise.holderAdmitted(bucket, span, by: 0, cluster)
             }
             var worst = Int64.min

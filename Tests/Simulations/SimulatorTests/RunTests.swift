@@ -62,7 +62,7 @@ import Testing
     }
 
     /// Some faults wait for an event, and hit the node where it happens.
-    @Test func aFaultWaitsForItsMoment() throws {
+    @Test(.long) func aFaultWaitsForItsMoment() throws {
         var schedule = Profile.calm.schedule(seed: 3, nodes: 3, seconds: 2, workload: .quiet)
         schedule.conditions.checkQuorum = false
         schedule.faults = [

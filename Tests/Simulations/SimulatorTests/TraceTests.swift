@@ -35,7 +35,7 @@ import Testing
     }
 
     /// The check notices if the returns or the debts of owed keys are missing.
-    @Test func chargesAndReturnsAreChecked() throws {
+    @Test(.long) func chargesAndReturnsAreChecked() throws {
         var schedule = Profile.calm.schedule(seed: 5, nodes: 3, seconds: 2, workload: .quiet)
         schedule.conditions.gatheringsPerSecond = 40
         var text = ""
@@ -68,7 +68,7 @@ import Testing
     }
 
     /// A caller hears of a decision after it was made; only a request that waits for its turn hears before it is due.
-    @Test func theTraceTellsWhenAnAdmissionWasDecided() throws {
+    @Test(.long) func theTraceTellsWhenAnAdmissionWasDecided() throws {
         let check = try TraceCheck(trace(.lossy, seed: 3, workload: .standard))
         let admissions = check.lines.filter { $0.e == "admit" }
         #expect(admissions.allSatisfy { $0.at! <= $0.t! || $0.key == "delayed-0" })
@@ -98,7 +98,7 @@ import Testing
         #expect(made.count == 2 && traced == made.filter { $0 > asked })
     }
 
-    @Test func theTraceTellsTheNewLimitsOfAChangedRule() throws {
+    @Test(.long) func theTraceTellsTheNewLimitsOfAChangedRule() throws {
         var schedule = Profile.calm.schedule(seed: 4, nodes: 3, seconds: 2, workload: .quiet)
         schedule.faults = [Fault(at: 500_000_000, kind: .changeRule, target: .leader, amount: 500)]
         var text = ""

@@ -46,7 +46,7 @@ struct WholeBurstTests {
             cluster.addClient()
             cluster.run(for: Self.second)
         }
-        for _ in 0..<6 {
+        for _ in 0..<(Tier.isLong ? 6 : 2) {
             let key = cluster.newKey(besideQuota)
             try ask(10 - reservations, of: key, at: [place], in: cluster)
             try ask(reservations, of: key, at: [place], .reserve(actual: 1, after: Self.second), in: cluster)
@@ -57,7 +57,7 @@ struct WholeBurstTests {
     @Test(arguments: Tier.sample([[3], [0, 1, 2, 3], [0], [0, 1, 2]], first: 2))
     func onlyACallerOverItsRateIsLockedOut(places: [Int]) throws {
         let cluster = try cluster(seed: 3)
-        for _ in 0..<6 {
+        for _ in 0..<(Tier.isLong ? 6 : 2) {
             let key = cluster.newKey(fastLocking)
             try ask(50, of: key, at: places, in: cluster)
             #expect(key.requests.count(where: \.isAdmitted) == 50 && !isBlocked(key))

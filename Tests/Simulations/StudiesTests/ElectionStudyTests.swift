@@ -19,7 +19,7 @@ import Testing
         try Documents.expectShown(pages.excerpts, pages.plots, in: "elections.md")
     }
 
-    @Test func theSameSeedIsTheSameStudy() {
+    @Test(.long) func theSameSeedIsTheSameStudy() {
         var size = ElectionStudy.Size.small
         size.losses = [200]
         size.troubleSeeds = 10

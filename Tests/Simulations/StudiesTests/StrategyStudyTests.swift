@@ -95,7 +95,7 @@ import Testing
     }
 
     /// Each request is answered exactly once, even if the links lose a fifth of all messages.
-    @Test(arguments: Strategy.allCases, LinkKind.allCases)
+    @Test(arguments: Strategy.allCases, Tier.sample(LinkKind.allCases))
     func everythingIsAnswered(strategy: Strategy, links: LinkKind) throws {
         var conditions = try conditions(Array(repeating: 30, count: 6), tokens: 60)
         conditions.links = links

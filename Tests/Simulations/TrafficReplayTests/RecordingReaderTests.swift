@@ -1,6 +1,7 @@
 import Basics
 import LimiterCore
 import RuleFiles
+import TestSupport
 import Testing
 
 @testable import TrafficReplay
@@ -96,7 +97,7 @@ import Testing
         #expect(problem.hasPrefix("r.jsonl:1:"), "\(problem)")
     }
 
-    @Test func linesAndKeysHaveLimits() {
+    @Test(.long) func linesAndKeysHaveLimits() {
         func padded(_ count: Int) -> String {
             let line = Self.request.dropLast()
             return Self.head + line + String(repeating: " ", count: count - line.utf8.count) + "\n"

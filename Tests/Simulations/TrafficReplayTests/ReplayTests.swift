@@ -1,5 +1,6 @@
 import LimiterCore
 import Simulator
+import TestSupport
 import Testing
 
 @testable import TrafficReplay
@@ -29,7 +30,7 @@ import Testing
     func agreesWithATokenBucket() throws {
         let recording = try Self.load.recording()
         let changes = [RecordedLoad.rule("api", 5, burst: 10), RecordedLoad.rule("login", 1, burst: 20)]
-        for changes in [[], changes] {
+        for changes in Tier.sample([changes, []]) {
             let replay = try Replay(recording, KeyNames(numbersOf: recording), changes: changes)
             let outcomes = try replay.run()
             #expect(!outcomes.contains(.unanswered) && !outcomes.contains(.admittedAlone))
@@ -156,7 +157,9 @@ extension ReplayTests {
         #expect(refused[0] == 0 && refused[1] > 30)
     }
 
-    @Test("A cluster may have had any size, and its nodes any numbers", arguments: 1...Recording.maximumNodes)
+    @Test(
+        "A cluster may have had any size, and its nodes any numbers",
+        arguments: Tier.isLong ? Array(1...Recording.maximumNodes) : [1, Recording.maximumNodes])
     func anyClusterSize(nodes: Int) throws {
         let text = RecordingReaderTests.head.replacing("\"nodes\":3", with: "\"nodes\":\(nodes)")
         let requests = [3, 17, 4_000_000_000].map {

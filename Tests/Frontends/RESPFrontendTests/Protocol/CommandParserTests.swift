@@ -173,7 +173,7 @@ struct Reading: Equatable {
         (0..<random.below(8)).map { _ in random.below(stream.count + 1) }.sorted()
     }
 
-    @Test(arguments: 0..<20)
+    @Test(arguments: Tier.sample(0..<20, first: 6))
     func inputMayArriveInPieces(seed: UInt64) {
         var random = SplitMix64(seed: seed)
         for _ in 0..<100 {
@@ -185,7 +185,7 @@ struct Reading: Equatable {
         }
     }
 
-    @Test(arguments: 0..<20)
+    @Test(arguments: Tier.sample(0..<20, first: 6))
     func malformedInputNeverTraps(seed: UInt64) {
         var random = SplitMix64(seed: seed)
         let alphabet = Array("*$-0123456789\r\n\r\n\"'\\x abPING".utf8)

@@ -19,7 +19,7 @@ import TestSupport
     }
 
     /// In the best and the worst case, and in a ring of one, the numbers of messages are exactly the textbook's.
-    @Test(arguments: 1...64)
+    @Test(arguments: Tier.sample(1...64, first: 16))
     func messagesAreThoseOfTheTextbook(n: Int) {
         let ascending = (1...n).map { UInt64($0) }
         for (uids, tokens) in [(ascending, 2 * n - 1), (ascending.reversed(), n * (n + 1) / 2)] {
