@@ -79,6 +79,15 @@ struct InheritanceTests {
         #expect(bench.used == 10)
     }
 
+    @Test func eachAttemptOfACallGetsItsRefund() {
+        let bench = OwnerBench(seconds: 3_600, burst: 20)
+        for _ in 0..<2 {
+            bench.take(6) { $0.reservation = 1 }
+            bench.refund(6)
+            #expect(bench.used == 0)
+        }
+    }
+
     @Test(arguments: [false, true])
     func aSlowerRateForgivesNothingFifteenSecondsAfterACrash(isOpenedEarly: Bool) {
         let bench = OwnerBench(seconds: 1, burst: 100)

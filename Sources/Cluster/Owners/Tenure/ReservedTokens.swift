@@ -33,7 +33,9 @@ struct ReservedTokens {
     /// Ends a reservation, and returns how much of its last `unused` time has not drained. Nil if it is not known.
     mutating func end(_ refund: Refund, unused: Int64, axis: AxisTime) -> Int64? {
         let key: BucketID = refund.key
-        guard let at = entries[key]?.firstIndex(where: { $0.id == refund.reservation }) else { return nil }
+        // A call that tries again reserves under the same id.
+        let open: Int? = entries[key]?.firstIndex { $0.id == refund.reservation && $0.end > .never }
+        guard let at = open ?? entries[key]?.firstIndex(where: { $0.id == refund.reservation }) else { return nil }
         let time: Int64 = max(0, min(unused, entries[key]![at].end - axis))
         advance(of: key, by: time, from: at + 1)
         // A repeat may overtake the first attempt, which must then find that nothing is left.
