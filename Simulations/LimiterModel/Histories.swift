@@ -29,7 +29,9 @@ package struct Histories {
         for i in judges.indices { judges[i].restarted(at: time, afterCrash: afterCrash) }
     }
 
-    package mutating func blockedInHandover() { for i in judges.indices { judges[i].blockedInHandover() } }
+    package mutating func blockedInHandover(by call: Model.Call) {
+        for i in judges.indices { judges[i].blockedInHandover(by: call) }
+    }
 
     /// See ``Judge/check(_:_:isAlone:from:at:)``.
     package mutating func check(_ call: Model.Call, _ answers: [Model.Answer], from node: Int? = nil, at time: Double)

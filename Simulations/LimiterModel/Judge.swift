@@ -27,7 +27,9 @@ package struct Judge {
     /// The calls of the last ``shortLife`` seconds that came one by one.
     private var lastCalls: [(name: Model.Name, node: Int?, time: Double)] = []
     /// How far a call's time may be from the one that the judge is told, in seconds.
-    private var precision: Double
+    private let precision: Double
+    /// The ends of the blocks that may have begun up to a second later than the model says.
+    private var lateBlocks: Set<Double> = []
 
     /// What a crash may cost a quiet key, and how long it can hold back returned tokens, in seconds of refill.
     private static let crashCost: Double = 6
@@ -54,12 +56,15 @@ package struct Judge {
         }
         // Reservations and ids age by steady time, which stands still while no node leads.
         return (ends + [(time / 60).rounded() * 60]).contains { abs($0 - time) < margin }
+            || lateBlocks.contains { (0..<1 + margin).contains(time - $0) }
             || model.reservations.values.contains { (-margin..<30).contains(time - $0.deadline) }
             || model.keys.values.contains { $0.ids.values.contains { (-margin..<90).contains(time - $0.until) } }
     }
 
     /// Notes that a block has begun while the leader may have changed. The log has it within a second of its refusal.
-    mutating func blockedInHandover() { precision = max(precision, 0.5) }
+    mutating func blockedInHandover(by call: Model.Call) {
+        lateBlocks.formUnion(names(of: call).map { model[$0].blockedUntil }.filter { $0 > model.now })
+    }
 
     /// Notes that nodes were stopped or killed, and serve again at `time`.
     package mutating func restarted(at time: Double, afterCrash: Bool) {
@@ -200,7 +205,8 @@ package struct Judge {
             let answer: Model.Answer = model.apply(call, at: model.now)
             return (model, answer)
         }
-        let fitting = readings.filter { answer.agrees(with: $0.answer, within: 2 * precision) }
+        let late: Double = names(of: call).map { model[$0].blockedUntil }.contains(where: isLateBlock) ? 1 : 0
+        let fitting = readings.filter { answer.agrees(with: $0.answer, within: 2 * precision, blockLateBy: late) }
         let (waits, left) = (readings.map(\.answer.retryAfter), readings.map { $0.answer.state?.rateRemaining ?? 0 })
         // While a key is busy, borrowed tokens may come back sooner.
         let shortest: Double = isAlone ? waits.min()! - 2 * precision : -1
@@ -208,7 +214,7 @@ package struct Judge {
         let lent: Int = lastCalls.count { names(of: call).contains($0.name) && isBusy($0.name) }
         guard let first = fitting.first, (left.min()! - lent...left.max()!).contains(answer.state?.rateRemaining ?? 0),
             answer.status != .refused || answer == .bareRefusal
-                || (shortest...waits.max()! + 2 * precision).contains(answer.retryAfter)
+                || (shortest...waits.max()! + 2 * precision + late).contains(answer.retryAfter)
         else { return readings[0].answer }
         model = first.model
         // A shadow rule does not say whether it has taken the tokens.
@@ -219,6 +225,8 @@ package struct Judge {
         }
         return nil
     }
+
+    private func isLateBlock(until end: Double) -> Bool { end > model.now && lateBlocks.contains(end) }
 
     /// The model itself, and then with the least and the most that each key may have used.
     private func readings(of names: [Model.Name]) -> [Model] {
@@ -324,7 +332,7 @@ extension Model.Answer {
     fileprivate var rank: Int { status != .ok ? 2 : isReplayed ? 1 : 0 }
 
     /// Whether all is equal that does not depend on a rate's fractions.
-    fileprivate func agrees(with expected: Model.Answer, within seconds: Double) -> Bool {
+    fileprivate func agrees(with expected: Model.Answer, within seconds: Double, blockLateBy late: Double) -> Bool {
         func isNear(_ a: Double?, _ b: Double?) -> Bool { abs((a ?? 0) - (b ?? 0)) <= seconds }
         if self == .bareRefusal, expected.status == .neverPasses { return true }
         guard status == expected.status, lines == expected.lines, isReplayed == expected.isReplayed || status != .ok,
@@ -332,7 +340,7 @@ extension Model.Answer {
         else { return false }
         guard let state, let other = expected.state else { return state == expected.state }
         return state.plan == other.plan && state.credits == other.credits
-            && isNear(state.blockedUntil, other.blockedUntil)
+            && (-seconds...seconds + late).contains((state.blockedUntil ?? 0) - (other.blockedUntil ?? 0))
             && (state.rateRemaining == nil) == (other.rateRemaining == nil)
             && state.quotas.elementsEqual(other.quotas) {
                 ($0.limit, $0.used, $0.previousUsed) == ($1.limit, $1.used, $1.previousUsed) && isNear($0.end, $1.end)

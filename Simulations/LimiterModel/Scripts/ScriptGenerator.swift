@@ -34,6 +34,7 @@ package struct ScriptGenerator {
                 guard !isInRealTime, case .call(let call, let node, 1) = next, chance(4) else { return [next] }
                 return [perhapsInHandover(call, at: node)]
             }
+            if chance(8) { return queue() }
             return chance(18) ? rush() : chance(6) ? slowDown() : echo(around: pick(kinds))
         }
         return first + middle + looks
@@ -46,6 +47,21 @@ package struct ScriptGenerator {
             return [outer, inner]
         }
         return [.hurriedCall(call, node: node), .hurriedCall(other, node: otherNode), outer]
+    }
+
+    /// Calls that come to wait for their turn at a node that stops.
+    private mutating func queue() -> [ScriptStep] {
+        let (name, node): (String, Int) = (pick(["r", "s"]), pick([0, 1, 2]))
+        var rule: Model.Rule = rules[name]!
+        (rule.delay, rule.criticalPercent, rule.isShadow) = (pick([2, 600, 3_600]), 0, false)
+        guard rule.isValid else { return [] }
+        rules[name] = rule
+        var asked: Model.Permit = permit(name)
+        asked.cost = max(1, (rule.limits(of: asked.key, plan: asked.plan).rate?.burst ?? 0) / pick([1, 2, 3]))
+        return [
+            .call(.put(rule)), .restartDuringWait(pick([[node], [0, 1, 2]]), asked, node: node, times: 4),
+            .call(.key(rule: name, key: asked.key, plan: asked.plan, .look)),
+        ]
     }
 
     /// Calls that make a node borrow tokens, and then one that needs about all that is left.

@@ -71,6 +71,8 @@ package class Invariant {
     func callerCharged(_ span: Int64, to bucket: RequestedBucket, asked: Int64, _ cluster: SimulatedCluster) {}
     /// A caller asks to give back `span` virtual nanoseconds.
     func callerGivesBack(_ span: Int64, to id: BucketID, _ cluster: SimulatedCluster) {}
+    /// An owner has taken back a turn before it was due.
+    func ownerWithdrew(_ turn: SimulatedCluster.BookedTurn) {}
     /// An owner has taken back tokens that it had admitted.
     func ownerTookBack(_ admission: Owner.Admission, _ cluster: SimulatedCluster) {}
     /// A caller has acquired a slot.

@@ -66,6 +66,13 @@ final class Promise: Invariant {
         }
     }
 
+    override func ownerWithdrew(_ turn: SimulatedCluster.BookedTurn) {
+        for name in names[turn.bucket] ?? [] {
+            guard let at = shadows[name]!.later.firstIndex(where: { $0 == (turn.due, turn.span) }) else { continue }
+            shadows[name]!.later.remove(at: at)
+        }
+    }
+
     override func ownerAdmitted(
         _ admission: Owner.Admission, at time: Int64, by node: Int, _ cluster: SimulatedCluster
     ) {

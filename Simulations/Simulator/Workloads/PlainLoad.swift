@@ -30,7 +30,9 @@ struct PlainLoad {
         cluster.ask(node, for: cost, from: bucket.with(priority), key: key) { [unowned cluster] decision in
             cluster.see(decision, about: index)
             cluster.trace.fold(UInt64(decision.outcome.rawValue))
-            guard decision.isAllowed, rule.concurrency != nil else { return }
+            guard decision.isAllowed else { return }
+            cluster.whenTurnComes(of: decision, at: node) { if !$1 { $0.seeTurnGivenUp(about: index) } }
+            guard rule.concurrency != nil else { return }
             cluster.after(decision.dueIn) { takeSlot(of: key, at: node, $0) }
         }
     }

@@ -74,6 +74,9 @@ package struct Ledger {
         }
     }
 
+    /// An admission that was not due yet will not happen.
+    mutating func withdraw(admission number: Int) { admitted.removeAll { $0.number == number } }
+
     mutating func refusedLocally() { limited += 1 }
 
     /// Some of the admitted virtual time was put back unused. It may be admitted again.

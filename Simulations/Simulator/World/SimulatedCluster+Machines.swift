@@ -175,7 +175,8 @@ extension SimulatedCluster {
     package func stop(_ stopping: [Int], ended: @escaping (SimulatedCluster, Int) -> Void = { _, _ in }) {
         for i in stopping {
             guard let process = nodes[i].process, nodes[i].pausedUntil <= time else { continue }
-            act(i) { runtime, _ in runtime.drain() }
+            process.lastTurn = min(process.lastTurn, lastTurnOfStop(at: i))
+            act(i) { runtime, _ in runtime.drain(lastTurn: process.lastTurn) }
             end(process, at: i, by: time + SimulatedCluster.drainingTime, ended)
         }
     }

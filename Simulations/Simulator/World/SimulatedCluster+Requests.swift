@@ -172,9 +172,16 @@ extension SimulatedCluster {
         case .allowed:
             if decision.isIsolated { marks.reach(.isolation) }
             if decision.dueIn > 0 { marks.reach(.delayed) }
-            trace.note(
-                admission(of: request.key), at: time, node: i, [key, ("cost", .int(request.cost))],
-                details: admissionFields(decided, request.bucket, cost: request.cost))
+            let details: [(String, Trace.Value)] = admissionFields(decided, request.bucket, cost: request.cost)
+            whenTurnComes(of: decision, at: i) { cluster, holds in
+                guard holds else {
+                    cluster.seeTurnGivenUp(about: request.seen)
+                    return cluster.trace.note("unavailable", at: cluster.time, node: i, [key])
+                }
+                cluster.trace.note(
+                    cluster.admission(of: request.key), at: cluster.time, node: i, [key, ("cost", .int(request.cost))],
+                    details: details)
+            }
         case .limited: trace.note("refuse", at: time, node: i, [key])
         case .unavailable:
             marks.reach(.denied)

@@ -20,4 +20,6 @@ extension SimulatedCluster {
         seen[index].hear(decision, at: time)
         if let version, version != seen[index].rate?.ruleVersion { seen[index].due = nil }
     }
+
+    func seeTurnGivenUp(about index: Int?) { if let index { seen[index].outcome = .unanswered } }
 }

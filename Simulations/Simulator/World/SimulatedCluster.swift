@@ -69,6 +69,7 @@ package final class SimulatedCluster {
     @exclusivity(unchecked) package var draws: Draws
     @exclusivity(unchecked) package var trace: Trace
     @exclusivity(unchecked) var decisionTimes = DecisionTimes()
+    var bookedTurns: [AdmissionID: BookedTurn] = [:]
     @exclusivity(unchecked) var plainCallers = PlainCallers()
     /// The requests so far, if the options keep them.
     @exclusivity(unchecked) var seen: [SeenRequest] = []
@@ -324,6 +325,7 @@ package final class SimulatedCluster {
         let due = nodes[i].trueTime(of: admission.at - nodes[i].clock(at: time))
         let book = books.openPlace(ofDecided: admission.id)
         if admission.purpose == .giveBack {
+            if withdrawTurn(admission) { return }
             if let book {
                 let number = books.nextAdmission()
                 books.ledgers[book].returned(-admission.time, at: time, number: number)
@@ -333,8 +335,12 @@ package final class SimulatedCluster {
             for invariant in ofAdmissions { invariant.ownerTookBack(admission, self) }
             return
         }
+        let number: Int = book == nil ? 0 : books.nextAdmission()
+        if due > 0, let name = admission.name {
+            bookedTurns[name] = BookedTurn(
+                bucket: admission.id, due: time + due, span: admission.time, ledger: book, number: number)
+        }
         if let book {
-            let number = books.nextAdmission()
             books.ledgers[book].spentByOwner(admission.time, at: time + due, number: number)
             if trace.keeps, let name = admission.name {
                 decisionTimes.decided(name, (time + due, books.ledgers[book].version))

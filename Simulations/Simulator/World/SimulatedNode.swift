@@ -18,6 +18,8 @@ package final class SimulatedNode {
         @exclusivity(unchecked) var isCarryingOut = false
         /// The ticks that have passed while the process was resting, and that it has not counted yet.
         @exclusivity(unchecked) var passedTicks = 0
+        /// It has given up the later turns, because it stops.
+        var lastTurn: ClockTime = .distantFuture
 
         /// Whether the process lets ticks pass, because it has nothing to do.
         package var isResting: Bool { outputs.ticksAtOnce > 1 }

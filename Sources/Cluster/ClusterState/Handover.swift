@@ -18,6 +18,19 @@ package struct Handover: Hashable, Sendable {
         }
     }
 
+    /// The place of a request that waits for its turn. It is empty if the key's rate has changed since.
+    package struct Turn: Hashable, Sendable {
+        package var key: BucketID
+        package var id: UInt64
+        package var start: AxisTime
+        package var end: AxisTime
+        package var due: AxisTime
+
+        package init(key: BucketID, id: UInt64, start: AxisTime, end: AxisTime, due: AxisTime) {
+            (self.key, self.id, self.start, self.end, self.due) = (key, id, start, end, due)
+        }
+    }
+
     /// A span below a key's `tat` that is not known to be spent.
     package struct Piece: Hashable, Sendable {
         package enum Kind: UInt8, Sendable {
@@ -51,7 +64,9 @@ package struct Handover: Hashable, Sendable {
     package var reservations: [Reservation]
     /// All pieces of some keys, each key's in ascending order.
     package var pieces: [Piece] = []
-    /// Whether no other key has any.
+    /// Only keys with pieces have any. Each counts as a reservation towards the limit.
+    package var turns: [Turn] = []
+    /// Whether no other key has pieces.
     package var hasAllPieces: Bool = false
     /// Each counts as a piece towards the limit.
     package var usage: [Usage] = []

@@ -1,9 +1,11 @@
 package import LimiterCore
 
-/// Names one admission of a verdict. Both ends of a conversation can work it out, so no message carries it. The
-/// simulator uses it to find out when an admission that a caller hears of was decided.
+/// Names one admission of a verdict. Both ends of a conversation can work it out, so no message carries it. A holder
+/// gives up a turn by it, and the simulator finds out when an admission that a caller hears of was decided.
 package struct AdmissionID: Hashable, Sendable {
-    private let value: UInt64
+    package let value: UInt64
+
+    package init(value: UInt64) { self.value = value }
 
     /// `axis` is the owner's reading, since two processes of a node may both answer a repeated report. It is nil
     /// between a client and its node, whose conversation ends with their connection.

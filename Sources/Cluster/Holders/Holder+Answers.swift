@@ -179,7 +179,9 @@ extension Holder {
                     waiting.step?.admission = admission
                     decide(
                         waiting, decision, span: decision.isAllowed ? span(waiting.request, verdict, number: k) : nil)
-                    if waiting.step == nil { decided[decided.count - 1].admission = admission }
+                    if waiting.step == nil {
+                        noteAdmission(admission, of: waiting, from: waiting.request.bucket.id, counted: nil, now: now)
+                    }
                     retire(waiting)
                 case .isolated:
                     var decision = decision(waiting.request, verdict, number: k, now: now)
@@ -232,6 +234,9 @@ extension Holder {
         // A read-only request never waits, even if the bucket starts in debt under a new owner.
         if request.cost > 0, !request.gathers {
             decision.dueIn = max(0, (Amount(tat - verdict.axis) - bucket.room).value)
+            if request.purpose == .take, decision.dueIn > Decision.shortWait {
+                decision.turn = ClockTime(ns: (Amount(now.ns) + decision.dueIn).value)
+            }
         }
         if request.purpose == .charge, verdict.admitted == verdict.count, verdict.refusalTat < verdict.tat {
             decision.dueIn = Loans.wait(decision.dueIn, borrowed: verdict.tat - verdict.refusalTat)

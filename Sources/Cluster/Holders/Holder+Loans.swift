@@ -92,9 +92,10 @@ extension Holder {
         settle([], now: now)
     }
 
-    /// Whether owners have heard of all loans and reservations that have ended, and no allowance is on its way here.
+    /// Whether owners have heard of all loans, reservations and turns that have ended, and no allowance is coming.
     package var hasReturnedAll: Bool {
         loans.isEmpty && !hasAccountLoans && accounts.asked.keys(where: \.concernsLoan).isEmpty
+            && !turns.areEnding && !hasOpenRefunds
             && conversations.allSatisfy { conversation in
                 conversation.settled.isEmpty
                     && conversation.outstanding?.items.contains { $0.settlement != nil || $0.want > 0 } != true

@@ -100,6 +100,7 @@ public struct Holder: ~Copyable {
     var unheardUsage: [(range: RangeID, use: AllowanceTable.Usage)] = []
     /// Refunds that may not have reached an owner, oldest first.
     var lateRefunds: [(range: RangeID, refund: Refund)] = []
+    var turns = Turns()
     /// When to retry ``unrouted`` next.
     var nextLook = ClockTime(ns: .min)
     /// The process that answers for each range, as far as is known: for a node the range's owner, for a client the node

@@ -1,7 +1,7 @@
 import Accounts
 import ClusterState
 import Holders
-import LimiterCore
+package import LimiterCore
 import Owners
 import Raft
 import Slots
@@ -15,6 +15,12 @@ extension NodeRuntime {
         if drainsSince == nil { drainsSince = ticks }
         slotBatcher.giveBackSpares()
         outputs.sendsGoodbye = true
+    }
+
+    /// Drains, and gives up the turns after `lastTurn`. Their callers must get errors.
+    package mutating func drain(lastTurn: ClockTime) {
+        holder.endTurns(after: lastTurn)
+        drain()
     }
 
     var isDraining: Bool { drainsSince != nil }

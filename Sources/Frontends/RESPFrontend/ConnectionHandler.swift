@@ -50,7 +50,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
     private var hasOnePipeline: Bool = false
     private var hasHeard = false
     /// When each admitted request that waits for its turn is due.
-    private var due: [UInt32: NIODeadline] = [:]
+    private var due: [UInt32: (deadline: NIODeadline, turn: ClockTime)] = [:]
     /// Replies leave in order, so only the first one needs a timer. Cancelling a timer scans all timers of the loop.
     private var turn: Scheduled<Void>?
     private var idleCheck: Scheduled<Void>?
@@ -225,8 +225,10 @@ final class ConnectionHandler: ChannelDuplexHandler {
     /// Moves the replies that are ready or due to the output, and sets the timer for the next one.
     private func writeReplies(on loop: any EventLoop) {
         session.writeReplies()
-        while turn == nil, !due.isEmpty, let first = session.replies.first, let deadline = due[first] {
-            guard deadline <= loop.now else {
+        while turn == nil, !due.isEmpty, let first = session.replies.first, let (deadline, time) = due[first] {
+            // In this order, so that no turn is both answered and given up.
+            let (isDue, isGivenUp): (Bool, Bool) = (deadline <= loop.now, session.path.hasGivenUp(time))
+            guard isDue || isGivenUp else {
                 turn = loop.assumeIsolated().scheduleTask(deadline: deadline) { [self] in
                     turn = nil
                     proceed()
@@ -235,7 +237,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
             }
             due[first] = nil
             if due.isEmpty { due = [:] }  // frees its memory
-            session.due(first)
+            if isGivenUp { session.giveUp(first) } else { session.due(first) }
             session.writeReplies()
         }
     }
@@ -334,7 +336,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
     /// Handles a decision of the runtime. True if the caller must call ``proceedIfComplete()`` afterwards.
     func take(_ decision: Decision, for place: UInt32) -> Bool {
         let wait = session.decided(place, decision)
-        if wait > 0, let context { due[place] = context.eventLoop.now + .nanoseconds(wait) }
+        if wait > 0, let context { due[place] = (context.eventLoop.now + .nanoseconds(wait), decision.turn) }
         defer { isTouched = true }
         return !isTouched
     }
@@ -358,6 +360,8 @@ final class ConnectionHandler: ChannelDuplexHandler {
     /// Accepts no more commands, and closes the connection when all earlier ones are answered.
     func finish() {
         isStopping = true
+        session.path.endTurns()
+        turn.take()?.cancel()
         session.end()
         proceed()
     }

@@ -221,6 +221,12 @@ package struct Session: ~Copyable {
         replies[number] = .throttle(reply)
     }
 
+    /// Completes it with an error instead, because the node has given its turn up.
+    mutating func giveUp(_ number: UInt32) {
+        guard case .notDue = replies[number] else { return counts.add(.strayDecisions) }
+        replies[number] = encoded { $0.error("CLUSTERDOWN this node is stopping; ask another node") }
+    }
+
     /// Moves replies that are ready to ``output``.
     package mutating func writeReplies() { replies.drain(into: &output) }
 

@@ -22,6 +22,11 @@ extension ByteWriter {
             writer.write(usage.key)
             writer.write(usage.tat.ns)
         }
+        write(each: handover.turns) { writer, turn in
+            writer.write(turn.key)
+            writer.write(turn.id)
+            for time in [turn.start, turn.end, turn.due] { writer.write(time.ns) }
+        }
     }
 }
 
@@ -47,6 +52,12 @@ extension ByteReader {
         handover.usage = try readEach(limit: Handover.maximumPieces, bytesEach: 24) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Handover.Usage in
             Handover.Usage(key: try reader.readBucketID(), tat: try reader.readPoint())
+        }
+        handover.turns = try readEach(limit: Handover.maximumReservations, bytesEach: 48) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> Handover.Turn in
+            Handover.Turn(
+                key: try reader.readBucketID(), id: try reader.read(), start: try reader.readPoint(),
+                end: try reader.readPoint(), due: try reader.readPoint())
         }
         return handover
     }

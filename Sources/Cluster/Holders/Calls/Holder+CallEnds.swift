@@ -28,8 +28,8 @@ extension Holder {
         guard request.joint != nil else {
             let span: HeldSpan? = request.gathers ? permits[0].taken?.span : nil
             decide(call.waiting, failure ?? call.steps.permit(0) { $0.decision(now: now) }, span: span)
-            if isAdmitted { decided[decided.count - 1].admission = call.steps.permit(0) { $0.admission } }
-            return
+            guard isAdmitted, let (admission, bucket) = call.steps.permit(0, { $0.admitted }) else { return }
+            return noteAdmission(admission, of: call.waiting, from: bucket, counted: permits[0].account, now: now)
         }
         let decisions: [Decision] = permits.indices.map { i in
             // Reserved tokens are reported when they are used, and a refusal if it has made the difference.

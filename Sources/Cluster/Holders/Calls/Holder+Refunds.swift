@@ -36,6 +36,13 @@ extension Holder {
         lateRefunds[lateRefunds.count - 1].refund.drainTime = 0
     }
 
+    /// Whether a refund is on its way to an owner.
+    var hasOpenRefunds: Bool {
+        let isRefund = { (waiting: Waiting) in waiting.step?.kind == .refund }
+        return unrouted.contains(where: isRefund) || conversations.contains { $0.queue.contains(where: isRefund) }
+            || !tickets.keys(where: isRefund).isEmpty
+    }
+
     /// Repeats the refunds whose owners can be reached.
     mutating func sendLateRefunds(now: ClockTime) {
         guard !lateRefunds.isEmpty, waitingCount < Holder.maximumLateRefunds else { return }
@@ -44,7 +51,7 @@ extension Holder {
         lateRefunds.removeAll { isReached[$0.range.index] }
     }
 
-    private mutating func send(_ refund: Refund, in range: RangeID, for call: OpenCalls.Call?, now: ClockTime) {
+    mutating func send(_ refund: Refund, in range: RangeID, for call: OpenCalls.Call?, now: ClockTime) {
         // It travels with a look that names no rule, since the rule may have changed or gone.
         let terms = BucketTerms(emissionInterval: 1, tolerance: 1, unit: 1, isExact: false)
         let look = PendingRequest(

@@ -31,6 +31,8 @@ struct PermitProgress {
     var isBlocking: Bool = false
 
     var hasAccount: Bool { request.bucket.isAccount || request.mayBeBlocked }
+    /// The verdict that has brought the tokens of its rate, and their bucket.
+    var admitted: (AdmissionID, BucketID)? { admission.map { ($0, taken?.bucket ?? request.bucket.id) } }
     /// Whether it asks for tokens, and so can be over a limit.
     var takes: Bool { request.purpose == .take && request.cost > 0 }
     /// Whether its quotas have yet to count it.

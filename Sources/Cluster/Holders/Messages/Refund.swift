@@ -1,19 +1,19 @@
 import Basics
 package import LimiterCore
 
-/// Tokens that a key's owner has admitted, and that were not used: the rest of a reservation, or those of a call that
-/// the log has refused afterwards.
+/// Tokens that a key's owner has admitted, and that were not used: the rest of a reservation, those of a call that
+/// the log has refused afterwards, or a turn that was given up.
 package struct Refund: Hashable, Sendable {
     /// The identities of the key, and of the bucket that they were taken from.
     package var key: BucketID
     package var bucket: BucketID
-    /// 0 if they were not reserved.
+    /// The id of their reservation, or the ``AdmissionID`` of their turn; otherwise 0.
     package var reservation: UInt64
     package var cost: Int64
     package var unused: Int64
     package var takenAt: AxisTime
     /// How long the whole cost takes to drain at least, in nanoseconds. If it is 0, the owner takes back only a
-    /// reservation that it knows, which is safe to repeat.
+    /// reservation or a turn that it knows, which is safe to repeat.
     package var drainTime: Int64
     /// The range's epoch in its holder's log. An earlier tenure takes no repeat: a later one may have had the first.
     package var epoch: UInt64 = 0

@@ -20,7 +20,7 @@ extension Owner {
         let ruling = tenures[range].admit(group, to: &bucket, closed: 0, log: state[range], axis: axis)
         guard ruling.admitted > 0 else { return nil }
         let shown = tenures[range].shownTat(of: bucket, axis: axis)
-        noteAdmitted(ruling, group, of: named, shown: shown, in: range, now: now)
+        noteAdmitted(ruling.admitted, group, of: named, shown: shown, in: range, now: now)
         requestNextBound(&bucket, in: range, state: state, axis: axis)
         tenures[range].update(bucket, axis: axis)
         return Verdict(firstTicket: 0, count: 1, outcome: .decided, admitted: 1, axis: axis, tat: shown)

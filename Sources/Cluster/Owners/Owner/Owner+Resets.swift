@@ -17,6 +17,7 @@ extension Tenure {
         returned.forget(bucket.id)
         inheritedSpans[bucket.id] = nil
         reserved.forget(bucket.id)
+        turns.update(bucket.id) { $0.removeAll() }
         inherited[bucket.id] = nil
         unwatch(bucket.id)
         let legacy: [BucketID] = ([named.id] + named.predecessors.map(\.id)).filter { log.bounds.bound($0) > axis }

@@ -69,6 +69,7 @@ extension Owner {
         guard let (time, terms) = tenures[range].take(refund, log: state[range], axis: axis), time > 0 else { return }
         let group = WaitingGroup(firstTicket: 0, count: 1, purpose: .giveBack, time: time, maximumWait: 0)
         trace(-time, group, of: NamedBucket(id: refund.bucket, terms: terms), shown: axis, in: range, at: now)
+        if isTracing { admissions[admissions.count - 1].name = AdmissionID(value: refund.reservation) }
     }
 
     /// Decides what one bucket's waiting requests get, and its holder's allowance.
@@ -170,6 +171,12 @@ extension Owner {
             rest.group.firstTicket += UInt64(atOnce)
             rest.group.count -= atOnce
         }
+        while rest.group.count > 0,
+            let end = tenures[range].takeGap(for: rest.group, of: bucket, closed: closed, log: state[range], axis: axis)
+        {
+            noteAdmitted(1, of: rest, upTo: end, in: range, bucket, now: now)
+            give(rest.takeFirst(endingAt: end, axis: axis), to: rest.conversation)
+        }
         return admit(rest, in: range, &bucket, closed: closed, state: state, now: now) || isAnyRefused
     }
 
@@ -186,8 +193,7 @@ extension Owner {
         let shown = tenures[range].shownTat(of: bucket, axis: axis)
         let tat = group.needsOwnSpans && (ruling.admitted > 0 || !group.gathers) ? bucket.tat : shown
         let standing = group.gathers ? shown : tat
-        if ruling.admitted > 0 { noteAdmitted(ruling, group, of: waiter.bucket, shown: tat, in: range, now: now) }
-        nameAdmissions(Int(ruling.admitted), of: waiter, axis: axis)
+        if ruling.admitted > 0 { noteAdmitted(ruling.admitted, of: waiter, upTo: tat, in: range, bucket, now: now) }
         if ruling.admitted > 0 || ruling.waiting == 0 {
             count { $0.refused += UInt64(ruling.waiting == 0 ? ruling.refused : 0) }
             // If some must wait for the log, those over the limit wait behind them. They may still pass by then.
@@ -241,13 +247,10 @@ extension Owner {
             trace(waiter.group.time, waiter.group, of: waiter.bucket, shown: shown, in: range, at: now)
             nameAdmissions(1, of: waiter, axis: axis)
             // The spans may not be adjacent, so each gets its own verdict.
-            var verdict = Verdict(
-                firstTicket: waiter.group.firstTicket, count: 1, outcome: .decided, admitted: 1, axis: axis, tat: end)
+            var verdict: Verdict = waiter.takeFirst(endingAt: end, axis: axis)
             verdict.refusalTat = shown
             verdict.epoch = tenures[range].epoch
             give(verdict, to: waiter.conversation)
-            waiter.group.firstTicket += 1
-            waiter.group.count -= 1
         }
         return waiter
     }
@@ -368,17 +371,28 @@ extension Owner {
         tenures[range].update(bucket, axis: axis)
     }
 
+    /// Notes the first requests of a waiter, which are admitted. Their holder hears that they end at `end`.
+    private mutating func noteAdmitted(
+        _ count: Int64, of waiter: Tenure.Waiter, upTo end: AxisTime, in range: RangeID, _ bucket: OwnedBucket,
+        now: ClockTime
+    ) {
+        let axis: AxisTime = tenures[range].axis(at: now)
+        noteAdmitted(count, waiter.group, of: waiter.bucket, shown: end, in: range, now: now)
+        nameAdmissions(Int(count), of: waiter, axis: axis)
+        tenures[range].noteTurns(count, of: waiter, upTo: end, in: bucket, axis: axis)
+    }
+
     /// Counts the admitted requests of a group, and records them for the decision log. `shown` is the `tat` that their
     /// holder hears.
     mutating func noteAdmitted(
-        _ ruling: Tenure.GroupRuling, _ group: WaitingGroup, of bucket: NamedBucket, shown: AxisTime, in range: RangeID,
+        _ admitted: Int64, _ group: WaitingGroup, of bucket: NamedBucket, shown: AxisTime, in range: RangeID,
         now: ClockTime
     ) {
-        count { $0.admitted += UInt64(ruling.admitted) }
+        count { $0.admitted += UInt64(admitted) }
         // A charge is not an admission, so the promise does not cover it.
         guard isTracing, group.purpose == .take else { return }
-        for i in 1...ruling.admitted {
-            let end = shown - (ruling.admitted - i) * group.time
+        for i in 1...admitted {
+            let end = shown - (admitted - i) * group.time
             // Due when its span ends within the burst.
             let due = max(0, end - bucket.terms.tolerance - tenures[range].axis(at: now))
             trace(group.time, group, of: bucket, shown: end, in: range, at: now + due)
@@ -389,8 +403,7 @@ extension Owner {
     private mutating func nameAdmissions(_ count: Int, of waiter: Tenure.Waiter, axis: AxisTime) {
         guard isTracing, waiter.group.purpose == .take else { return }
         for (k, index) in admissions.indices.suffix(count).enumerated() {
-            admissions[index].name = AdmissionID(
-                conversation: waiter.conversation, ticket: waiter.group.firstTicket &+ UInt64(k), axis: axis)
+            admissions[index].name = waiter.admission(k, axis: axis)
         }
     }
 

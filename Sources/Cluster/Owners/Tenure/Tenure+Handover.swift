@@ -25,17 +25,20 @@ extension Tenure {
     func handover(at axis: AxisTime) -> Handover {
         var handover = Handover(reservations: reserved.all, lentUntil: max(lentUntil, inheritedUntil, inheritsAt))
         guard !isLegacy else { return handover }
-        var (withGaps, others): ([[Handover.Piece]], [[Handover.Piece]]) = ([], [])
+        var (first, others): ([[Handover.Piece]], [[Handover.Piece]]) = ([], [])
         buckets.forEach { id, record in
             guard !record.isAllSpent(at: axis) else { return }
             let pieces: [Handover.Piece] = pieces(of: id, record, axis: axis)
-            if pieces.contains(where: { $0.kind == .free }) { withGaps.append(pieces) } else { others.append(pieces) }
+            let holdsTokens: Bool = pieces.contains { $0.kind == .free } || !turns[id].isEmpty
+            if holdsTokens { first.append(pieces) } else { others.append(pieces) }
         }
         handover.hasAllPieces = axis >= inheritsAt
-        for pieces in withGaps + (handover.hasAllPieces ? others : []) {
+        for pieces in first + (handover.hasAllPieces ? others : []) {
             let fits: Bool = handover.pieces.count + pieces.count <= Handover.maximumPieces
             if fits { handover.pieces += pieces } else { handover.hasAllPieces = false }
+            if fits, let key = pieces.first?.key { handover.turns += turns[key] }
         }
+        handover.turns = Array(handover.turns.prefix(Handover.maximumReservations - handover.reservations.count))
         handover.usage = Array(knownUsage(axis: axis).prefix(Handover.maximumPieces - handover.pieces.count))
         return handover
     }
@@ -71,6 +74,7 @@ extension Tenure {
         reserved = ReservedTokens(handover?.reservations ?? [])
         let byKey: [BucketID: [Handover.Piece]] = Dictionary(grouping: handover?.pieces ?? [], by: \.key)
         for id in byKey.keys.sorted() { inherit(byKey[id]!, of: id, log: log, axis: axis) }
+        for turn in handover?.turns ?? [] where turn.end <= storedBucket(turn.key)?.tat ?? .never { turns.add(turn) }
         for usage in handover?.usage ?? [] { inherit(usage, log: log, axis: axis) }
     }
 

@@ -23,6 +23,10 @@ extension Tenure {
         let tag: LimitTag = tags[bucket.record.tag]
         func time(of tokens: Int64) -> Int64 { (Amount(tokens / tag.unit) * tag.emissionInterval).value }
         let unused: Int64 = time(of: refund.unused)
+        if let freed = giveUpTurn(refund.reservation, time: unused, of: &bucket, axis: axis) {
+            update(bucket, axis: axis)
+            return (freed, bucket.terms)
+        }
         let known: Int64? = reserved.end(refund, unused: unused, axis: axis)
         // If nobody knows what was ahead of them, they count as the first to drain.
         let drainTime: Int64 = min(refund.drainTime, time(of: refund.cost))

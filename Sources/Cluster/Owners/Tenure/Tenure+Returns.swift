@@ -53,6 +53,7 @@ extension Tenure {
         returned.expire(at: axis)
         receipts.expire(at: axis)
         reserved.expire(at: axis)
+        turns.expire(at: axis)
         expireReportedUsage(axis: axis)
         if axis >= inheritsAt { inherited = [:] }
         if !inheritedSpans.isEmpty { inheritedSpans = inheritedSpans.filter { $0.value.contains { $0.end > axis } } }
@@ -154,7 +155,8 @@ extension Tenure {
 extension WaitingGroup {
     /// Whether each request needs spans of its own, and cannot just spend returned time. A gathering request may give
     /// them back. For a request that waits, returned time may have expired when it is due.
-    var needsOwnSpans: Bool { gathers || purpose == .take && maximumWait > 0 }
+    var needsOwnSpans: Bool { gathers || mayWaitForTurn }
+    var mayWaitForTurn: Bool { !gathers && purpose == .take && maximumWait > 0 }
 }
 
 extension OwnedBucket {
@@ -164,7 +166,7 @@ extension OwnedBucket {
             record.mayFall = true
             return
         }
-        // Requests that wait use their tokens later, so these do not come back.
+        // Requests that wait use their tokens later. Only their holder can give those up.
         guard tat > start, group.purpose == .charge || tat <= terms.emptyTat(at: axis) else { return }
         if start == record.spentEnd {
             record.spentEnd = tat

@@ -29,6 +29,18 @@ struct Tenure: ~Copyable {
         /// For a reset that was carried out: the virtual time that the key had used, and the number of bounds that make
         /// the reset last.
         var reset: (used: Int64, bounds: UInt64)?
+
+        /// The name of its `k`-th request's admission.
+        func admission(_ k: Int, axis: AxisTime) -> AdmissionID {
+            AdmissionID(conversation: conversation, ticket: group.firstTicket &+ UInt64(k), axis: axis)
+        }
+
+        /// Takes out its first request, and returns the verdict that admits it.
+        mutating func takeFirst(endingAt end: AxisTime, axis: AxisTime) -> Verdict {
+            defer { (group.firstTicket, group.count) = (group.firstTicket + 1, group.count - 1) }
+            return Verdict(
+                firstTicket: group.firstTicket, count: 1, outcome: .decided, admitted: 1, axis: axis, tat: end)
+        }
     }
 
     var phase = Phase.none
@@ -61,6 +73,7 @@ struct Tenure: ~Copyable {
     var returned = ReturnedSpans()
     var receipts = Receipts()
     var reserved = ReservedTokens()
+    var turns = Turns()
     /// Until this axis time, a key's usage may include what a crash has cost.
     var crashedUntil: AxisTime = .never
     /// From this axis time on, nobody can spend a span of an earlier tenure.

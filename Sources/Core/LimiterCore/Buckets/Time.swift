@@ -7,6 +7,9 @@ public struct ClockTime: Hashable, Comparable, Sendable, BitwiseCopyable, Custom
 
     @inlinable public init(ns: Int64) { self.ns = ns }
 
+    package static var distantPast: ClockTime { ClockTime(ns: .min) }
+    package static var distantFuture: ClockTime { ClockTime(ns: .max) }
+
     @inlinable public static func < (a: ClockTime, b: ClockTime) -> Bool { a.ns < b.ns }
 
     /// The nanoseconds from `b` to `a`.

@@ -54,6 +54,11 @@ public struct Decision: Equatable, Sendable {
 
     /// For a look at a rate: the part of ``resetAfter`` that holders have borrowed, and may still return.
     package var borrowed: Int64 = 0
+    /// When a wait ends that is longer than ``shortWait``, by the clock of this process. A stop may give it up.
+    package var turn: ClockTime = .distantPast
+
+    /// A node that stops still answers the requests whose turn comes within this time, in nanoseconds.
+    package static let shortWait: Int64 = 500_000_000
 
     public init(
         outcome: Outcome, limit: Int64, remaining: Int64 = 0, retryAfter: Int64 = -1, resetAfter: Int64 = 0,

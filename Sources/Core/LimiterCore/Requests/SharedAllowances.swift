@@ -109,6 +109,7 @@ public final class SharedAllowances: Sendable {
     private let directoryBox: Mutex<RuleDirectory?>
     private let recorder = Callback<(WatchedRequest, RuleDirectory)>()
     private let directoryGeneration: Atomic<Int>
+    private let lastTurn = Atomic<Int64>(ClockTime.distantFuture.ns)
     private let observer: (any AdmissionObserver)?
     /// Checking the optional existential would cost a quarter of a decision; a flag does not.
     private let hasObserver: Bool
@@ -141,6 +142,18 @@ public final class SharedAllowances: Sendable {
         shards.deinitialize(count: shardMask + 1)
         shards.deallocate()
     }
+
+    // MARK: Stopping
+
+    /// Gives up all turns but those that come shortly after the first such call. Returns the last one that comes.
+    @discardableResult
+    package func endTurns() -> ClockTime {
+        let last: ClockTime = clock() + Decision.shortWait
+        return ClockTime(ns: lastTurn.min(last.ns, ordering: .sequentiallyConsistent).newValue)
+    }
+
+    /// Whether the request with this ``Decision/turn`` must get an error. Ask when its wait is over.
+    package func hasGivenUp(_ turn: ClockTime) -> Bool { turn.ns > lastTurn.load(ordering: .sequentiallyConsistent) }
 
     // MARK: Rules
 

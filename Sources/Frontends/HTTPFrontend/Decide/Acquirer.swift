@@ -175,7 +175,7 @@ struct Acquirer: Sendable {
     /// Waits if the request is admitted but its turn has not come. Returns how long, in nanoseconds.
     private func waitForTurn(_ decision: Decision, client channel: any Channel) async throws -> Int64 {
         guard decision.isAllowed, decision.dueIn > 0 else { return 0 }
-        switch await turn.wait(decision.dueIn, client: channel) {
+        switch await turn.wait(for: decision, on: path, client: channel) {
         case .come: return decision.dueIn
         case .clientGone: throw CancellationError()
         case .serverStopping:

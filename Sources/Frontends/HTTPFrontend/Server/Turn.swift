@@ -1,7 +1,8 @@
+import LimiterCore
 import NIOCore
 import ServiceLifecycle
 
-/// Waits until the turn of an admitted request comes, the client disconnects, or the server stops.
+/// Waits until the turn of an admitted request comes, the client disconnects, or a stop gives the turn up.
 struct Turn: Sendable {
     enum Outcome: Equatable {
         case come
@@ -14,9 +15,8 @@ struct Turn: Sendable {
 
     static let real = Turn { ns in try await Task.sleep(nanoseconds: UInt64(ns)) }
 
-    /// Waits for `ns` nanoseconds, or until the client at `channel` disconnects.
-    func wait(_ ns: Int64, client channel: any Channel) async -> Outcome {
-        let sleep = self.sleep
+    func wait(for decision: Decision, on path: SharedAllowances, client channel: any Channel) async -> Outcome {
+        let (sleep, ns, turn) = (self.sleep, decision.dueIn, decision.turn)
         // A separate task, so that it can be cancelled. It is always awaited below.
         let sleeper = Task { try await sleep(ns) }
         InboundCloseWatcher.set(channel) { sleeper.cancel() }
@@ -24,13 +24,14 @@ struct Turn: Sendable {
             await withGracefulShutdownHandler {
                 await sleeper.result
             } onGracefulShutdown: {
-                sleeper.cancel()
+                if turn > path.endTurns() { sleeper.cancel() }
             }
         } onCancel: {
             sleeper.cancel()
         }
         InboundCloseWatcher.set(channel, nil)
+        if path.hasGivenUp(turn) { return .serverStopping }
         if case .success = result { return .come }
-        return Task.isShuttingDownGracefully ? .serverStopping : .clientGone
+        return .clientGone
     }
 }

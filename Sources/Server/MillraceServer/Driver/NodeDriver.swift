@@ -177,9 +177,8 @@ final class NodeDriver: @unchecked Sendable {
         let promise = loop.makePromise(of: Void.self)
         isDraining = true
         drained = promise
-        let now = SystemClock.now()
-        runtime.drain()
-        finish(now)
+        runtime.drain(lastTurn: path.endTurns())
+        finish(SystemClock.now())
         return promise.futureResult
     }
 

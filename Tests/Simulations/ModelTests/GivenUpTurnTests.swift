@@ -1,0 +1,74 @@
+import LimiterCore
+import LimiterModel
+import ModelRuns
+import Simulator
+import Testing
+
+/// Requests that wait for their turn at a node that stops.
+struct GivenUpTurnTests {
+    private let run = ModelRun(seed: 1, start: february20)
+
+    /// One token in 100 seconds.
+    private func put(burst: Int, per seconds: Int = 100) {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: seconds, burst: burst))
+        rule.delay = 3_600
+        run.call(.put(rule))
+    }
+
+    /// Asks at each of the nodes. Returns when the turns come, in hundreds of seconds.
+    @discardableResult
+    private func turns(at nodes: [Int]) throws -> [Int] {
+        try nodes.map { node in
+            let bucket = try #require(run.cluster.bucket(node, rule: "r", key: "k"))
+            let call = Call(taking: 1, from: bucket, key: Array("k".utf8))
+            let decision = run.cluster.answers(to: [call], at: node)[0].decision
+            #expect(decision.isAllowed)
+            return Int((Double(decision.dueIn) / 1e11).rounded())
+        }
+    }
+
+    @Test(arguments: [0, 1, 2])
+    func laterRequestsGetTheTurnsThatWereGivenUp(stopping: Int) throws {
+        put(burst: 1)
+        let (other, third) = ((stopping + 1) % 3, (stopping + 2) % 3)
+        #expect(try turns(at: [other, stopping, stopping, other, stopping, other, stopping]) == Array(0...6))
+        // The key changes owners while they wait.
+        run.perform(.restart([third]))
+        run.perform(.restart([stopping]))
+        #expect(try turns(at: [third, third, other, third, other]) == [1, 2, 4, 6, 7])
+    }
+
+    @Test func thoseBehindMoveUpAsFarAsTheBurstAllows() throws {
+        put(burst: 3)
+        #expect(try turns(at: [1, 1, 1, 0, 0, 0, 1, 1]) == [0, 0, 0, 1, 2, 3, 4, 5])
+        run.perform(.restart([0]))
+        // With those at 4 and 5, no more than three may pass at once.
+        #expect(try turns(at: [2, 2, 2, 2]) == [1, 4, 5, 6])
+    }
+
+    @Test func aTurnComesBackAtTheKeysNewRate() throws {
+        put(burst: 1)
+        try turns(at: [1, 1, 0, 0])
+        put(burst: 1, per: 300)
+        run.perform(.restart([0]))
+        #expect(try turns(at: [1]) == [6])
+    }
+
+    @Test func aTurnFromBeforeAResetFreesNothing() throws {
+        put(burst: 1)
+        try turns(at: [1, 0, 0])
+        _ = run.answers(to: .key(rule: "r", key: "k", .reset), at: 1)
+        #expect(try turns(at: [1, 1, 1, 1]) == [0, 1, 2, 3])
+        run.perform(.restart([0]))
+        #expect(try turns(at: [1]) == [4])
+    }
+
+    @Test func aRestartOfAllNodesLeavesTheRateAndTheQuotaUnused() {
+        var rule = Model.Rule("r", rate: Model.Rate(5, per: 600), quotas: monthly(100))
+        rule.delay = 3_600
+        run.call(.put(rule))
+        run.perform(.restartDuringWait([0, 1, 2], Model.Permit("r", "k", cost: 3), node: 0, times: 2))
+        #expect(run.look().map { [$0.rateRemaining, $0.quotas[0].used] } == [2, 3])
+        #expect(run.disagreement == nil)
+    }
+}
