@@ -67,7 +67,9 @@ extension SystemTests {
                 #expect(recorder.wait(upTo: 60) == .exited(0), "\(Binary.text(of: log))")
 
                 let replay = try Binary.run(
-                    program: Binary.path(of: "simulate"), ["replay-traffic", file, "--profile", "calm"], within: 120)
+                    program: Binary.path(of: "simulate"), ["replay-traffic", file, "--profile", "calm", "--story"],
+                    within: 120)
+                #expect(replay.output.contains(#/(?s)No request fails.*\napi +7 +5 +0 +0 +0 /#), "\(replay)")
                 #expect(replay.output.contains(#/cluster refused 5 requests.* refuses 5\./#), "\(replay)")
             }
         }

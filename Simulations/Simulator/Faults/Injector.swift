@@ -6,12 +6,12 @@ import Raft
 
 extension SimulatedCluster {
     /// Applies one fault now. Its target must be a node or the leader.
-    package func inject(_ fault: Fault) {
+    package func inject(_ fault: Fault, number: Int = 0) {
         var schedule = Schedule(
             seed: seed, profile: Profile.calm.rawValue, nodes: nodes.count, faultTime: fault.duration,
             conditions: options.conditions, workload: Workload(name: "", rules: [], loads: []))
         schedule.faults = [fault]
-        Injector.inject(fault, 0, self, schedule)
+        Injector.inject(fault, number, self, schedule)
     }
 }
 

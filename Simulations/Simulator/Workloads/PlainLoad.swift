@@ -19,20 +19,10 @@ struct PlainLoad {
     /// Asks for tokens and then for a slot, as far as the rule limits them.
     func ask(for key: String, cost: Int64, priority: Priority, at node: Int, _ cluster: SimulatedCluster) {
         guard rule.limitsTokens else { return takeSlot(of: key, at: node, cluster) }
-        let index: Int? = cluster.see(rule: rule.name, key: key, cost: cost, of: nil)
-        guard let bucket = cluster.bucket(node, rule: rule.name, key: key, plan: load.plan) else { return }
-        if let index {
-            let plan: PlanID = load.plan.map { PlanID(name: $0) } ?? policy.plan(ofAddress: Array(key.utf8))
-            let rate = cluster.nodes[node].process?.directory?.rate(of: bucket, key: Array(key.utf8), plan: plan)
-            cluster.seen[index].rate = rate?.with(priority)
-            cluster.seen[index].plan = policy.tiers.first { $0.id == plan }?.name
-        }
-        cluster.ask(node, for: cost, from: bucket.with(priority), key: key) { [unowned cluster] decision in
-            cluster.see(decision, about: index)
+        cluster.ask(node, for: cost, under: (rule, policy), key: key, plan: load.plan, priority: priority) {
+            [unowned cluster] decision in
             cluster.trace.fold(UInt64(decision.outcome.rawValue))
-            guard decision.isAllowed else { return }
-            cluster.whenTurnComes(of: decision, at: node) { if !$1 { $0.seeTurnGivenUp(about: index) } }
-            guard rule.concurrency != nil else { return }
+            guard decision.isAllowed, rule.concurrency != nil else { return }
             cluster.after(decision.dueIn) { takeSlot(of: key, at: node, $0) }
         }
     }

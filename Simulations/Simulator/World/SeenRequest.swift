@@ -25,6 +25,9 @@ package struct SeenRequest: Sendable {
     /// For a request for a slot: when its work has ended, or would have.
     package var workEnd: Int64?
 
+    /// What stands for the rule if the caller has brought its own limit.
+    package static let callersLimit: String = "(callers' own limits)"
+
     package init(rule: String, key: String, cost: Int64, asked: Int64) {
         (self.rule, self.key, self.cost, self.asked, heard) = (rule, key, cost, asked, asked)
     }

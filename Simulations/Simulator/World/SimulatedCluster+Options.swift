@@ -22,8 +22,8 @@ extension SimulatedCluster {
         package var compactAfterBytes: Int?
         /// Keep every event, not only their hash.
         package var keepsTrace = false
-        /// Keep what callers have seen of each request.
-        var keepsRequests: Bool = false
+        /// Keep what callers have seen of each request, and the events that a story needs.
+        package var keepsRequests: Bool = false
 
         package init() {}
 

@@ -172,7 +172,8 @@ extension SimulatedCluster {
         case .allowed:
             if decision.isIsolated { marks.reach(.isolation) }
             if decision.dueIn > 0 { marks.reach(.delayed) }
-            let details: [(String, Trace.Value)] = admissionFields(decided, request.bucket, cost: request.cost)
+            let details: [(String, Trace.Value)] =
+                trace.keeps ? admissionFields(decided, request.bucket, cost: request.cost) : []
             whenTurnComes(of: decision, at: i) { cluster, holds in
                 guard holds else {
                     cluster.seeTurnGivenUp(about: request.seen)

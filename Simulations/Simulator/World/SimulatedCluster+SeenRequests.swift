@@ -1,14 +1,14 @@
-import LimiterCore
+package import LimiterCore
 
-/// Keeps what the callers of buckets with ledgers have seen, for a run's table.
+/// Keeps what callers have seen, for a run's table.
 extension SimulatedCluster {
     /// Notes a request, which is unanswered so far. Returns its index in ``seen``; nil if it is not kept.
     @discardableResult
-    func see(rule: String?, key: String, cost: Int64, of bucket: RequestedBucket?) -> Int? {
-        guard options.keepsRequests, cost > 0, let rule else { return nil }
+    package func see(rule: String?, key: String, cost: Int64, of bucket: RequestedBucket?) -> Int? {
+        guard options.keepsRequests, cost > 0 else { return nil }
         // Charges and returns move these buckets too.
         if options.conditions.gatheringsPerSecond > 0, key.hasPrefix(SimulatedCluster.owedPrefix) { return nil }
-        var request = SeenRequest(rule: rule, key: key, cost: cost, asked: time)
+        var request = SeenRequest(rule: rule ?? SeenRequest.callersLimit, key: key, cost: cost, asked: time)
         request.rate = bucket
         seen.append(request)
         return seen.count - 1
@@ -19,6 +19,28 @@ extension SimulatedCluster {
         guard let index else { return }
         seen[index].hear(decision, at: time)
         if let version, version != seen[index].rate?.ruleVersion { seen[index].due = nil }
+    }
+
+    /// Asks a node for tokens under any rule, and notes what the caller sees. Returns false if the node cannot be asked.
+    @discardableResult
+    package func ask(
+        _ node: Int, for cost: Int64, under limits: (rule: Rule, policy: AccountPolicy), key: String, plan: String?,
+        priority: Priority, heard: @escaping (Decision) -> Void
+    ) -> Bool {
+        let index: Int? = see(rule: limits.rule.name, key: key, cost: cost, of: nil)
+        let planID: PlanID = plan.map { PlanID(name: $0) } ?? limits.policy.plan(ofAddress: Array(key.utf8))
+        if let index { seen[index].plan = limits.policy.tiers.first { $0.id == planID }?.name }
+        guard let bucket = bucket(node, rule: limits.rule.name, key: key, plan: plan) else { return false }
+        if let index {
+            let rate = nodes[node].process?.directory?.rate(of: bucket, key: Array(key.utf8), plan: planID)
+            seen[index].rate = rate?.with(priority)
+        }
+        ask(node, for: cost, from: bucket.with(priority), key: key) { [unowned self] decision in
+            see(decision, about: index)
+            whenTurnComes(of: decision, at: node) { if !$1 { $0.seeTurnGivenUp(about: index) } }
+            heard(decision)
+        }
+        return true
     }
 
     func seeTurnGivenUp(about index: Int?) { if let index { seen[index].outcome = .unanswered } }

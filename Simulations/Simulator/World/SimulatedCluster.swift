@@ -72,7 +72,7 @@ package final class SimulatedCluster {
     var bookedTurns: [AdmissionID: BookedTurn] = [:]
     @exclusivity(unchecked) var plainCallers = PlainCallers()
     /// The requests so far, if the options keep them.
-    @exclusivity(unchecked) var seen: [SeenRequest] = []
+    @exclusivity(unchecked) package internal(set) var seen: [SeenRequest] = []
     /// Disks that were replaced by empty ones, by their numbers.
     package internal(set) var lostDisks: [UInt64: SimulatedDisk] = [:]
     /// The last log index of each disk that was replaced by an older copy, by disk number.
@@ -131,7 +131,7 @@ package final class SimulatedCluster {
         timing = NodeConfiguration.Timing(percent: options.conditions.timingPercent)
         network = Network(nodes: options.nodes, options.conditions)
         draws = Draws(seed: seed)
-        trace = Trace(keeps: options.keepsTrace)
+        trace = Trace(keeps: options.keepsTrace, keepsOutline: options.keepsRequests)
         genesis = Genesis(
             secretHigh: draws.next(.secrets), secretLow: draws.next(.secrets), cluster: draws.next(.secrets),
             parameters: parameters)

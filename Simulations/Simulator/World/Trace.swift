@@ -23,8 +23,23 @@ package struct Trace: Sendable {
     package private(set) var count = 0
     package private(set) var events: [Event] = []
     let keeps: Bool
+    /// Whether it keeps at least the events that are not minor.
+    private let keepsOutline: Bool
 
-    init(keeps: Bool) { self.keeps = keeps }
+    init(keeps: Bool, keepsOutline: Bool = false) { (self.keeps, self.keepsOutline) = (keeps, keepsOutline) }
+
+    private func hasRoom(for kind: StaticString) -> Bool {
+        (keeps || keepsOutline && !Trace.isMinor("\(kind)")) && events.count < Trace.maximumKept
+    }
+
+    /// Whether there are too many events of this kind to list them. Requests are drawn and counted instead.
+    package static func isMinor(_ event: String) -> Bool {
+        switch event {
+        case "admit", "admit-owed", "charged", "give-back", "refuse", "unavailable", "proposal", "commit": true
+        case "quota", "quota-return", "admit-probe", "permits", "no-permits", "slot": true
+        default: false
+        }
+    }
 
     /// The maximum number of kept events. The others are only counted and hashed.
     package static let maximumKept = 5_000_000
@@ -45,13 +60,13 @@ package struct Trace: Sendable {
             case .bool(let flag): fold(flag ? 1 : 0)
             }
         }
-        guard keeps, events.count < Trace.maximumKept else { return }
+        guard hasRoom(for: kind) else { return }
         events.append(Event(time: time, kind: "\(kind)", node: node, fields: fields + details()))
     }
 
     /// Adds an event only for readers. It is neither hashed nor counted, because it follows from others.
     mutating func annotate(_ kind: StaticString, at time: Int64, _ fields: [(String, Value)]) {
-        guard keeps, events.count < Trace.maximumKept else { return }
+        guard hasRoom(for: kind) else { return }
         events.append(Event(time: time, kind: "\(kind)", node: nil, fields: fields))
     }
 

@@ -1,7 +1,7 @@
 package import Simulator
 
 /// Each fault of a run in a sentence, and below it what has happened until the next one.
-package struct FaultStory {
+package struct FaultStory: Sendable {
     private struct Chapter {
         var time: Int64
         var heading: String
@@ -21,17 +21,25 @@ package struct FaultStory {
     private var chapters: [Chapter] = []
     private var leader: Int?
     private var down: Set<Int> = []
-    private let outcomes: RuleOutcomes
+    private let troubles: [RuleOutcomes.Event]
 
-    /// The run must have kept its trace.
+    /// The run must have kept its requests.
     package init(_ result: Run.Result, _ outcomes: RuleOutcomes) {
-        self.outcomes = outcomes
-        chapters = [Chapter(time: 0, heading: "\(Figures.count(result.schedule.nodes, "node")) start")]
-        for event in result.trace.events where !Moments.isMinor(event.kind) {
-            let line = TraceLine(event)
+        let opening: String = "\(Figures.count(result.schedule.nodes, "node")) start"
+        self.init(opening, at: 0, result.trace, of: result.schedule, outcomes)
+    }
+
+    /// Its times count from `start`.
+    package init(_ opening: String, at start: Int64, _ trace: Trace, of schedule: Schedule, _ outcomes: RuleOutcomes) {
+        troubles = outcomes.troubles.map { ($0.time - start, $0.kind, $0.callers) }.sorted { $0.time < $1.time }
+        chapters = [Chapter(time: 0, heading: opening)]
+        for event in trace.events where !Trace.isMinor(event.kind) {
+            var line = TraceLine(event)
+            line.time -= start
             // The audits have faults of their own, after the load has ended.
             if line.event == "phase", line.text("what") != "liveness" { break }
-            take(line, of: result.schedule)
+            take(line, of: schedule)
+            if line.time < 0 { chapters[0].effects = [] }
         }
     }
 
@@ -73,7 +81,7 @@ package struct FaultStory {
     }
 
     package var text: String {
-        var troubles = outcomes.troubles.sorted { $0.time < $1.time }[...]
+        var troubles = self.troubles[...]
         var lines: [String] = []
         func add(_ sentence: String, after label: String = "") {
             let margin = String(repeating: " ", count: max(0, 9 - label.count))
@@ -89,8 +97,8 @@ package struct FaultStory {
             let own = troubles.prefix { $0.time < end }
             troubles = troubles.dropFirst(own.count)
             if own.isEmpty { add("no request fails") }
-            for rule in Set(own.map(\.rule)).sorted() {
-                add("callers of \(rule) see \(FaultStory.list(own.filter { $0.rule == rule }.map(\.kind)))")
+            for callers in Set(own.map(\.callers)).sorted() {
+                add("\(callers) see \(FaultStory.list(own.filter { $0.callers == callers }.map(\.kind)))")
             }
             guard chapter.isHarmless, own.contains(where: { $0.kind == .wronglyRefused }) else { continue }
             let isAfterHarm: Bool = chapters.contains { $0.time < chapter.time && !$0.isHarmless }

@@ -1,3 +1,5 @@
+import Simulator
+
 /// One thing that happened, in words.
 struct Moment {
     var time: Int64
@@ -8,19 +10,10 @@ struct Moment {
 
 /// The notable events of a run and their descriptions.
 enum Moments {
-    /// Whether there are too many events of this kind to list them. Requests are drawn and counted instead.
-    static func isMinor(_ event: String) -> Bool {
-        switch event {
-        case "admit", "admit-owed", "charged", "give-back", "refuse", "unavailable", "proposal", "commit": true
-        case "quota", "quota-return", "admit-probe", "permits", "no-permits", "slot": true
-        default: false
-        }
-    }
-
     /// All moments of the run, including violations, in order of time.
     static func all(of story: Story) -> [Moment] {
         var moments: [Moment] = []
-        for line in story.ordered where !isMinor(line.event) && line.event != "violation" {
+        for line in story.ordered where !Trace.isMinor(line.event) && line.event != "violation" {
             moments.append(Moment(time: line.time, node: line.node, event: line.event, text: sentence(line)))
         }
         // Put a violation after other events of the same time, since they may have caused it.

@@ -1,5 +1,6 @@
 import LimiterCore
 import RunReports
+import Simulator
 
 /// Two replays of a recording side by side: by rule, over time, and by the keys that change most.
 package struct Comparison: Sendable {
@@ -41,8 +42,6 @@ package struct Comparison: Sendable {
     /// The maximum number of steps, and of keys in ``keys``.
     package static let maximumSteps = 120
     package static let maximumKeys = 50
-    /// The name for caller-supplied limits.
-    static let callersLimit = "(callers' own limits)"
 
     /// Compares two replays of the same recording.
     package init(before: Side, after: Side) {
@@ -62,7 +61,7 @@ package struct Comparison: Sendable {
             byRule[rule].add(recorded: request.outcome, before: old, after: new)
             all.add(recorded: request.outcome, before: old, after: new)
         }
-        let ruleNames = recording.rules.map(\.name) + [Comparison.callersLimit]
+        let ruleNames = recording.rules.map(\.name) + [SeenRequest.callersLimit]
         rules = zip(ruleNames, byRule).filter { $1.requests > 0 }.map { ($0, $1) }
         let changed = byKey.indices.filter { byKey[$0].differs }
         changedKeys = changed.count

@@ -1,6 +1,7 @@
 import Foundation
 import Holders
 import LimiterCore
+import RunReports
 import Simulator
 
 /// Gives the keys of a replay the windows, grants and blocks that they had in the recording, with ordinary calls.
@@ -18,7 +19,7 @@ struct EarlierUsage {
     }
 
     private var usages: [Usage] = []
-    private var changes: [(time: Int64, request: KeyRequest)] = []
+    private var changes: [(time: Int64, name: OtherUsage.Name, plan: String?, action: KeyRequest.Action)] = []
     /// The simulated time at which the recording starts, and how long before that the buckets are charged.
     private var start: Int64 = 0
     private let preparation: Int64
@@ -45,7 +46,7 @@ struct EarlierUsage {
             let account: RecordedAccount = recording.keys[number].account
             let (rule, key) = (recording.rules[place].name, replay.names[key: number])
             func change(_ action: KeyRequest.Action, at time: Int64) {
-                changes.append((time, KeyRequest(rule: rule, key: Array(key.utf8), action: action, plan: account.plan)))
+                changes.append((time, OtherUsage.Name(rule: rule, key: key), account.plan, action))
             }
             let windows = zip(policies[place].tiers.first { $0.name == account.plan }?.quotas ?? [], account.windows)
             let granted: Int64 = windows.reduce(0) { max($0, (Amount($1.1.left) - $1.0.tokens).value) }
@@ -77,7 +78,9 @@ struct EarlierUsage {
     }
 
     /// Counts what was used. Call it before the replay's own rules are in force.
-    func countQuotas(in cluster: SimulatedCluster) throws(ReplayError) {
+    func countQuotas(in cluster: SimulatedCluster, noting others: inout [OtherUsage.Name: OtherUsage])
+        throws(ReplayError)
+    {
         var periods: [String: Period] = [:]
         let byCounter = Dictionary(grouping: usages, by: \.period.counter)
         for usage in usages {
@@ -91,6 +94,8 @@ struct EarlierUsage {
             cluster.run(until: max(cluster.time + 20_000, start + usage.time))
             guard let bucket = cluster.bucket(0, rule: usage.rule, key: usage.key) else { continue }
             cluster.charge(0, usage.tokens, to: bucket, key: usage.key)
+            others[OtherUsage.Name(rule: usage.rule, key: usage.key), default: OtherUsage()].ofQuotas.append(
+                (usage.period, (cluster.time, usage.tokens)))
         }
         cluster.run(for: Self.second / 20)
     }
@@ -107,9 +112,24 @@ struct EarlierUsage {
     }
 
     /// Runs until the buckets are to be charged, and plans the grants and blocks.
-    func changeKeys(in cluster: SimulatedCluster) {
+    func changeKeys(
+        in cluster: SimulatedCluster, under rules: [Rule], noting others: inout [OtherUsage.Name: OtherUsage]
+    ) {
         cluster.run(until: max(cluster.time, start - preparation))
-        for (time, request) in changes { cluster.after(time + preparation) { $0.change(keys: request, at: 0) } }
+        let policies = Dictionary(rules.map { ($0.name, AccountPolicy($0)) }) { first, _ in first }
+        for (time, name, plan, action) in changes {
+            let request = KeyRequest(rule: name.rule, key: Array(name.key.utf8), action: action, plan: plan)
+            cluster.after(time + preparation) { $0.change(keys: request, at: 0) }
+            let at: Int64 = cluster.time + time + preparation
+            if case .block(let length?) = action {
+                others[name, default: OtherUsage()].blockedUntil = at + length + OtherUsage.delay
+            } else if case .grant(let tokens) = action {
+                let quotas: [Quota] = policies[name.rule]?.tiers.first { $0.name == plan }?.quotas ?? []
+                others[name, default: OtherUsage()].ofQuotas += quotas.filter { !$0.period.isSliding }.map {
+                    ($0.period, (at, -tokens))
+                }
+            }
+        }
     }
 }
 

@@ -2,6 +2,7 @@ import ClusterState
 import Holders
 package import LimiterCore
 import NodeRuntime
+package import RunReports
 import Simulator
 
 /// Why a recording cannot be replayed under some rules.
@@ -15,7 +16,7 @@ package struct Replay: Sendable {
     let names: KeyNames
     /// The rules that apply to the recorded keys.
     package let rules: [Rule]
-    let incident: Incident?
+    package let incident: Incident?
     let seed: UInt64
 
     /// A replay under the recorded rules, some of which may be replaced by `changes` of the same name. A trial among
@@ -80,10 +81,17 @@ package struct Replay: Sendable {
         }
     }
 
-    /// Runs to the end, and returns what became of each request. `told` receives the number of requests made so far.
-    package func run(told: @escaping (Int) -> Void = { _ in }) throws(ReplayError) -> [Recording.Outcome] {
+    package struct Result: Sendable {
+        /// What became of each request.
+        package var outcomes: [Recording.Outcome]
+        /// What the incident has done to each rule; nil unless that was asked for.
+        package var report: (table: RuleOutcomes, story: FaultStory)?
+    }
+
+    /// Runs to the end. `told` receives the number of requests made so far.
+    package func run(reports: Bool = false, told: @escaping (Int) -> Void = { _ in }) throws(ReplayError) -> Result {
         var options = SimulatedCluster.Options()
-        options.nodes = recording.nodes
+        (options.nodes, options.keepsRequests) = (recording.nodes, reports)
         options.conditions.tableCapacity = 262_144
         // Clock drift would only add noise to the comparison of two runs.
         options.conditions.drift = 0
@@ -93,17 +101,31 @@ package struct Replay: Sendable {
         let cluster = SimulatedCluster(seed: seed, options: options)
         cluster.keepsDecisions = true
         cluster.form()
-        try usage?.countQuotas(in: cluster)
+        try usage?.countQuotas(in: cluster, noting: &driver.otherUsage)
         if !rules.isEmpty { try cluster.apply(rules) }
-        usage?.changeKeys(in: cluster)
+        usage?.changeKeys(in: cluster, under: rules, noting: &driver.otherUsage)
         driver.spendWhatWasSpent(cluster)
         driver.start(cluster)
-        if let incident {
-            for fault in incident.faults { cluster.after(fault.at) { $0.inject(fault) } }
+        for (number, fault) in (incident?.faults ?? []).enumerated() {
+            cluster.after(fault.at) { $0.inject(fault, number: number) }
         }
         cluster.run(for: recording.duration)
         _ = cluster.run(atMost: ReplayDriver.timeout) { _ in driver.isSettled(cluster) }
-        return driver.outcomes
+        return Result(outcomes: driver.outcomes, report: reports ? report(on: cluster, driver) : nil)
+    }
+
+    private func report(on cluster: SimulatedCluster, _ driver: ReplayDriver) -> (RuleOutcomes, FaultStory) {
+        var callers: Rule? = recording.keys.first { $0.rule == nil }.flatMap { try? Rule(name: "own", limit: $0.limit) }
+        callers?.name = SeenRequest.callersLimit
+        let conditions: Schedule.Conditions = cluster.options.conditions
+        var table = RuleOutcomes(
+            of: cluster.seen, under: rules + [callers].compactMap(\.self), conditions, beside: driver.otherUsage)
+        table.removeRowsWithoutRequests()
+        var schedule = Schedule(
+            seed: seed, profile: "", nodes: recording.nodes, faultTime: .max, conditions: conditions,
+            workload: Workload(name: "", rules: [], loads: []))
+        schedule.faults = incident?.faults ?? []
+        return (table, FaultStory("the recorded requests begin", at: driver.start, cluster.trace, of: schedule, table))
     }
 }
 

@@ -1,5 +1,6 @@
 import Holders
 import LimiterCore
+import RunReports
 import Simulator
 
 /// Makes the requests of a recording at the nodes and times at which they were made.
@@ -20,16 +21,20 @@ final class ReplayDriver {
     /// The keys that were looked up, by node and key.
     private var known: [[SimulatedCluster.KnownKey?]]
     /// The rules with quotas, plans or lock-outs, and how many of their requests wait.
-    private let withAccounts: [String: Rule]
+    private let withAccounts: [String: (rule: Rule, policy: AccountPolicy)]
     private var waitingForAccounts: Int = 0
     private var next = 0
-    private var start: Int64 = 0
+    /// The cluster's time at the start of the recording.
+    private(set) var start: Int64 = 0
+    var otherUsage: [OtherUsage.Name: OtherUsage] = [:]
 
     init(_ replay: Replay, _ told: @escaping (Int) -> Void) {
         self.replay = replay
         self.told = told
         recording = replay.recording
-        withAccounts = Dictionary(replay.rules.filter(\.hasAccounts).map { ($0.name, $0) }) { first, _ in first }
+        withAccounts = Dictionary(replay.rules.filter(\.hasAccounts).map { ($0.name, ($0, AccountPolicy($0))) }) {
+            first, _ in first
+        }
         // Nodes may have left and joined during the recording.
         let nodes = Set(recording.requests.map(\.node)).sorted()
         places = Dictionary(uniqueKeysWithValues: nodes.enumerated().map { ($1, $0 % replay.recording.nodes) })
@@ -62,11 +67,18 @@ final class ReplayDriver {
 
     /// Makes a request, and returns the cluster's number for it. It is nil if nobody decides the request.
     private func make(_ request: Recording.Request, at node: Int, _ cluster: SimulatedCluster) -> UInt64? {
-        if let rule = ruleWithAccounts(ofKey: request.key) {
-            make(request, under: rule, at: node, cluster)
+        if request.isCharge {
+            otherUsage[name(ofKey: request.key), default: OtherUsage()].charges.append((cluster.time, request.cost))
+        }
+        if let limits = ruleWithAccounts(ofKey: request.key) {
+            make(request, under: limits, at: node, cluster)
             return nil
         }
-        guard let key = key(request.key, at: node, cluster) else { return nil }
+        guard let key = key(request.key, at: node, cluster) else {
+            let name: OtherUsage.Name = name(ofKey: request.key)
+            if !request.isCharge { cluster.see(rule: name.rule, key: name.key, cost: request.cost, of: nil) }
+            return nil
+        }
         guard request.isCharge else {
             return cluster.request(
                 node, key, cost: request.cost, wait: Rule.maximumDelay,
@@ -77,26 +89,37 @@ final class ReplayDriver {
         return nil
     }
 
-    private func ruleWithAccounts(ofKey number: Int) -> Rule? {
+    private func name(ofKey number: Int) -> OtherUsage.Name {
+        let rule: String? = recording.keys[number].rule.map { recording.rules[$0].name }
+        return OtherUsage.Name(rule: rule ?? SeenRequest.callersLimit, key: replay.names[key: number])
+    }
+
+    private func ruleWithAccounts(ofKey number: Int) -> (rule: Rule, policy: AccountPolicy)? {
         recording.keys[number].rule.flatMap { withAccounts[recording.rules[$0].name] }
     }
 
-    private func make(_ request: Recording.Request, under rule: Rule, at node: Int, _ cluster: SimulatedCluster) {
+    private func make(
+        _ request: Recording.Request, under limits: (rule: Rule, policy: AccountPolicy), at node: Int,
+        _ cluster: SimulatedCluster
+    ) {
         let (key, index) = (replay.names[key: request.key], next)
         // A request that nobody has decided does not show its plan.
         let plan: String? =
             request.plan ?? (request.outcome == .unanswered ? recording.keys[request.key].account.plan : nil)
-        guard let bucket = cluster.bucket(node, rule: rule.name, key: key, plan: plan) else { return }
         guard !request.isCharge else {
+            guard let bucket = cluster.bucket(node, rule: limits.rule.name, key: key, plan: plan) else { return }
             if request.cost > 0 { cluster.charge(node, request.cost, to: bucket, key: key) }
             outcomes[index] = .allowed
             return
         }
-        waitingForAccounts += 1
-        cluster.ask(node, for: request.cost, from: bucket.with(request.isCritical ? .critical : .normal), key: key) {
+        let priority: Priority = request.isCritical ? .critical : .normal
+        let isAsked: Bool = cluster.ask(
+            node, for: request.cost, under: limits, key: key, plan: plan, priority: priority
+        ) {
             self.waitingForAccounts -= 1
             self.outcomes[index] = Recording.Outcome($0)
         }
+        if isAsked { waitingForAccounts += 1 }
     }
 
     /// A key under the rules that a node has; nil if the node is down.
@@ -145,6 +168,7 @@ final class ReplayDriver {
             let soon = begin + 900_000_000 + 50_000 * Int64(number)
             let (charge, tokens) = rate.terms.charge(spent, at: start + at, from: soon, since: begin)
             guard tokens > 0 else { continue }
+            otherUsage[name(ofKey: number), default: OtherUsage()].ofRate = (charge, tokens)
             cluster.after(charge - begin) { rate.charge($0, tokens) }
         }
         cluster.run(until: start)
@@ -154,7 +178,7 @@ final class ReplayDriver {
     private func rate(ofKey number: Int, at node: Int, _ cluster: SimulatedCluster) -> (
         terms: BucketTerms, charge: (SimulatedCluster, Int64) -> Void
     )? {
-        guard let rule = ruleWithAccounts(ofKey: number) else {
+        guard let rule = ruleWithAccounts(ofKey: number)?.rule else {
             guard let known = key(number, at: node, cluster) else { return nil }
             return (known.terms, { $0.charge(node: node, known, cost: $1) })
         }

@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import LimiterCore
 import RuleFiles
+import RunReports
 import Simulator
 import TerminalOutput
 import TrafficReplay
@@ -14,7 +15,7 @@ struct ReplayTrafficCommand: AsyncParsableCommand {
             through a simulated one twice, which runs the production code:
 
               simulate replay-traffic minute.jsonl --rules new.yaml             # whom would these rules have refused?
-              simulate replay-traffic minute.jsonl --profile split --at 20      # what if the leader had been cut off?
+              simulate replay-traffic minute.jsonl --profile split --story      # what if the leader had been cut off?
               simulate replay-traffic minute.jsonl --rules new.yaml --page what-if.html
 
             Rules that the file does not name stay as they were. A trial takes the place of the rule that it is \
@@ -39,6 +40,9 @@ struct ReplayTrafficCommand: AsyncParsableCommand {
     @Option(name: .customLong("for"), help: "How long it takes, in seconds.")
     var length = 5.0
 
+    @Flag(help: "Tell each fault, and what it has done to the cluster and its callers.")
+    var story: Bool = false
+
     @Option(help: "Also write the comparison as a page, to this one file.")
     var page: String?
 
@@ -46,6 +50,7 @@ struct ReplayTrafficCommand: AsyncParsableCommand {
     var seed: UInt64 = 1
 
     func validate() throws {
+        guard profile != nil || !story else { throw ValidationError("a story needs a fault: add --profile split") }
         guard rules != nil || profile != nil else {
             throw ValidationError("say what should be different: --rules new.yaml, --profile split, or both")
         }
@@ -76,13 +81,20 @@ struct ReplayTrafficCommand: AsyncParsableCommand {
             before = try Replay(recording, names, incident: rules == nil ? nil : incident, seed: seed)
             after = try Replay(recording, names, changes: changes, incident: incident, seed: seed)
         } catch { throw stop("\(error)", code: 78) }
-        let outcomes = try await ReplayTrafficCommand.run([before, after], requests: recording.requests.count)
+        let results: [Replay.Result] = try await ReplayTrafficCommand.run(
+            [before, after], requests: recording.requests.count)
         let fault = profile.map { "the fault '\($0)'" }
         let comparison = Comparison(
             before: .init(
-                "the recorded rules" + (rules != nil && fault != nil ? ", with \(fault!)" : ""), before, outcomes[0]),
-            after: .init([rules, fault].compactMap { $0 }.joined(separator: ", with "), after, outcomes[1]))
+                "the recorded rules" + (rules != nil && fault != nil ? ", with \(fault!)" : ""), before,
+                results[0].outcomes),
+            after: .init([rules, fault].compactMap { $0 }.joined(separator: ", with "), after, results[1].outcomes))
         say(comparison.text)
+        if let report = results[1].report {
+            say("\nWhat the fault does in the second run:\n")
+            if story { say(report.story.text + "\n") }
+            say(report.table.text)
+        }
         if let page { try TextFile.write(comparison.html, to: page) }
     }
 
@@ -110,26 +122,27 @@ struct ReplayTrafficCommand: AsyncParsableCommand {
         return rules
     }
 
-    /// Runs both replays at the same time. The result has the same order.
-    private static func run(_ replays: [Replay], requests: Int) async throws -> [[Recording.Outcome]] {
+    /// Runs both replays at the same time. The result has the same order, and the last one reports on its fault.
+    private static func run(_ replays: [Replay], requests: Int) async throws -> [Replay.Result] {
         let progress = CommandProgress("replay-traffic", total: requests * replays.count)
         defer { progress.end() }
-        return try await withThrowingTaskGroup(of: (Int, [Recording.Outcome]).self) { group in
+        return try await withThrowingTaskGroup(of: (Int, Replay.Result).self) { group in
             for (i, replay) in replays.enumerated() {
                 group.addTask {
                     var told = 0
-                    let outcomes = try replay.run { done in
+                    let reports: Bool = i == replays.count - 1 && replay.incident != nil
+                    let result: Replay.Result = try replay.run(reports: reports) { done in
                         progress.advance(by: done - told)
                         told = done
                     }
-                    return (i, outcomes)
+                    return (i, result)
                 }
             }
-            var outcomes = replays.map { _ in [Recording.Outcome]() }
-            do { for try await (i, result) in group { outcomes[i] = result } } catch {
+            var results: [Replay.Result?] = replays.map { _ in nil }
+            do { for try await (i, result) in group { results[i] = result } } catch {
                 throw stop("\(error)", code: 78)
             }
-            return outcomes
+            return results.map { $0! }
         }
     }
 }

@@ -181,6 +181,16 @@ import Testing
         }
     }
 
+    @Test func onlyAShortWaitEndsWellOnceTheNodeHasGivenUpItsTurns() async throws {
+        try await Bench.run { bench in
+            _ = try await bench.acquire(#"{"rule":"api","key":"k","cost":4}"#)
+            bench.path.endTurns()
+            for status in [200, 503] {
+                #expect(try await bench.acquire(#"{"rule":"api","key":"k","waitMs":5000}"#).status == status)
+            }
+        }
+    }
+
     @Test func requestsStopWaitingWhenTheServerStops() async throws {
         try await Bench.run { bench in
             bench.sleeper.sleepForEver()
@@ -188,7 +198,7 @@ import Testing
             let answer = try await Client.connect(port: bench.port) { session in
                 try await session.send(
                     Client.Session.request(
-                        "POST", "/v1/acquire", Array(#"{"rule":"api","key":"k","waitMs":5000}"#.utf8)))
+                        "POST", "/v1/acquire", Array(#"{"rule":"api","key":"k","cost":4,"waitMs":5000}"#.utf8)))
                 try await bench.sleeper.wait(for: 1)
                 async let stopped: Void = bench.shutDown()
                 let answer = try await session.answer()

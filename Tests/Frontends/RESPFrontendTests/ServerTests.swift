@@ -259,6 +259,24 @@ import Testing
         await #expect(throws: (any Error).self) { try await TestClient(server.address) }
     }
 
+    @Test func stoppingAnswersTheTurnsThatComeSoonAndGivesUpTheOthers() async throws {
+        let (node, second) = (try TestNode(), Int64(1_000_000_000))
+        try node.limiter.put([
+            Rule(name: "q", limit: Limit(tokens: 10, per: second, burst: 500), onLimit: .delay(60 * second))
+        ])
+        node.limiter.isHolding = true
+        let server = try await RunningServer(node) { $0.shutdownTime = .seconds(60) }
+        let (soon, late) = (try await TestClient(server.address), try await TestClient(server.address))
+        try await soon.send("MR.ACQUIRE q a 500\r\nMR.ACQUIRE q a 2\r\n")
+        try await late.send("MR.ACQUIRE q b 500\r\nMR.ACQUIRE q b 500\r\nPING\r\n")
+        try await Self.wait { node.limiter.heldCount == 3 }
+        node.limiter.release()
+        await server.stop()
+        #expect(await soon.receiveToEnd().ranges(of: "*5\r\n:0\r\n").count == 2)
+        #expect(
+            await late.receiveToEnd().hasSuffix("-CLUSTERDOWN this node is stopping; ask another node\r\n+PONG\r\n"))
+    }
+
     @Test func stoppingHasATimeLimit() async throws {
         let node = try TestNode()
         node.limiter.isHolding = true

@@ -82,6 +82,15 @@ import Testing
             "\(story.text)")
     }
 
+    @Test func aTurnThatAStopGivesUpIsNoAdmission() throws {
+        var schedule: Schedule = try schedule("{name: r, rate: 1/s, burst: 1, onLimit: {delay: 4s}}")
+        schedule.faults = [Fault(at: 2_000 * ms, kind: .stopEverybody, target: .leader, duration: 1 * ms)]
+        let result = try Run.run(schedule, keepsRequests: true)
+        #expect(result.isFine, "\(result.violations)")
+        #expect(result.requests.contains { $0.outcome == .unanswered && $0.due != nil })
+        #expect(try RuleOutcomes(of: result.requests, in: schedule).rows[0].overLimit == 0)
+    }
+
     @Test func onlyRulesThatAskForItGoOverTheirLimits() throws {
         var schedule: Schedule = try schedule(
             """

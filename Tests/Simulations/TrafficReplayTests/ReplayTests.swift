@@ -1,4 +1,5 @@
 import LimiterCore
+import RunReports
 import Simulator
 import TestSupport
 import Testing
@@ -32,7 +33,7 @@ import Testing
         let changes = [RecordedLoad.rule("api", 5, burst: 10), RecordedLoad.rule("login", 1, burst: 20)]
         for changes in Tier.sample([changes, []]) {
             let replay = try Replay(recording, KeyNames(numbersOf: recording), changes: changes)
-            let outcomes = try replay.run()
+            let outcomes = try replay.run().outcomes
             #expect(!outcomes.contains(.unanswered) && !outcomes.contains(.admittedAlone))
             let limits = Dictionary(uniqueKeysWithValues: changes.map { ($0.name, $0.limit) })
             let ideal = TokenBucket.refusals(of: recording, under: limits)
@@ -68,7 +69,7 @@ extension ReplayTests {
         let names = KeyNames(numbersOf: recording)
         let incident = try #require(Incident(.split, at: 1_000_000_000, for: 4_000_000_000))
         let (calm, split) = (try Replay(recording, names), try Replay(recording, names, incident: incident))
-        let (before, after) = (try calm.run(), try split.run())
+        let (before, after) = (try calm.run().outcomes, try split.run().outcomes)
         #expect(before.allSatisfy { $0 == .allowed })
         let unanswered = after.indices.filter { after[$0] == .unanswered }.map { recording.requests[$0].at }
         #expect(unanswered.count > 5)
@@ -81,6 +82,36 @@ extension ReplayTests {
         #expect(comparison.text.contains("In the second run, from 1 s to 5 s, the leader is cut off"))
         #expect(comparison.html.contains("<rect class=\"incident\""))
         #expect(Incident(.beyond, at: 0, for: 1) == nil)
+    }
+
+    @Test("The table and the story of a fault count from what the keys had used before")
+    func aReport() throws {
+        var text = """
+            {"recording":1,"seconds":6,"nodes":3,"rules":[\
+            {"name":"open","rate":"100/1h","onIsolation":"allow"},\
+            {"name":"paid","quota":"9/day","onIsolation":"allow","plans":{"pro":{"quota":"500/day"}}}],"keys":[\
+            {"key":0,"rule":"open","tokens":20},{"key":1,"rule":"paid","plan":"pro","quotas":[{"left":20,"endsIn":99}]},\
+            {"key":2,"limit":{"tokens":99,"per":"1s","burst":99},"tokens":99}]}
+
+            """
+        for step in 0..<60 {
+            for (key, plan) in ["", #","plan":"pro""#, ""].enumerated() {
+                text += #"{"at":\#(Double(step) / 10),"node":\#(step % 3 + 1),"key":\#(key),"cost":1,"#
+                text += #""outcome":"allowed"\#(plan)}\#n"#
+            }
+        }
+        let recording = try RecordedLoad.read(text)
+        let incident = Incident(.split, at: 1_000_000_000, for: 4_500_000_000)
+        let replay = try Replay(recording, KeyNames(numbersOf: recording), incident: incident)
+        let (table, story) = try #require(try replay.run(reports: true).report)
+        #expect(table.rows.map(\.name) == ["open", "paid", "(callers' own limits)"])
+        #expect(table.rows.allSatisfy { $0.admitted + $0.refused + $0.unanswered == 60 }, "\(table.text)")
+        #expect(
+            table.rows.prefix(2).allSatisfy { $0.overLimit > 0 && $0.overLimit == $0.admitted - 20 }, "\(table.text)")
+        #expect(table.rows[2].longestPause > 0, "\(table.text)")
+        #expect(
+            story.text.contains(#/(?s)1.00 s  Node . \(the leader\) is cut off.*Callers of paid on plan pro see/#),
+            "\(story.text)")
     }
 
     @Test("A recording has no requests for slots, so it cannot say what another concurrency would do")
@@ -122,9 +153,11 @@ extension ReplayTests {
         try reader.take(Array(text.utf8))
         let recording = try reader.finish()
         func answers(_ changes: [Rule]) throws -> [String] {
-            let outcomes = try Replay(recording, KeyNames(numbersOf: recording), changes: changes).run()
+            let result = try Replay(recording, KeyNames(numbersOf: recording), changes: changes).run(reports: true)
+            let table = try #require(result.report).table
+            #expect(table.rows.map { $0.overLimit + $0.wronglyRefused } == [0, 0, 0], "\(table.text)")
             var answers = [String](repeating: "", count: keys.count)
-            for (request, outcome) in zip(recording.requests, outcomes) {
+            for (request, outcome) in zip(recording.requests, result.outcomes) {
                 answers[request.key] += outcome == .allowed ? "+" : outcome == .refused ? "-" : "?"
             }
             return answers
@@ -152,7 +185,7 @@ extension ReplayTests {
 
         let text = "{\"key\":0,\"name\":\"user:0\"}\n{\"key\":1,\"name\":\"user:1\"}\n"
         let names = try KeyNames(Array(text.utf8), file: "r.names", of: recording)
-        let outcomes = try Replay(recording, names, changes: [change]).run()
+        let outcomes = try Replay(recording, names, changes: [change]).run().outcomes
         let refused = Self.count(recording) { outcomes[$0] == .refused }
         #expect(refused[0] == 0 && refused[1] > 30)
     }
@@ -167,7 +200,7 @@ extension ReplayTests {
                 "\"cost\":3", with: "\"cost\":2")
         }
         let recording = try RecordedLoad.read(text + requests.joined())
-        let outcomes = try Replay(recording, KeyNames(numbersOf: recording)).run()
+        let outcomes = try Replay(recording, KeyNames(numbersOf: recording)).run().outcomes
         // All three come at the same time, and there are tokens for one.
         #expect(outcomes.count { $0 == .allowed } == 1 && outcomes.count { $0 == .refused } == 2)
     }
@@ -183,7 +216,8 @@ extension ReplayTests {
         let shadow = try Replay(recording, names)
         let enforcing = try Replay(recording, names, changes: [RecordedLoad.rule("api", 5, burst: 5)])
         let comparison = Comparison(
-            before: .init("shadow", shadow, try shadow.run()), after: .init("enforcing", enforcing, try enforcing.run())
+            before: .init("shadow", shadow, try shadow.run().outcomes),
+            after: .init("enforcing", enforcing, try enforcing.run().outcomes)
         )
         #expect(comparison.all.before.refused == 0 && comparison.all.after.refused == 2 && comparison.changedKeys == 1)
         #expect(comparison.text.contains("The real cluster refused 0 requests."))
@@ -197,8 +231,9 @@ extension ReplayTests {
             ":1,", with: ":0.5,")
         let recording = try RecordedLoad.read(
             RecordingReaderTests.head + charge.replacing("\"node\":0.5", with: "\"node\":1") + request)
-        let outcomes = try Replay(recording, KeyNames(numbersOf: recording)).run()
-        #expect(outcomes == [.allowed, .refused])
+        let result = try Replay(recording, KeyNames(numbersOf: recording)).run(reports: true)
+        #expect(result.outcomes == [.allowed, .refused])
+        #expect(result.report?.table.rows.map { [$0.admitted, $0.refused, $0.wronglyRefused] } == [[0, 1, 0]])
     }
 
     @Test("A recorded override keeps its limit, and callers' own limits are like rules")
@@ -212,7 +247,7 @@ extension ReplayTests {
         text.replace("{\"key\":2,\"rule\":\"api\",", with: "{\"key\":2,\(limit),")
         let recording = try RecordedLoad.read(text.replacing("\"tokens\":100.0}", with: "\"tokens\":2}"))
         let replay = try Replay(recording, KeyNames(numbersOf: recording))
-        let outcomes = try replay.run()
+        let outcomes = try replay.run().outcomes
         let refused = Self.count(recording) { outcomes[$0] == .refused }
         #expect(refused[0] == 0 && refused[1] > 30 && refused[2] > 30)
         let comparison = Comparison(before: .init("a", replay, outcomes), after: .init("b", replay, outcomes))

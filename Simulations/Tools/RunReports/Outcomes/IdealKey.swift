@@ -12,13 +12,17 @@ struct IdealKey {
     private var used: Double = 0
     private var usedAt: Int64 = 0
     private var windows: WindowCounts
-    private var blockedUntil: Int64 = 0
+    private var blockedUntil: Int64
+    /// Those that it has not counted yet.
+    private var charges: ArraySlice<OtherUsage.Tokens>
     /// When the callers that have slots will finish.
     private var workEnds: [Int64] = []
 
-    init(_ conditions: Schedule.Conditions) {
+    init(_ conditions: Schedule.Conditions, beside other: OtherUsage) {
+        if let start = other.ofRate { (used, usedAt) = (Double(start.tokens), start.time + OtherUsage.delay) }
+        (blockedUntil, charges) = (other.blockedUntil, other.charges[...])
         rho = Double(conditions.rho) / 1e9
-        windows = WindowCounts(wallStart: conditions.wallStart, doubt: .countAsUsed)
+        windows = WindowCounts(wallStart: conditions.wallStart, doubt: .countAsUsed, beside: other)
     }
 
     /// Takes the next request that was admitted or refused. Returns whether it was refused although it fits.
@@ -30,6 +34,14 @@ struct IdealKey {
             workEnds.append(end)
             return isRefused
         }
+        while let next = charges.first, next.time <= request.heard {
+            var charge: SeenRequest = request
+            (charge.cost, charge.asked, charge.heard) = (next.tokens, next.time, next.time + OtherUsage.delay)
+            charge.outcome = .admitted
+            _ = bucketHasTokens(for: charge)
+            count(charge, in: quotas)
+            charges.removeFirst()
+        }
         let hasRate: Bool = bucketHasTokens(for: request)
         guard !isRefused || request.asked >= blockedUntil else { return false }
         let hasQuotas: Bool = windows.haveRoom(for: request, in: quotas)
@@ -38,9 +50,13 @@ struct IdealKey {
             if let time = rule.blockFor { blockedUntil = request.heard + time }
             return false
         }
+        count(request, in: quotas)
+        return isRefused
+    }
+
+    private mutating func count(_ request: SeenRequest, in quotas: [Quota]) {
         if request.rate != nil { used += Double(request.cost) }
         windows.add(request, to: quotas) { _ in true }
-        return isRefused
     }
 
     private mutating func bucketHasTokens(for request: SeenRequest) -> Bool {

@@ -7,6 +7,7 @@ struct KeyExcess {
     private let rho: Double
     /// For each bucket that the key has had: when it is full again, and the latest time of any admission so far.
     private var buckets: [BucketID: (tat: Double, latest: Int64)] = [:]
+    private let usedAtStart: OtherUsage.Tokens?
     private var windows: WindowCounts
     /// When the callers that have slots will finish.
     private var workEnds: [Int64] = []
@@ -14,9 +15,11 @@ struct KeyExcess {
     /// An admission whose time is less certain than this would hide the excess of others, so it is left out.
     private static let longestDoubt: Int64 = 100_000_000
 
-    init(_ conditions: Schedule.Conditions) {
+    /// Charges do not count, since allowances from before them stay valid.
+    init(_ conditions: Schedule.Conditions, beside other: OtherUsage) {
+        usedAtStart = other.ofRate
         rho = Double(conditions.rho) / 1e9
-        windows = WindowCounts(wallStart: conditions.wallStart, doubt: .countAsFree)
+        windows = WindowCounts(wallStart: conditions.wallStart, doubt: .countAsFree, beside: other)
     }
 
     /// Takes the next admission, in the order of their earliest possible times.
@@ -34,9 +37,10 @@ struct KeyExcess {
     private mutating func takeFromBucket(_ request: SeenRequest) -> Bool {
         guard let rate = request.rate, let due = request.due, due.upperBound - due.lowerBound < KeyExcess.longestDoubt
         else { return true }
-        var bucket = buckets[rate.id] ?? (tat: 0, latest: 0)
-        let span = Double(request.cost) / rate.terms.worth(of: 1) / (1 + rho)
-        bucket = (max(bucket.tat, Double(due.lowerBound)) + span, max(bucket.latest, due.upperBound))
+        func span(of tokens: Int64) -> Double { Double(tokens) / rate.terms.worth(of: 1) / (1 + rho) }
+        let start: OtherUsage.Tokens = buckets.isEmpty ? usedAtStart ?? (0, 0) : (0, 0)
+        var bucket = buckets[rate.id] ?? (tat: Double(start.time) + span(of: start.tokens), latest: 0)
+        bucket = (max(bucket.tat, Double(due.lowerBound)) + span(of: request.cost), max(bucket.latest, due.upperBound))
         let tolerance = Double(rate.terms.tolerance) + rho * Double(rate.maximumWait)
         guard bucket.tat - Double(bucket.latest) <= tolerance else { return false }
         buckets[rate.id] = bucket

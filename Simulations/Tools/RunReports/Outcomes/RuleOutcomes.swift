@@ -1,4 +1,4 @@
-import LimiterCore
+package import LimiterCore
 package import Simulator
 
 /// What became of the requests of a run, for each rule of its workload.
@@ -17,6 +17,8 @@ package struct RuleOutcomes: Sendable {
         /// The part of the keys that have a plan, for each of the rule's plans.
         package var plans: [Row] = []
 
+        fileprivate var isEmpty: Bool { admitted + refused + unanswered == 0 }
+
         fileprivate mutating func add(_ other: Row) {
             (admitted, refused) = (admitted + other.admitted, refused + other.refused)
             (unanswered, overLimit) = (unanswered + other.unanswered, overLimit + other.overLimit)
@@ -30,22 +32,33 @@ package struct RuleOutcomes: Sendable {
         case unanswered, overLimit, wronglyRefused
     }
 
+    /// What has gone wrong, with the time of the request, and its rule and plan in words.
+    typealias Event = (time: Int64, kind: Trouble, callers: String)
+
     package private(set) var rows: [Row] = []
-    /// What has gone wrong, with the time of the request.
-    private(set) var troubles: [(time: Int64, kind: Trouble, rule: String)] = []
+    private(set) var troubles: [Event] = []
 
     /// `requests` are in the order in which they were made.
     package init(of requests: [SeenRequest], in schedule: Schedule) throws {
-        let byRule = Dictionary(grouping: requests, by: \.rule)
-        for rule in try schedule.workload.rules.map({ try $0.rule() }) {
+        self.init(of: requests, under: try schedule.workload.rules.map { try $0.rule() }, schedule.conditions)
+    }
+
+    package init(
+        of requests: [SeenRequest], under rules: [Rule], _ conditions: Schedule.Conditions,
+        beside others: [OtherUsage.Name: OtherUsage] = [:]
+    ) {
+        let byRule = Dictionary(grouping: requests.indices) { requests[$0].rule }
+        for rule in rules {
             let policy = AccountPolicy(rule)
             for isSlots in [false, true] where isSlots ? rule.concurrency != nil : rule.limitsTokens {
                 var row = Row(name: rule.name + (isSlots ? " (slots)" : ""))
                 if !isSlots { row.plans = rule.plans.map { Row(name: $0.name) } }
-                let own: [SeenRequest] = (byRule[rule.name] ?? []).filter { ($0.workEnd != nil) == isSlots }
-                for requests in Dictionary(grouping: own, by: \.key).values {
-                    let key: Row = count(requests, of: (rule, policy), schedule.conditions)
-                    let plan: String? = requests.first { $0.outcome != .unanswered }?.plan
+                let own: [Int] = (byRule[rule.name] ?? []).filter { (requests[$0].workEnd != nil) == isSlots }
+                for (name, places) in Dictionary(grouping: own, by: { requests[$0].key }) {
+                    let requests: [SeenRequest] = places.map { requests[$0] }
+                    let other: OtherUsage = others[OtherUsage.Name(rule: rule.name, key: name)] ?? OtherUsage()
+                    let key: Row = count(requests, of: (rule, policy), conditions, beside: other)
+                    let plan: String? = (requests.first { $0.outcome != .unanswered } ?? requests[0]).plan
                     row.add(key)
                     if let i = row.plans.firstIndex(where: { $0.name == plan }) { row.plans[i].add(key) }
                 }
@@ -57,20 +70,23 @@ package struct RuleOutcomes: Sendable {
     /// Adds the rows of another run of the same workload.
     package mutating func add(_ other: RuleOutcomes) { for i in rows.indices { rows[i].add(other.rows[i]) } }
 
+    package mutating func removeRowsWithoutRequests() { rows.removeAll(where: \.isEmpty) }
+
     /// Judges the requests of one key.
     private mutating func count(
-        _ requests: [SeenRequest], of limits: (rule: Rule, policy: AccountPolicy), _ conditions: Schedule.Conditions
+        _ requests: [SeenRequest], of limits: (rule: Rule, policy: AccountPolicy), _ conditions: Schedule.Conditions,
+        beside other: OtherUsage
     ) -> Row {
         func quotas(_ i: Int) -> [Quota] { limits.policy.tiers.first { $0.name == requests[i].plan }?.quotas ?? [] }
         var found: [Trouble?] = requests.map { $0.outcome == .unanswered ? .unanswered : nil }
 
-        var excess = KeyExcess(conditions)
+        var excess = KeyExcess(conditions, beside: other)
         let earliest: [Int64] = requests.map { $0.due?.lowerBound ?? $0.heard }
         for i in requests.indices.sorted(by: { earliest[$0] < earliest[$1] }) where requests[i].outcome == .admitted {
             if excess.isOver(requests[i], rule: limits.rule, quotas: quotas(i)) { found[i] = .overLimit }
         }
         // A refusal comes after all admissions that may have caused it.
-        var ideal = IdealKey(conditions)
+        var ideal = IdealKey(conditions, beside: other)
         let order: [Int64] = requests.map { $0.outcome == .refused ? $0.heard + 1 : $0.asked }
         for i in requests.indices.sorted(by: { order[$0] < order[$1] })
         where found[i] == nil && requests[i].outcome != .shadowed {
@@ -78,7 +94,8 @@ package struct RuleOutcomes: Sendable {
         }
 
         for (request, kind) in zip(requests, found) {
-            if let kind { troubles.append((request.asked, kind, request.rule)) }
+            guard let kind else { continue }
+            troubles.append((request.asked, kind, request.callers))
         }
         let shadowed: Int = requests.count { $0.outcome == .shadowed }
         return Row(
@@ -118,10 +135,10 @@ package struct RuleOutcomes: Sendable {
         }
         for row in rows {
             add(row, as: row.name)
-            for plan in row.plans where plan.admitted + plan.refused > 0 { add(plan, as: "  plan \(plan.name)") }
+            for plan in row.plans where !plan.isEmpty { add(plan, as: "  plan \(plan.name)") }
         }
         let widths: [Int] = cells[0].indices.map { column in cells.map { $0[column].count }.max() ?? 0 }
-        let unasked: [String] = rows.filter { $0.admitted + $0.refused + $0.unanswered == 0 }.map {
+        let unasked: [String] = rows.filter(\.isEmpty).map {
             "\($0.name) had no requests: give it a load, more seconds, or a sweep."
         }
         let table: [String] = cells.map { line in
@@ -131,5 +148,12 @@ package struct RuleOutcomes: Sendable {
             }.joined(separator: "  ")
         }
         return (table + unasked).joined(separator: "\n")
+    }
+}
+
+extension SeenRequest {
+    fileprivate var callers: String {
+        guard rule != SeenRequest.callersLimit else { return "callers with their own limits" }
+        return "callers of \(rule)" + (plan.map { " on plan \($0)" } ?? "")
     }
 }

@@ -11,6 +11,8 @@ struct WindowCounts {
     /// What the wall clocks showed when the run began.
     private let wallStart: Int64
     private var used: [Window: Int64] = [:]
+    /// The windows that were open at the start. Their ends are not exact.
+    private var earlier: [UInt64: (end: Int64, used: Int64)] = [:]
     private var latestEnds: [UInt64: Int64] = [:]
     /// The requests of each sliding quota, with the times between which they were decided.
     private var slides: [UInt64: [(asked: Int64, heard: Int64, cost: Int64)]] = [:]
@@ -19,13 +21,32 @@ struct WindowCounts {
     /// What to do with tokens of a sliding quota that may have come back just before a request, or just after it.
     enum Doubt { case countAsUsed, countAsFree }
 
-    init(wallStart: Int64, doubt: Doubt) { (self.wallStart, self.doubt) = (wallStart, doubt) }
+    init(wallStart: Int64, doubt: Doubt, beside other: OtherUsage) {
+        (self.wallStart, self.doubt) = (wallStart, doubt)
+        for (period, (time, tokens)) in other.ofQuotas {
+            if period.isSliding {
+                slides[period.counter, default: []].append((time, time + OtherUsage.delay, tokens))
+            } else if let open = earlier[period.counter], open.end > wallStart + time {
+                earlier[period.counter] = (open.end, (Amount(open.used) + tokens).value)
+            } else {
+                earlier[period.counter] = (period.end(ofWindowAt: wallStart + time), tokens)
+            }
+        }
+        latestEnds = earlier.mapValues(\.end)
+    }
+
+    private func usage(of window: Window) -> Int64 {
+        used[window] ?? earlier[window.counter].flatMap {
+            abs($0.end - window.end) < 10 * OtherUsage.delay ? $0.used : nil
+        } ?? 0
+    }
 
     func haveRoom(for request: SeenRequest, in quotas: [Quota]) -> Bool {
         quotas.indices.allSatisfy { i in
-            let taken: Int64? =
-                quotas[i].period.isSliding ? usage(of: quotas[i], at: request) : used[window(of: request, quotas, i)]
-            return taken ?? 0 <= quotas[i].tokens - request.cost
+            let taken: Int64 =
+                quotas[i].period.isSliding
+                ? usage(of: quotas[i], at: request) : usage(of: window(of: request, quotas, i))
+            return taken <= quotas[i].tokens - request.cost
         }
     }
 
@@ -46,7 +67,7 @@ struct WindowCounts {
                 continue
             }
             let window: Window = window(of: request, quotas, i)
-            used[window] = (Amount(used[window] ?? 0) + request.cost).value
+            used[window] = (Amount(usage(of: window)) + request.cost).value
             latestEnds[window.counter] = max(latestEnds[window.counter] ?? 0, window.end)
         }
     }
