@@ -57,13 +57,26 @@ package struct Judge {
         // Reservations and ids age by steady time, which stands still while no node leads.
         return (ends + [(time / 60).rounded() * 60]).contains { abs($0 - time) < margin }
             || lateBlocks.contains { (0..<1 + margin).contains(time - $0) }
-            || model.reservations.values.contains { (-margin..<30).contains(time - $0.deadline) }
+            || model.reservations.contains { $0 > 0 && (-margin..<30).contains(time - $1.deadline) }
             || model.keys.values.contains { $0.ids.values.contains { (-margin..<90).contains(time - $0.until) } }
     }
 
     /// Notes that a block has begun while the leader may have changed. The log has it within a second of its refusal.
     mutating func blockedInHandover(by call: Model.Call) {
         lateBlocks.formUnion(names(of: call).map { model[$0].blockedUntil }.filter { $0 > model.now })
+    }
+
+    /// Notes that a stop has given up the turn of a request that was made at `asked`.
+    mutating func gaveUpTurn(of permit: Model.Permit, asked: Double, at time: Double) {
+        let turns: [Int] = model.turns(of: permit.name)
+        guard
+            let id = turns.last(where: {
+                model.reservations[$0]!.permit == permit && abs(model.reservations[$0]!.takenAt - asked) < 1e-3
+            })
+        else { return }
+        _ = check(.commit(id: id, actual: 0), [Model.Answer(.ok)], isAlone: false, at: time)
+        // The due times behind it are fixed. So the bucket may be full when its turn passes unused.
+        if id != turns.last { doubts[permit.name]?.more += Double(permit.cost) }
     }
 
     /// Notes that nodes were stopped or killed, and serve again at `time`.

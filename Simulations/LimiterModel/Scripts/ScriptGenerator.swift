@@ -58,10 +58,9 @@ package struct ScriptGenerator {
         rules[name] = rule
         var asked: Model.Permit = permit(name)
         asked.cost = max(1, (rule.limits(of: asked.key, plan: asked.plan).rate?.burst ?? 0) / pick([1, 2, 3]))
-        return [
-            .call(.put(rule)), .restartDuringWait(pick([[node], [0, 1, 2]]), asked, node: node, times: 4),
-            .call(.key(rule: name, key: asked.key, plan: asked.plan, .look)),
-        ]
+        let calls: [ScriptStep] = (0..<4).map { _ in .hurriedCall(.acquire([asked]), node: pick([node, 0, 1, 2])) }
+        return [.call(.put(rule))] + calls + (chance(30) ? [step(pick([.plan, .change, .rule, .restart]))] : [])
+            + [.restart(pick([[node], [0, 1, 2]])), .call(.key(rule: name, key: asked.key, plan: asked.plan, .look))]
     }
 
     /// Calls that make a node borrow tokens, and then one that needs about all that is left.

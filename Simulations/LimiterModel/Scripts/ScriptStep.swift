@@ -9,8 +9,6 @@ package enum ScriptStep: Hashable, Sendable {
     case restart([Int])
     /// The same, with a call while they give their ranges back. A node that stops may leave it without an answer.
     case handover(from: [Int], milliseconds: Int, Model.Call, node: Int)
-    /// Asks for a permit up to so many times. If a call has to wait for its turn, the nodes restart meanwhile.
-    case restartDuringWait([Int], Model.Permit, node: Int, times: Int)
     /// Kills nodes, and starts them again.
     case crash([Int])
     /// Moves all wall clocks by so many days for three seconds.
@@ -47,9 +45,6 @@ extension ScriptStep: CustomStringConvertible {
         case .restart(let nodes): "stop and start node \(names(nodes))"
         case .handover(let stopping, let milliseconds, let call, let node):
             "stop and start node \(names(stopping)), and \(milliseconds) ms into that, node \(node + 1): \(call)"
-        case .restartDuringWait(let nodes, let permit, let node, let times):
-            "node \(node + 1), up to \(times) times: \(Model.Call.acquire([permit])); "
-                + "while one waits, stop and start node \(names(nodes))"
         case .crash(let nodes): "kill and start node \(names(nodes))"
         case .wrongClocks(let days): "move all wall clocks by \(days) days for 3s"
         }

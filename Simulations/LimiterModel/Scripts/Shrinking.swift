@@ -40,7 +40,6 @@ extension ScriptStep {
         case .hurriedCall(let call, let node, _): [.call(call, node: node)]
         case .handover(_, _, let call, let node): [.call(call, node: node)]
         case .crash(let nodes): [.restart(nodes)]
-        case .restartDuringWait(_, let permit, let node, _): [.call(.acquire([permit]), node: node)]
         case .call, .wait, .restart, .wrongClocks: []
         }
     }

@@ -6,6 +6,8 @@ extension Model {
         var permit: Permit
         var rule: Rule
         var limits: Limits
+        /// How long it may wait for its turn.
+        var delay: Double
         var block: Double = 0
         var quota: Double = 0
         var rate: Double = 0
@@ -41,15 +43,19 @@ extension Model {
             if waits.reachesRate, enforced.allSatisfy(\.reachesRate) { self[name].bucket.follow(waits.limits) }
             var windows: [Period.Counter: Double] = [:]
             let credits: Int = self[name].credits
+            // Until its turn has come, a request that may wait can be undone like a reservation.
+            let turn: (id: Int, life: Double)? =
+                waits.delay > 0 ? (min(0, reservations.keys.min() ?? 0) - 1, waits.delay + 60) : nil
+            let held: (id: Int, life: Double)? = reserving ?? turn
             if answer.status == .ok, waits.longest == 0 {
-                if waits.limits.rate != nil { self[name].bucket.take(cost, reserving: reserving?.id) }
+                if waits.limits.rate != nil { self[name].bucket.take(cost, reserving: held?.id) }
                 windows = count(cost, for: name, waits.limits)
             } else if waits.quota > 0, waits.block == 0, reserving == nil, countsRefusal(of: name, waits.limits),
                 answer.status != .neverPasses || waits.quota == .infinity
             {
                 count(cost, for: name, waits.limits)
             }
-            if answer.status == .ok, let (id, life) = reserving {
+            if answer.status == .ok, let (id, life) = held {
                 reservations[id] = Reservation(
                     permit: waits.permit, takenAt: now, deadline: now + life, windows: windows,
                     credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter)
@@ -67,7 +73,8 @@ extension Model {
 
     private func waits(of permit: Permit, _ rule: Rule, _ limits: Limits, isCritical: Bool, delay: Double) -> Waits {
         var waits = Waits(
-            permit: permit, rule: rule, limits: limits, block: max(0, self[permit.name].blockedUntil - now))
+            permit: permit, rule: rule, limits: limits, delay: delay,
+            block: max(0, self[permit.name].blockedUntil - now))
         for quota in limits.quotas {
             let window: Window = window(of: permit.name, quota.period, tokens: quota.tokens)
             let credits: Int = quota.period == limits.longest ? self[permit.name].credits : 0
@@ -124,6 +131,11 @@ extension Model {
                 rest, credits: counter == reservation.paidIn ? credits : 0, toWindowOpened: opened)
         }
         return Answer(actual > reservation.permit.cost ? .neverPasses : .ok)
+    }
+
+    /// The reservations that stand for a key's requests that may wait, in the order of those.
+    func turns(of name: Name) -> [Int] {
+        reservations.filter { $0.key < 0 && $0.value.permit.name == name }.keys.sorted(by: >)
     }
 
     /// Counts tokens that were used without asking. A rate can owe an hour of its refill, or its burst if that is more.

@@ -175,7 +175,7 @@ extension SimulatedCluster {
     package func stop(_ stopping: [Int], ended: @escaping (SimulatedCluster, Int) -> Void = { _, _ in }) {
         for i in stopping {
             guard let process = nodes[i].process, nodes[i].pausedUntil <= time else { continue }
-            process.lastTurn = min(process.lastTurn, lastTurnOfStop(at: i))
+            process.lastTurn = min(process.lastTurn, nodes[i].clock(at: time) + Decision.shortWait)
             act(i) { runtime, _ in runtime.drain(lastTurn: process.lastTurn) }
             end(process, at: i, by: time + SimulatedCluster.drainingTime, ended)
         }

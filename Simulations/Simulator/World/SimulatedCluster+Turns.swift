@@ -15,13 +15,8 @@ extension SimulatedCluster {
     /// Calls `body` once it is known whether a decision holds, as a front end would answer. Most hold at once.
     func whenTurnComes(of decision: Decision, at i: Int, _ body: @escaping (SimulatedCluster, _ holds: Bool) -> Void) {
         guard decision.turn > .distantPast, let process = nodes[i].process else { return body(self, true) }
-        after(decision.dueIn) { body($0, decision.turn <= process.lastTurn) }
+        after(decision.dueIn) { body($0, !process.hasGivenUp(decision)) }
     }
-
-    /// Whether a stop of its node at this moment would give up a decision's turn.
-    package func stopWouldEnd(_ decision: Decision, at i: Int) -> Bool { decision.turn > lastTurnOfStop(at: i) }
-
-    func lastTurnOfStop(at i: Int) -> ClockTime { nodes[i].clock(at: time) + Decision.shortWait }
 
     /// Takes a turn that was given up out of the books. Returns whether `returned` is one.
     func withdrawTurn(_ returned: Owner.Admission) -> Bool {
@@ -31,4 +26,8 @@ extension SimulatedCluster {
         for invariant in ofAdmissions { invariant.ownerWithdrew(turn) }
         return true
     }
+}
+
+extension SimulatedNode.Process {
+    package func hasGivenUp(_ decision: Decision) -> Bool { decision.turn > lastTurn }
 }

@@ -30,8 +30,10 @@ extension ModelRun {
         default:
             do throws(Rejection) {
                 let request: Call = try request(for: call, in: directory)
+                let asked: Double = now
                 return cluster.answers(to: Array(repeating: request, count: times), at: node).map {
-                    Model.Answer($0.decision, $0.joint, isOfCharge: request.request.purpose == .charge)
+                    noteTurn(of: call, asked: asked, at: node, $0.decision)
+                    return Model.Answer($0.decision, $0.joint, isOfCharge: request.request.purpose == .charge)
                 }
             } catch {
                 return Array(repeating: Model.Answer(error.status), count: times)

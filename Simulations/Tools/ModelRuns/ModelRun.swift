@@ -10,6 +10,8 @@ package final class ModelRun {
     var judge: Histories
     /// The reservations whose callers never got an id.
     var unconfirmed: Set<Int> = []
+    /// The requests without an id that have had to wait for their turn.
+    var turns: [Turn] = []
     /// The first answer that the model does not allow.
     package internal(set) var disagreement: String?
     /// The true time at the start, and how much of it was skipped since, in nanoseconds.
@@ -81,11 +83,11 @@ package final class ModelRun {
         case .wait(let seconds): wait(seconds)
         case .restart(let nodes):
             catchUp()
-            cluster.stop(nodes)
+            stop(nodes)
             startWhenStopped(nodes)
         case .handover(let stopping, let milliseconds, let call, let node):
             catchUp()
-            cluster.stop(stopping)
+            stop(stopping)
             cluster.run(for: Int64(milliseconds) * ModelRun.second / 1_000)
             if stopping.contains(node) {
                 race(call, withStopOf: node)
@@ -96,8 +98,6 @@ package final class ModelRun {
                 cluster.run(for: 2 * ModelRun.second)
             }
             startWhenStopped(stopping)
-        case .restartDuringWait(let nodes, let permit, let node, let times):
-            restart(nodes, duringWaitOf: .acquire([permit]), at: node, times: times)
         case .crash(let nodes):
             catchUp()
             for node in nodes { cluster.crash(node, parts: 3) }
@@ -125,23 +125,6 @@ package final class ModelRun {
         let answers: [Model.Answer] = answers(to: call, at: node, times: times)
         disagreement = disagreement ?? judge.check(call, answers, from: node, at: time)
         return answers
-    }
-
-    /// A call whose turn is given up has not happened. It is never the first one, which may put a plan in force.
-    private func restart(_ nodes: [Int], duringWaitOf call: Model.Call, at node: Int, times: Int) {
-        catchUp()
-        perform(.hurriedCall(call, node: node))
-        guard let request = try? request(for: call, in: cluster.nodes[node].process!.directory!) else { return }
-        for _ in 1..<times where !judge.isNearAnEnd(now) {
-            let (time, heard): (Double, Call.Answer) = (now, cluster.answers(to: [request], at: node)[0])
-            if cluster.stopWouldEnd(heard.decision, at: node) {
-                cluster.stop(nodes)
-                return startWhenStopped(nodes)
-            }
-            let answer = Model.Answer(heard.decision, heard.joint, isOfCharge: false)
-            disagreement = disagreement ?? judge.check(call, [answer], from: node, at: time)
-            cluster.run(for: 3 * ModelRun.second / 100)
-        }
     }
 
     func wait(_ seconds: Double) {

@@ -10,8 +10,8 @@ package struct FaultStory: Sendable {
         /// Whether what it tells loses no tokens.
         var isHarmless: Bool = true
         var effects: [String] = []
-        /// How long after it keys last got a new owner.
-        var lastMove: Int64?
+        /// How long after it keys got new owners. Moves within a second of each other count as the last of them.
+        var moves: [Int64] = []
         /// The nodes that were down before it.
         var down: [Int] = []
 
@@ -56,7 +56,9 @@ package struct FaultStory: Sendable {
                 fault.duration = min(fault.duration, max(1, schedule.faultTime - fault.at))
             }
             let heading: String = fault.sentence(at: node, called: who, in: schedule)
-            let isClean: Bool = fault.kind == .stop || fault.kind == .stopEverybody
+            let isClean: Bool =
+                fault.kind == .stop || fault.kind == .stopEverybody
+                || fault.kind == .drift && abs(fault.amount) <= schedule.conditions.rho / 2
             chapters.append(
                 Chapter(time: line.time, heading: heading, end: line.time + fault.duration, isHarmless: isClean))
         case "skipped" where last > 0: chapters.removeLast()
@@ -69,10 +71,14 @@ package struct FaultStory: Sendable {
         case "crash":
             if node == leader { leader = nil }
             if delay > 0 { chapters[last].effects.append("\(subject) goes down") }
+        case "start" where delay == 0 && last > 0:
+            chapters[last].down.removeAll { $0 == node }
+            chapters[last - 1].effects.append("at the end, node \(node + 1) starts again")
         case "start" where line.time > 0: chapters[last].effects.append("\(subject) starts again")
         case "removed": chapters[last].effects.append("\(subject) has left the cluster")
         case "refused": chapters[last].effects.append("\(subject) cannot use its disk")
-        case "takeover" where last > 0: chapters[last].lastMove = delay
+        case "takeover" where last > 0:
+            chapters[last].moves = chapters[last].moves.filter { delay - $0 > 1_000_000_000 } + [delay]
         default: break
         }
         if chapters.count > last + 1 { chapters[last + 1].down = down.sorted() }
@@ -93,7 +99,8 @@ package struct FaultStory: Sendable {
             if !lasting.isEmpty { add("not yet over: what began at \(lasting.joined(separator: ", "))") }
             if !chapter.down.isEmpty { add("still down: \(Figures.nodes(chapter.down))") }
             for effect in chapter.effects { add(effect) }
-            if let last = chapter.lastMove { add("within \(Figures.roughSpan(last)), keys move to new owners") }
+            if let first = chapter.moves.first { add("within \(Figures.roughSpan(first)), keys move to new owners") }
+            if let last = chapter.moves.dropFirst().last { add("after \(Figures.roughSpan(last)), keys move again") }
             let own = troubles.prefix { $0.time < end }
             troubles = troubles.dropFirst(own.count)
             if own.isEmpty { add("no request fails") }
@@ -103,7 +110,9 @@ package struct FaultStory: Sendable {
             guard chapter.isHarmless, own.contains(where: { $0.kind == .wronglyRefused }) else { continue }
             let isAfterHarm: Bool = chapters.contains { $0.time < chapter.time && !$0.isHarmless }
             add(
-                "the missing tokens were \(isAfterHarm ? "lost to an earlier fault, or " : "")set aside for other nodes"
+                isAfterHarm
+                    ? "the tokens of these refusals were lost to an earlier fault, or other nodes had borrowed them"
+                    : "no fault has caused these refusals: other nodes had borrowed the tokens"
             )
         }
         return lines.joined(separator: "\n")
@@ -112,6 +121,7 @@ package struct FaultStory: Sendable {
     private static func list(_ troubles: [RuleOutcomes.Trouble]) -> String {
         let names: [(RuleOutcomes.Trouble, String)] = [
             (.unanswered, "unanswered request"), (.wronglyRefused, "wrong refusal"), (.overLimit, "excess admission"),
+            (.late, "late answer"),
         ]
         let parts: [String] = names.filter { troubles.contains($0.0) }.map { kind, name in
             Figures.count(troubles.count { $0 == kind }, name)

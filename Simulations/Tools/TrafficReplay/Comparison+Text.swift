@@ -18,7 +18,7 @@ extension Comparison {
         } else {
             lines.append(Comparison.head("key"))
             lines += keys.prefix(Comparison.maximumKeysInText).map {
-                Comparison.line("\($0.name.visible) (\($0.rule))", $0.tallies)
+                Comparison.line("\($0.name.visible) (\($0.rule.filter { !"()".contains($0) }))", $0.tallies)
             }
             let others = changedKeys - min(keys.count, Comparison.maximumKeysInText)
             if others > 0 { lines.append("… and \(Figures.count(others, "other key")) with smaller changes") }

@@ -122,7 +122,7 @@ package struct Replay: Sendable {
             of: cluster.seen, under: rules + [callers].compactMap(\.self), conditions, beside: driver.otherUsage)
         table.removeRowsWithoutRequests()
         var schedule = Schedule(
-            seed: seed, profile: "", nodes: recording.nodes, faultTime: .max, conditions: conditions,
+            seed: seed, profile: "", nodes: recording.nodes, faultTime: recording.duration, conditions: conditions,
             workload: Workload(name: "", rules: [], loads: []))
         schedule.faults = incident?.faults ?? []
         return (table, FaultStory("the recorded requests begin", at: driver.start, cluster.trace, of: schedule, table))

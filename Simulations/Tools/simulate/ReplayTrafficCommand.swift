@@ -83,7 +83,7 @@ struct ReplayTrafficCommand: AsyncParsableCommand {
         } catch { throw stop("\(error)", code: 78) }
         let results: [Replay.Result] = try await ReplayTrafficCommand.run(
             [before, after], requests: recording.requests.count)
-        let fault = profile.map { "the fault '\($0)'" }
+        let fault = incident.map { $0.faults.isEmpty ? "no fault" : "the fault '\($0.profile.rawValue)'" }
         let comparison = Comparison(
             before: .init(
                 "the recorded rules" + (rules != nil && fault != nil ? ", with \(fault!)" : ""), before,
@@ -91,7 +91,8 @@ struct ReplayTrafficCommand: AsyncParsableCommand {
             after: .init([rules, fault].compactMap { $0 }.joined(separator: ", with "), after, results[1].outcomes))
         say(comparison.text)
         if let report = results[1].report {
-            say("\nWhat the fault does in the second run:\n")
+            let charges: Int = recording.requests.count(where: \.isCharge)
+            say("\nThe second run\(charges > 0 ? ", without its \(Figures.count(charges, "charge"))" : ""):\n")
             if story { say(report.story.text + "\n") }
             say(report.table.text)
         }

@@ -18,7 +18,7 @@ package struct Handover: Hashable, Sendable {
         }
     }
 
-    /// The place of a request that waits for its turn. It is empty if the key's rate has changed since.
+    /// The place of a request that waits for its turn.
     package struct Turn: Hashable, Sendable {
         package var key: BucketID
         package var id: UInt64

@@ -145,6 +145,7 @@ extension Holder {
                             sent: waiting.sent, store: store, now: now)
                     }
                     waiting.step?.axis = verdict.axis
+                    waiting.step?.heard = now
                     if verdict.isCertain { waiting.step?.isCertain = true }
                     if waiting.request.purpose == .reset { forget(reset: waiting.request, store: store, now: now) }
                     var decision = decision(waiting.request, verdict, number: k, now: now)
@@ -234,9 +235,7 @@ extension Holder {
         // A read-only request never waits, even if the bucket starts in debt under a new owner.
         if request.cost > 0, !request.gathers {
             decision.dueIn = max(0, (Amount(tat - verdict.axis) - bucket.room).value)
-            if request.purpose == .take, decision.dueIn > Decision.shortWait {
-                decision.turn = ClockTime(ns: (Amount(now.ns) + decision.dueIn).value)
-            }
+            if request.purpose == .take { decision.noteTurn(now: now) }
         }
         if request.purpose == .charge, verdict.admitted == verdict.count, verdict.refusalTat < verdict.tat {
             decision.dueIn = Loans.wait(decision.dueIn, borrowed: verdict.tat - verdict.refusalTat)

@@ -37,6 +37,17 @@ struct ClusterReservationTests {
         #expect(run.look()?.quotas.first?.used == 10 && run.look()?.rateRemaining == 9_990)
     }
 
+    /// The quota refuses most of the calls after they have taken their rate.
+    @Test func tokensThatComeBackBehindItDoNotMoveIt() {
+        let run = ModelRun(Model.Rule("r", rate: daily(500), quotas: monthly(20)))
+        run.take(3)
+        run.reserve(1, as: 1)
+        run.perform(.call(.acquire([Model.Permit("r", "k", cost: 10)]), times: 30))
+        run.perform(.wait(seconds: 200))
+        run.call(.commit(id: 1, actual: 0))
+        #expect(run.look()?.rateRemaining == 488 && run.disagreement == nil)
+    }
+
     @Test func aCleanRestartKeepsItsPlaceBehindOtherTokens() {
         let run = ModelRun(Model.Rule("r", rate: .init(100, per: 1_000)))
         run.take(90)

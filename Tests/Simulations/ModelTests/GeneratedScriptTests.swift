@@ -27,6 +27,14 @@ struct GeneratedScriptTests {
         #expect(decision.isAllowed && decision.isIsolated)
     }
 
+    @Test func aShadowRuleCountsTheFirstOfTheCallsThatPass() {
+        var shadow = Model.Rule("s", rate: daily(40), quotas: monthly(40))
+        shadow.isShadow = true
+        let run = ModelRun(Model.Rule("r", quotas: monthly(53)), shadow)
+        run.perform(.call(.acquire([Model.Permit("r", "k", cost: 2), Model.Permit("s", "k", cost: 5)]), times: 30))
+        #expect(run.call(.key(rule: "s", key: "k", .look)).state?.quotas[0].used == 40 && run.disagreement == nil)
+    }
+
     @Test func aResetReachesAMonthThatItsRuleHasLost() {
         let monthlyRule = Model.Rule("r", quotas: monthly(10))
         let run = ModelRun(monthlyRule)

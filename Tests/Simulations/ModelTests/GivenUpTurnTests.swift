@@ -54,6 +54,17 @@ struct GivenUpTurnTests {
         #expect(try turns(at: [1]) == [6])
     }
 
+    @Test func aTurnThatAFasterRateHasDrainedFreesNothing() throws {
+        put(burst: 1)
+        try turns(at: [1, 0, 0])
+        put(burst: 1, per: 1)
+        run.perform(.wait(seconds: 10))
+        put(burst: 1)
+        try turns(at: [1])
+        run.perform(.restart([0]))
+        #expect(try turns(at: [1]) == [1])
+    }
+
     @Test func aTurnFromBeforeAResetFreesNothing() throws {
         put(burst: 1)
         try turns(at: [1, 0, 0])
@@ -63,11 +74,51 @@ struct GivenUpTurnTests {
         #expect(try turns(at: [1]) == [4])
     }
 
+    @Test func theRepeatOfACallGetsItsTurnAndNoEarlierOne() throws {
+        put(burst: 1)
+        try turns(at: [1, 1])
+        func turn(at node: Int) throws -> Int64 {
+            let bucket = try #require(run.cluster.bucket(node, rule: "r", key: "k"))
+            let call = Call(taking: 1, from: bucket, key: Array("k".utf8)).idempotent(by: IdempotencyKey("a"))
+            return run.cluster.answers(to: [call], at: node)[0].decision.dueIn / 10_000_000_000
+        }
+        #expect(try [turn(at: 0), turn(at: 1)] == [19, 19])
+        run.perform(.restart([0]))
+        run.perform(.wait(seconds: 50))
+        #expect(try turn(at: 2) == 14)
+        #expect(try turns(at: [1]) == [2])
+    }
+
+    @Test func aSlowLogDoesNotDelayATurn() throws {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 1), quotas: monthly(100))
+        rule.delay = 60
+        run.call(.put(rule))
+        run.perform(.hurriedCall(.acquire([Model.Permit("r", "k")]), node: 0))
+        let bucket = try #require(run.cluster.bucket(0, rule: "r", key: "k"))
+        let start = run.cluster.time
+        for node in run.cluster.nodes { node.isCutFromLog = true }
+        run.cluster.after(200_000_000) { for node in $0.nodes { node.isCutFromLog = false } }
+        let decision = run.cluster.answers(to: [Call(taking: 1, from: bucket, key: Array("k".utf8))], at: 0)[0].decision
+        #expect(run.cluster.time - start > 200_000_000)
+        #expect((900_000_000..<1_000_000_000).contains(run.cluster.time + decision.dueIn - start))
+    }
+
+    @Test func aCallThatItsQuotaRefusesKeepsNoTurn() throws {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100), quotas: monthly(3))
+        rule.delay = 3_600
+        run.call(.put(rule))
+        try turns(at: [0, 0])
+        _ = run.answers(to: .acquire([Model.Permit("r", "k")]), at: 0, times: 6)
+        _ = run.answers(to: .key(rule: "r", key: "k", .grant(1)), at: 0)
+        #expect(try turns(at: [0]) == [3])
+    }
+
     @Test func aRestartOfAllNodesLeavesTheRateAndTheQuotaUnused() {
         var rule = Model.Rule("r", rate: Model.Rate(5, per: 600), quotas: monthly(100))
         rule.delay = 3_600
         run.call(.put(rule))
-        run.perform(.restartDuringWait([0, 1, 2], Model.Permit("r", "k", cost: 3), node: 0, times: 2))
+        for _ in 0..<2 { run.take(3) }
+        run.perform(.restart([0, 1, 2]))
         #expect(run.look().map { [$0.rateRemaining, $0.quotas[0].used] } == [2, 3])
         #expect(run.disagreement == nil)
     }

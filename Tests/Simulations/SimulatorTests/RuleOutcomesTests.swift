@@ -68,6 +68,20 @@ import Testing
         #expect(try row("rate: 1/150ms", "+ -", answersTake: 60 * ms).wronglyRefused == 0)
     }
 
+    @Test func requestsThatAFaultHoldsUpAreJudgedAsTheyCame() throws {
+        let schedule: Schedule = try schedule("{name: r, rate: 10/s, burst: 1}")
+        let limit = try schedule.workload.rules[0].rule().limit
+        let requests: [SeenRequest] = (0..<4).map { i in
+            var request = SeenRequest(rule: "r", key: "k", cost: 1, asked: Int64(i) * 500 * ms)
+            request.rate = RequestedBucket(id: BucketID(high: 1, low: 1), range: RangeID(0), limit: limit)
+            request.hear(Decision(outcome: i == 0 ? .allowed : .limited, limit: 1), at: 2_200 * ms)
+            return request
+        }
+        let outcomes = try RuleOutcomes(of: requests, in: schedule)
+        let story = FaultStory(try Run.run(schedule, keepsRequests: true), outcomes).text
+        #expect(story.contains("Callers of r see 3 wrong refusals and 3 late answers."), "\(story)")
+    }
+
     @Test func aCleanStopIsNotBlamedForWhatACrashHasLost() throws {
         var schedule: Schedule = try schedule("{name: r, rate: 1/1h}")
         schedule.faults = [(1_000, Fault.Kind.crash), (1_800, .stop)].map {

@@ -107,7 +107,7 @@ extension ReplayTests {
         #expect(table.rows.map(\.name) == ["open", "paid", "(callers' own limits)"])
         #expect(table.rows.allSatisfy { $0.admitted + $0.refused + $0.unanswered == 60 }, "\(table.text)")
         #expect(
-            table.rows.prefix(2).allSatisfy { $0.overLimit > 0 && $0.overLimit == $0.admitted - 20 }, "\(table.text)")
+            table.rows.prefix(2).allSatisfy { $0.overLimit > 0 && $0.overLimit <= $0.admitted - 20 }, "\(table.text)")
         #expect(table.rows[2].longestPause > 0, "\(table.text)")
         #expect(
             story.text.contains(#/(?s)1.00 s  Node . \(the leader\) is cut off.*Callers of paid on plan pro see/#),

@@ -30,6 +30,8 @@ package struct RuleOutcomes: Sendable {
 
     enum Trouble {
         case unanswered, overLimit, wronglyRefused
+        /// Its answer took over a second. It may have one of the others too.
+        case late
     }
 
     /// What has gone wrong, with the time of the request, and its rule and plan in words.
@@ -87,15 +89,18 @@ package struct RuleOutcomes: Sendable {
         }
         // A refusal comes after all admissions that may have caused it.
         var ideal = IdealKey(conditions, beside: other)
-        let order: [Int64] = requests.map { $0.outcome == .refused ? $0.heard + 1 : $0.asked }
+        let timely: [SeenRequest] = requests.map(\.withoutDelayOfFaults)
+        let order: [Int64] = timely.map { $0.outcome == .refused ? $0.heard + 1 : $0.asked }
         for i in requests.indices.sorted(by: { order[$0] < order[$1] })
         where found[i] == nil && requests[i].outcome != .shadowed {
-            if ideal.isWronglyRefused(requests[i], rule: limits.rule, quotas: quotas(i)) { found[i] = .wronglyRefused }
+            if ideal.isWronglyRefused(timely[i], rule: limits.rule, quotas: quotas(i)) { found[i] = .wronglyRefused }
         }
 
         for (request, kind) in zip(requests, found) {
-            guard let kind else { continue }
-            troubles.append((request.asked, kind, request.callers))
+            if let kind { troubles.append((request.asked, kind, request.callers)) }
+            if kind != .unanswered, request.heard - request.asked > 1_000_000_000 {
+                troubles.append((request.asked, .late, request.callers))
+            }
         }
         let shadowed: Int = requests.count { $0.outcome == .shadowed }
         return Row(
@@ -152,6 +157,13 @@ package struct RuleOutcomes: Sendable {
 }
 
 extension SeenRequest {
+    /// A fault holds requests up, and then they meet their limit all at once. Without it, they would have come in time.
+    fileprivate var withoutDelayOfFaults: SeenRequest {
+        var request: SeenRequest = self
+        request.heard = min(heard, asked + 100_000_000)
+        return request
+    }
+
     fileprivate var callers: String {
         guard rule != SeenRequest.callersLimit else { return "callers with their own limits" }
         return "callers of \(rule)" + (plan.map { " on plan \($0)" } ?? "")

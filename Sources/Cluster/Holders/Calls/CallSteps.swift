@@ -89,6 +89,9 @@ struct CallSteps {
     /// Whether it would be refused, although it may be the repeat of a call that has passed.
     var isInDoubt: Bool { hasID && !isNew && refusing.contains { permits[$0].outcome == .limited } }
 
+    /// How long it must still wait for its turn, in nanoseconds.
+    func waitForTurn(now: ClockTime) -> Int64 { permits.count == 1 ? permit(0) { $0.waitForTurn(now: now) } : 0 }
+
     /// Looks at a permit, which is too large to be copied for that.
     @inline(__always)
     func permit<Result>(_ i: Int, _ body: (borrowing PermitProgress) -> Result) -> Result {
@@ -216,15 +219,22 @@ struct CallSteps {
     }
 
     private mutating func count() -> ShortList<Action> {
-        let due: ShortList<Int> = all(where: \.needsCount)
+        var due: ShortList<Int> = all(where: \.needsCount)
+        // Optional permits count last, or their calls would be overtaken by those that they refuse. But after a
+        // reservation or an id, the call must not fail any more.
+        if due.count > 1, !needsReservation, !hasID {
+            let deciding: ShortList<Int> = all { $0.need != .optional && $0.needsCount }
+            if !deciding.isEmpty { due = deciding }
+        }
         // The call may pass without these, so each counts by itself.
-        let apart: ShortList<Int> = due.isEmpty ? due : all { $0.need != .required && $0.needsCount }
+        var apart = ShortList<Int>()
+        for i in due where permit(i, { $0.need != .required }) { apart.append(i) }
         if needsReservation, permits.contains(where: { $0.alone != nil }) { needsReservation = false }
         guard !due.isEmpty || needsReservation || needsID else {
             return all { $0.outcome != .allowed && $0.taken != nil }.mapped(Action.giveBack) + finish()
         }
         // The log has withheld them all, because a window cannot open yet.
-        if hasCountedRequired, phase == .counts {
+        if hasCountedRequired, phase == .counts, apart.isEmpty {
             phase = .pauseBeforeCount
             return [.pause]
         }

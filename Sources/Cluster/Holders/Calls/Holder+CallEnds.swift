@@ -59,7 +59,11 @@ extension Holder {
         switch isConflict ? nil : call.waiting.request.joint?.kind {
         case .reserve?: joint.reservation = earlier.firstResult
         case .end(_, let actual)?: joint.end = JointAnswer.End(max(0, actual), of: Int64(clamping: earlier.firstResult))
-        case .acquire?, nil: break
+        case .acquire?: break
+        case nil:
+            guard !isConflict, let view = call.steps.permits[0].account?.view else { break }
+            decision.dueIn = min(view.time(until: Int64(clamping: earlier.firstResult), now: now), Rule.maximumDelay)
+            decision.noteTurn(now: now)
         }
         answer(call, decision, call.waiting.request.joint == nil ? nil : joint)
     }
@@ -89,7 +93,9 @@ extension Holder {
                     span, used: used, bucket: bucket, reservation: reservation,
                     isReported: store.withTable(for: bucket.id) { $0.isSettled(span, of: bucket.id) }))
         } else if knowsCalls, permit.taken != nil {
-            refund(part(for: permit), used: used, as: reservation, for: nil, store: store, now: now)
+            let hasTurn: Bool = permit.rate?.turn ?? .distantPast > .distantPast
+            let id: UInt64 = hasTurn ? permit.admission?.value ?? 0 : reservation
+            refund(part(for: permit), used: used, as: id, for: nil, store: store, now: now)
         }
     }
 

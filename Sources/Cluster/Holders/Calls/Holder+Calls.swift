@@ -249,7 +249,8 @@ extension Holder {
         case .take:
             let range: RangeID = call.steps.permit(i) { $0.request.bucket.range }
             let isDoubtful: Bool = !step.isCertain && doubts(decision, in: range, askedAt: step.since)
-            let tokens = PermitProgress.Taken(span: span, at: step.axis, bucket: bucket.id, terms: bucket.terms)
+            let tokens = PermitProgress.Taken(
+                span: span, at: step.axis, heard: step.heard, bucket: bucket.id, terms: bucket.terms)
             call.steps.took(i, decision, tokens, isDoubtful: isDoubtful)
             call.steps.note(step.admission, of: i)
         case .look:

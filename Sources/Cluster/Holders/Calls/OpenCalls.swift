@@ -52,6 +52,8 @@ struct OpenCalls {
         private var refunds: [Refund]?
         /// A reading that the axis had reached at the decision.
         var axis: AxisTime = .never
+        /// When the verdict came.
+        var heard: ClockTime = .distantPast
         var admission: AdmissionID?
         /// See ``Verdict/isCertain``.
         var isCertain: Bool = false
@@ -144,6 +146,7 @@ extension Holder.Waiting {
         guard var id = step.call?.id, step.kind != .count || step.call!.steps.permits[step.permit].need == .required
         else { return nil }
         if step.kind == .read || step.kind == .recall && !step.call!.steps.isShadowed { id.use = .check }
+        id.wait = min(step.call!.steps.waitForTurn(now: step.since), Rule.maximumDelay)
         return id
     }
 

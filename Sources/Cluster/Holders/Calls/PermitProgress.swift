@@ -6,6 +6,7 @@ struct PermitProgress {
     struct Taken {
         var span: HeldSpan?
         var at: AxisTime
+        var heard: ClockTime
         var bucket: BucketID
         var terms: BucketTerms
     }
@@ -74,6 +75,12 @@ struct PermitProgress {
         return isOverQuota && answer.borrowed == 0 && !isCounted || isOverRate && !isDoubtful
     }
 
+    /// How long it must still wait for its turn, in nanoseconds.
+    func waitForTurn(now: ClockTime) -> Int64 {
+        guard takes, let wait = rate?.dueIn, wait > 0, let taken else { return 0 }
+        return max(0, wait - max(0, now - taken.heard))
+    }
+
     /// Takes its account as it is, and sees whether the request would fit.
     mutating func read(_ result: AccountResult) {
         account = result
@@ -108,11 +115,16 @@ struct PermitProgress {
         if let alone, alone.outcome == outcome { return alone }
         var shown: Decision? = rate
         if account?.isRefused == true { shown?.outcome = .allowed }
+        if takes, taken != nil, let wait = shown?.dueIn, wait > 0 {
+            // The log may have taken a part of the wait.
+            shown!.dueIn = waitForTurn(now: now)
+            shown!.resetAfter -= wait - shown!.dueIn
+        }
         var decision: Decision =
             account?.decision(
                 about: account!.isRefused && !isCounted ? totalCost : request.cost, rate: shown,
                 isBrief: request.isBrief, now: now)
-            ?? rate
+            ?? shown
             ?? Decision(outcome: .allowed, limit: request.bucket.burst)
         if let rate, rate.outcome == .limited { decision.wait(atLeast: rate.retryAfter) }
         if neverPasses {

@@ -47,9 +47,11 @@ struct ReservedTokens {
         return time
     }
 
-    /// Notes that tokens ahead of a key's reservations have come back.
-    mutating func advance(of key: BucketID, by time: Int64, from first: Int = 0) {
-        update(key, from: first) { $0.end = max($0.soonest, $0.end - time) }
+    /// Notes that tokens have come back. They were ahead of the key's reservations from `first` and from `takenAt` on.
+    mutating func advance(of key: BucketID, by time: Int64, from first: Int = 0, takenAt: AxisTime = .never) {
+        update(key, from: first) { entry in
+            if entry.expiry - JointCall.maximumLife >= takenAt { entry.end = max(entry.soonest, entry.end - time) }
+        }
     }
 
     mutating func convert(of key: BucketID, from old: LimitTag, to new: LimitTag, axis: AxisTime) {

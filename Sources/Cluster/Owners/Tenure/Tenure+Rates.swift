@@ -73,8 +73,8 @@ extension Tenure {
             // What a crash has cost drains first.
             (new.spentStart, new.spentEnd) = (lent.start - (new.spentEnd - axis), lent.start)
         }
+        reserveTurns(of: bucket.id, axis: axis)
         reserved.convert(of: bucket.id, from: tags[old.tag], to: tag, axis: axis)
-        turns.update(bucket.id) { for i in $0.indices { ($0[i].start, $0[i].end) = (.never, .never) } }
         conversions.append((bucket.id, tag))
         awaitLoans(loans, of: bucket.id, axis: axis)
         new.tag = tags.add(tag)

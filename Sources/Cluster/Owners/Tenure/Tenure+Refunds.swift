@@ -23,7 +23,7 @@ extension Tenure {
         let tag: LimitTag = tags[bucket.record.tag]
         func time(of tokens: Int64) -> Int64 { (Amount(tokens / tag.unit) * tag.emissionInterval).value }
         let unused: Int64 = time(of: refund.unused)
-        if let freed = giveUpTurn(refund.reservation, time: unused, of: &bucket, axis: axis) {
+        if let freed = giveUpTurn(refund.reservation, of: &bucket, axis: axis) {
             update(bucket, axis: axis)
             return (freed, bucket.terms)
         }
@@ -37,7 +37,7 @@ extension Tenure {
         let own: Int64 = ownSpentTime(of: bucket, axis: axis)
         let freed: Int64 = free(min(due, max(own, due - max(0, inheritsAt - axis))), of: &bucket, axis: axis)
         if freed > own, let end = inherited[bucket.id] { inherited[bucket.id] = end - (freed - own) }
-        if known == nil { reserved.advance(of: refund.key, by: freed) }
+        if known == nil { reserved.advance(of: refund.key, by: freed, takenAt: refund.takenAt) }
         keepSpent(of: bucket.id, in: &bucket.record, axis: axis)
         update(bucket, axis: axis)
         return (freed, bucket.terms)

@@ -1,3 +1,4 @@
+import Basics
 import ClusterState
 import Holders
 import LimiterCore
@@ -49,13 +50,10 @@ extension Tenure {
         }
     }
 
-    /// Takes back a turn that has not come, and returns its time. Nil if it knows no such turn. `time` is that of its
-    /// tokens at the key's rate.
-    mutating func giveUpTurn(_ id: UInt64, time: Int64, of bucket: inout OwnedBucket, axis: AxisTime) -> Int64? {
+    /// Takes back a turn that has not come, and returns its time. Nil if it knows no such turn.
+    mutating func giveUpTurn(_ id: UInt64, of bucket: inout OwnedBucket, axis: AxisTime) -> Int64? {
         guard let at = turns[bucket.id].lastIndex(where: { $0.id == id && $0.due > axis }) else { return nil }
         let turn: Handover.Turn = turns.update(bucket.id) { $0.remove(at: at) }
-        // A change of the rate has counted it as spent.
-        guard turn.start < turn.end else { return takeBack(time, to: &bucket, axis: axis) }
         let gaps: [AxisSpan] = turns.update(bucket.id) { Tenure.moveDown(&$0, from: at, into: turn, axis: axis) }
         bucket.record.mayFall = true
         for gap in gaps where gap.length > 0 {
@@ -70,6 +68,14 @@ extension Tenure {
         }
         noteSpent(turn.start - turn.end, of: bucket.id, bucket.record, axis: axis)
         return turn.end - turn.start
+    }
+
+    /// A change of the rate counts a key's turns as spent. From then on, they come back as reservations do.
+    mutating func reserveTurns(of id: BucketID, axis: AxisTime) {
+        for turn in turns.update(id, { $0.takeAll() }) {
+            let usage: Int64 = turn.end - axis - returned.time(of: id, upTo: turn.start, at: axis)
+            reserved.add(turn.id, time: turn.end - turn.start, of: id, usage: usage, axis: axis)
+        }
     }
 
     /// Moves the turns behind a free place down, but none before its due time. Returns the gaps that are left.

@@ -34,7 +34,8 @@ extension AccountTable {
     /// Remembers the key of a request that has passed.
     mutating func remember(_ request: AccountRequest) {
         guard let call = request.id, call.use == .record else { return }
-        remember(call, in: request.account, rule: request.limits.rule, result: call.reservation)
+        let result: UInt64 = call.wait > 0 ? UInt64(clamping: (Amount(clock.time) + call.wait).value) : call.reservation
+        remember(call, in: request.account, rule: request.limits.rule, result: result)
     }
 
     /// Ends a reservation once. Its accounts are not known afterwards, so the key is also remembered under its id.

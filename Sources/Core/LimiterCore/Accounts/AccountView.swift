@@ -125,7 +125,7 @@ package final class AccountView: @unchecked Sendable {
     /// How long a key without room is told to wait.
     private static let roomPause: Int64 = 10_000_000_000
 
-    private func time(until end: Int64, now: ClockTime) -> Int64 { max(0, end - answer.time - max(0, now - heardAt)) }
+    package func time(until end: Int64, now: ClockTime) -> Int64 { max(0, end - answer.time - max(0, now - heardAt)) }
 
     private func standing(of index: Int, after spent: Int64, now: ClockTime) -> LimitStanding {
         LimitStanding(

@@ -92,6 +92,11 @@ public struct Decision: Equatable, Sendable {
         }
     }
 
+    /// Sets its ``turn`` by its ``dueIn``.
+    package mutating func noteTurn(now: ClockTime) {
+        if dueIn > Decision.shortWait { turn = ClockTime(ns: (Amount(now.ns) + dueIn).value) }
+    }
+
     /// Lets a refusal wait at least so long, unless it can never pass.
     package mutating func wait(atLeast time: Int64) {
         guard retryAfter >= 0, time > retryAfter else { return }

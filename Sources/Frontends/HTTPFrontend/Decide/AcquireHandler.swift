@@ -36,6 +36,8 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     private var request: PlainRequest?
     /// The request that the runtime decides.
     private var asked: (answer: DecisionAnswer, form: ResponseText.Form)?
+    /// That request, if it has an idempotency key.
+    private var repeatable: PlainRequest?
     /// The number of requests that Hummingbird has not answered yet.
     private var passed = 0
     /// Whether Hummingbird gets all further requests, because it may close the connection.
@@ -290,19 +292,27 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
             write(answer.text(decision, form: request.form, date: date.now))
         case .undecided(let pending, let answer) where pending.maximumWait == 0:
             asked = (answer, request.form)
+            repeatable = request.idempotencyKey == nil ? nil : request
             mailbox.submit(pending, for: self)
         case .undecided, .permits, nil:
             // Nothing has been spent, so it may be decided again.
-            pass(request, context)
-            context.fireChannelRead(wrapInboundOut(.end(nil)))
+            passWhole(request, context)
         }
+    }
+
+    private func passWhole(_ request: PlainRequest, _ context: ChannelHandlerContext) {
+        pass(request, context)
+        context.fireChannelRead(wrapInboundOut(.end(nil)))
     }
 
     /// Answers the request that the runtime has decided.
     func decided(_ decision: Decision) {
         // The client may have disconnected meanwhile.
         guard let context, let (answer, form) = asked.take() else { return }
-        if decision.outcome == .unavailable {
+        if let request = repeatable.take(), decision.dueIn > 0 {
+            // It repeats a call that still waits for its turn.
+            passWhole(request, context)
+        } else if decision.outcome == .unavailable {
             write(answer.problem(decision.cause).text(form: form, date: date.now))
         } else {
             write(answer.text(decision, form: form, date: date.now))

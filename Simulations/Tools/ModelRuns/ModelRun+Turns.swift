@@ -1,0 +1,33 @@
+import LimiterCore
+import LimiterModel
+import Simulator
+
+// A request that waits for its turn is judged at once. If its node stops before the turn comes, it is undone.
+
+extension ModelRun {
+    struct Turn {
+        var permit: Model.Permit
+        var asked: Double
+        var node: Int
+        var process: SimulatedNode.Process?
+        var decision: Decision
+    }
+
+    func noteTurn(of call: Model.Call, asked: Double, at node: Int, _ decision: Decision) {
+        guard case .acquire(let permits, _) = call, decision.isAllowed, decision.dueIn > 0 else { return }
+        turns.append(
+            Turn(permit: permits[0], asked: asked, node: node, process: cluster.nodes[node].process, decision: decision)
+        )
+    }
+
+    /// Stops nodes as SIGTERM does.
+    func stop(_ nodes: [Int]) {
+        cluster.stop(nodes)
+        for turn in turns.reversed() where turn.process === cluster.nodes[turn.node].process {
+            if turn.process?.hasGivenUp(turn.decision) == true {
+                judge.gaveUpTurn(of: turn.permit, asked: turn.asked, at: now)
+            }
+        }
+        turns.removeAll { nodes.contains($0.node) }
+    }
+}
