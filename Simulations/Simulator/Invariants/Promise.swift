@@ -15,6 +15,7 @@ final class Promise: Invariant {
         var sum: Int64 = 0
         var minimum: Int64 = .max
         var lastTime: Int64 = .min
+        var longestWait: Int64 = 0
         /// Admissions that are due later, earliest last.
         var later: [(time: Int64, span: Int64)] = []
     }
@@ -113,6 +114,7 @@ final class Promise: Invariant {
         }
         takeDue(id, upTo: now)
         if time > now {
+            shadows[id]!.longestWait = max(shadows[id]!.longestWait, time - now)
             let place = shadows[id]!.later.firstIndex { $0.time <= time } ?? shadows[id]!.later.count
             shadows[id]!.later.insert((time, span), at: place)
             waiting.insert(id)
@@ -136,8 +138,9 @@ final class Promise: Invariant {
         shadow.lastTime = time
         shadow.sum += span
         shadows[id] = shadow
-        // 2 ns: rounding of the two stretched times.
-        let excess = shadow.sum - stretched - shadow.minimum - shadow.tolerance - 2
+        // Waits are timed by different clocks (proof, "Waiting"). 2 ns: rounding of the two stretched times.
+        let drift = Int64(2 * Int128(shadow.longestWait) * Int128(rho) / 1_000_000_000)
+        let excess = shadow.sum - stretched - shadow.minimum - shadow.tolerance - drift - 2
         if excess > 0 {
             violated(
                 "\(id.id) admitted \(id.reserve > 0 ? "for normal requests " : "")\(Double(excess) / Double(shadow.interval)) tokens too many (\(excess) ns of virtual time)",

@@ -21,7 +21,7 @@ extension SimulatedCluster {
         if let version, version != seen[index].rate?.ruleVersion { seen[index].due = nil }
     }
 
-    /// Asks a node for tokens under any rule, and notes what the caller sees. Returns false if the node cannot be asked.
+    /// Asks a node for tokens under any rule, and notes what the caller sees. Returns false if the node is down.
     @discardableResult
     package func ask(
         _ node: Int, for cost: Int64, under limits: (rule: Rule, policy: AccountPolicy), key: String, plan: String?,

@@ -1,6 +1,8 @@
 import LimiterCore
 import LimiterModel
 import ModelRuns
+import NodeRuntime
+import Owners
 import Simulator
 import Testing
 
@@ -89,18 +91,23 @@ struct GivenUpTurnTests {
         #expect(try turns(at: [1]) == [2])
     }
 
-    @Test func aSlowLogDoesNotDelayATurn() throws {
-        var rule = Model.Rule("r", rate: Model.Rate(1, per: 1), quotas: monthly(100))
+    @Test func aSlowCountDoesNotDelayATurn() throws {
+        var rule = Model.Rule("r", rate: Model.Rate(20, per: 1, burst: 6), quotas: monthly(100))
         rule.delay = 60
         run.call(.put(rule))
-        run.perform(.hurriedCall(.acquire([Model.Permit("r", "k")]), node: 0))
         let bucket = try #require(run.cluster.bucket(0, rule: "r", key: "k"))
+        let call = Call(taking: 6, from: bucket, key: Array("k".utf8))
+        _ = run.cluster.answers(to: [call], at: 0)
         let start = run.cluster.time
+        func admissions() -> UInt64 { run.cluster.nodes.reduce(0) { $0 + $1.process!.runtime.ownerCounters.admitted } }
+        run.cluster.begin([call], from: 0, at: 0)
+        for _ in 0..<1_000 where admissions() < 2 { run.cluster.run(for: 20_000) }
         for node in run.cluster.nodes { node.isCutFromLog = true }
-        run.cluster.after(200_000_000) { for node in $0.nodes { node.isCutFromLog = false } }
-        let decision = run.cluster.answers(to: [Call(taking: 1, from: bucket, key: Array("k".utf8))], at: 0)[0].decision
-        #expect(run.cluster.time - start > 200_000_000)
-        #expect((900_000_000..<1_000_000_000).contains(run.cluster.time + decision.dueIn - start))
+        run.cluster.after(100_000_000) { for node in $0.nodes { node.isCutFromLog = false } }
+        _ = run.cluster.run(atMost: 1_000_000_000) { $0.scriptAnswers?.decided[0] != nil }
+        let wait = try #require(run.cluster.scriptAnswers?.decided[0]).decision.dueIn
+        #expect(run.cluster.time - start > 100_000_000)
+        #expect((280_000_000..<305_000_000).contains(run.cluster.time + wait - start))
     }
 
     @Test func aCallThatItsQuotaRefusesKeepsNoTurn() throws {
