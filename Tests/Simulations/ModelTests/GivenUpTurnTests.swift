@@ -40,6 +40,19 @@ struct GivenUpTurnTests {
         #expect(try turns(at: [third, third, other, third, other]) == [1, 2, 4, 6, 7])
     }
 
+    /// No node knows how far the axis has fallen back while all were down.
+    @Test func noGapIsUsedOnceTheAxisMayHaveFallenBack() throws {
+        put(burst: 1)
+        try turns(at: [1, 0, 1])
+        // These keep their turns, as an embedded client does.
+        for node in [1, 2] { run.cluster.act(node) { runtime, _ in runtime.drain() } }
+        run.cluster.stop([0])
+        run.cluster.run(for: 1_000_000_000)
+        for node in run.cluster.living { run.cluster.crash(node, parts: 3) }
+        run.perform(.restart([0, 1, 2]))
+        #expect(try turns(at: [1]) == [3])
+    }
+
     @Test func thoseBehindMoveUpAsFarAsTheBurstAllows() throws {
         put(burst: 3)
         #expect(try turns(at: [1, 1, 1, 0, 0, 0, 1, 1]) == [0, 0, 0, 1, 2, 3, 4, 5])

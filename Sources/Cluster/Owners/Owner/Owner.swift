@@ -289,6 +289,8 @@ public struct Owner: ~Copyable {
         tenures[range] = Tenure(
             epoch: epoch, isLegacy: state[range].isLegacy, parameters: parameters, axis: axis, now: now)
         tenures[range].inherit(handovers[range], log: state[range])
+        let lag: AxisLag? = brackets.axisLag(of: range, axis: axis, now: now, drift: drift)
+        tenures[range].inherit(turns: handovers[range]?.turns ?? [], lag: lag)
         lastEpochs[range.index] = epoch
         served |= range.bit
         unsearched |= range.bit

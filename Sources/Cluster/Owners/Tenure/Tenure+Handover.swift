@@ -74,7 +74,6 @@ extension Tenure {
         reserved = ReservedTokens(handover?.reservations ?? [])
         let byKey: [BucketID: [Handover.Piece]] = Dictionary(grouping: handover?.pieces ?? [], by: \.key)
         for id in byKey.keys.sorted() { inherit(byKey[id]!, of: id, log: log, axis: axis) }
-        for turn in handover?.turns ?? [] where turn.end <= storedBucket(turn.key)?.tat ?? .never { turns.add(turn) }
         for usage in handover?.usage ?? [] { inherit(usage, log: log, axis: axis) }
     }
 

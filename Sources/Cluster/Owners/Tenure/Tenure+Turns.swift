@@ -14,6 +14,9 @@ struct Turns {
     /// Further turns of a range stay used if they are given up.
     private static let maximumCount: Int = Handover.maximumReservations
 
+    /// How far an axis may fall back in a handover that keeps them, in nanoseconds.
+    fileprivate static let longestLag: Int64 = 50_000_000
+
     subscript(key: BucketID) -> [Handover.Turn] { count == 0 ? [] : lists[key] ?? [] }
 
     mutating func add(_ turn: Handover.Turn) {
@@ -48,6 +51,12 @@ extension Tenure {
             let id: AdmissionID = waiter.admission(Int(k), axis: axis)
             turns.add(Handover.Turn(key: bucket.id, id: id.value, start: end - waiter.group.time, end: end, due: due))
         }
+    }
+
+    /// Waits go on while an axis falls back. A later request in a gap below them would come that much too close.
+    mutating func inherit(turns inherited: [Handover.Turn], lag: AxisLag?) {
+        guard let lag, lag.time <= Turns.longestLag else { return }
+        for turn in inherited where turn.end <= storedBucket(turn.key)?.tat ?? .never { turns.add(turn) }
     }
 
     /// Takes back a turn that has not come, and returns its time. Nil if it knows no such turn.
