@@ -29,8 +29,8 @@ package struct Histories {
         for i in judges.indices { judges[i].restarted(at: time, afterCrash: afterCrash) }
     }
 
-    package mutating func gaveUpTurn(of permit: Model.Permit, asked: Double, at time: Double) {
-        for i in judges.indices { judges[i].gaveUpTurn(of: permit, asked: asked, at: time) }
+    package mutating func gaveUpTurn(of permit: Model.Permit, id: String?, asked: Double, at time: Double) {
+        for i in judges.indices { judges[i].gaveUpTurn(of: permit, id: id, asked: asked, at: time) }
     }
 
     package mutating func blockedInHandover(by call: Model.Call) {

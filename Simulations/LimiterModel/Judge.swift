@@ -67,16 +67,12 @@ package struct Judge {
     }
 
     /// Notes that a stop has given up the turn of a request that was made at `asked`.
-    mutating func gaveUpTurn(of permit: Model.Permit, asked: Double, at time: Double) {
+    mutating func gaveUpTurn(of permit: Model.Permit, id: String?, asked: Double, at time: Double) {
         let turns: [Int] = model.turns(of: permit.name)
-        guard
-            let id = turns.last(where: {
-                model.reservations[$0]!.permit == permit && abs(model.reservations[$0]!.takenAt - asked) < 1e-3
-            })
-        else { return }
-        _ = check(.commit(id: id, actual: 0), [Model.Answer(.ok)], isAlone: false, at: time)
+        guard let turn = model.leaveTurn(of: permit, id: id, asked: asked) else { return }
+        _ = check(.commit(id: turn, actual: 0), [Model.Answer(.ok)], isAlone: false, at: time)
         // The due times behind it are fixed. So the bucket may be full when its turn passes unused.
-        if id != turns.last { doubts[permit.name]?.more += Double(permit.cost) }
+        if turn != turns.last { doubts[permit.name]?.more += Double(permit.cost) }
     }
 
     /// Notes that nodes were stopped or killed, and serve again at `time`.
@@ -175,9 +171,9 @@ package struct Judge {
                     model[name].windows, model[name].blockedUntil
                 )
                 (uncounted.model[name].credits, uncounted.model[name].ids) = (model[name].credits, model[name].ids)
-                // With an id they stay, for its repeat.
-                guard call == call.plain else { continue }
-                returned.model[name].credits = model[name].credits
+                // With an id they stay for its repeat, unless its turn is given up.
+                guard call == call.plain || done.model.turns(of: name) != model.turns(of: name) else { continue }
+                (returned.model[name].credits, returned.model[name].ids) = (model[name].credits, model[name].ids)
                 // Tokens that were counted too late go back, and leave their window open.
                 for (counter, window) in key.windows {
                     let old: Model.Window? = model[name].windows[counter]
@@ -200,7 +196,7 @@ package struct Judge {
 
     /// Takes in another judge if that differs only in its doubts. Returns whether it did.
     mutating func merge(_ other: Judge) -> Bool {
-        guard Set(model.reservations.keys) == Set(other.model.reservations.keys),
+        guard model.reservations.mapValues(\.callers) == other.model.reservations.mapValues(\.callers),
             Set(model.keys.keys).union(other.model.keys.keys).allSatisfy({ model[$0] == other.model[$0] })
         else { return false }
         doubts.merge(other.doubts) {

@@ -58,7 +58,14 @@ package struct ScriptGenerator {
         rules[name] = rule
         var asked: Model.Permit = permit(name)
         asked.cost = max(1, (rule.limits(of: asked.key, plan: asked.plan).rate?.burst ?? 0) / pick([1, 2, 3]))
-        let calls: [ScriptStep] = (0..<4).map { _ in .hurriedCall(.acquire([asked]), node: pick([node, 0, 1, 2])) }
+        var choices: [Model.Call] = [.acquire([asked])]
+        for _ in 0..<pick([0, 2, 3]) {
+            choices.append(.once(id: "id\(repeatable.count)", choices[0]))
+            repeatable.append(("id\(repeatable.count)", choices[0]))
+        }
+        let calls: [ScriptStep] = (0..<3 + choices.count).map { _ in
+            .hurriedCall(pick(choices), node: pick([node, 0, 1, 2]))
+        }
         return [.call(.put(rule))] + calls + (chance(30) ? [step(pick([.plan, .change, .rule, .restart]))] : [])
             + [.restart(pick([[node], [0, 1, 2]])), .call(.key(rule: name, key: asked.key, plan: asked.plan, .look))]
     }

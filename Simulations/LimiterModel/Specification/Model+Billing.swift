@@ -5,6 +5,7 @@ extension Model {
         /// The call without what may differ in a repeat.
         var call: Call
         var status: Answer.Status
+        var since: Double
         var until: Double
     }
 
@@ -35,15 +36,22 @@ extension Model {
             if case .key(let rule, let key, let plan, _) = call {
                 replay = apply(.key(rule: rule, key: key, plan: plan, .look), at: now)
             }
+            for (number, turn) in reservations where turn.id == id && turn.takenAt == first.since {
+                if names == [turn.permit.name] { reservations[number]!.callers.append(now) }
+            }
             replay.isReplayed = true
             return replay
         }
         // A commit of too many tokens has ended its reservation all the same.
         let hasActed: Bool = answer.status == .ok || trial.reservations.count < reservations.count
+        for number in trial.reservations.keys where number < 0 && reservations[number] == nil {
+            trial.reservations[number]!.id = id
+        }
         self = trial
         for name in names where hasActed {
             let life: Double = (rules[name.rule] ?? rules[names[0].rule])?.rememberIdsFor ?? 3_600
-            self[name].ids[id] = Remembered(call: essence, status: answer.status, until: now + max(least, life))
+            self[name].ids[id] = Remembered(
+                call: essence, status: answer.status, since: now, until: now + max(least, life))
         }
         return answer
     }

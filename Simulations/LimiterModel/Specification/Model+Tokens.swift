@@ -58,7 +58,7 @@ extension Model {
             if answer.status == .ok, let (id, life) = held {
                 reservations[id] = Reservation(
                     permit: waits.permit, takenAt: now, deadline: now + life, windows: windows,
-                    credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter)
+                    credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter, callers: [now])
             }
             // Only a caller that is over its own limit is blocked, and further requests do not extend the block.
             let isOver: Bool = waits.quota > 0 || waits.rate > 0 && !sparedKeys.contains(name)
@@ -136,6 +136,21 @@ extension Model {
     /// The reservations that stand for a key's requests that may wait, in the order of those.
     func turns(of name: Name) -> [Int] {
         reservations.filter { $0.key < 0 && $0.value.permit.name == name }.keys.sorted(by: >)
+    }
+
+    /// The call that was made at `asked` no longer waits. Returns its turn if no repeat does. That must be cancelled.
+    mutating func leaveTurn(of permit: Permit, id: String?, asked: Double) -> Int? {
+        for number in turns(of: permit.name).reversed() {
+            let turn: Reservation = reservations[number]!
+            guard turn.id == id, id != nil || turn.permit == permit,
+                let at = turn.callers.firstIndex(where: { abs($0 - asked) < 1e-3 })
+            else { continue }
+            reservations[number]!.callers.remove(at: at)
+            guard turn.callers.count == 1 else { return nil }
+            if let id, self[permit.name].ids[id]?.since == turn.takenAt { self[permit.name].ids[id] = nil }
+            return number
+        }
+        return nil
     }
 
     /// Counts tokens that were used without asking. A rate can owe an hour of its refill, or its burst if that is more.

@@ -32,6 +32,9 @@ package struct Model {
         /// The credits that it has taken, and the period whose quota was used up.
         var credits: Int
         var paidIn: Period.Counter?
+        /// For a turn: its idempotency key, and when each of the calls that wait for it was made.
+        var id: String?
+        var callers: [Double]
     }
 
     private(set) var rules: [String: Rule] = [:]

@@ -7,6 +7,7 @@ import Simulator
 extension ModelRun {
     struct Turn {
         var permit: Model.Permit
+        var id: String?
         var asked: Double
         var node: Int
         var process: SimulatedNode.Process?
@@ -14,9 +15,12 @@ extension ModelRun {
     }
 
     func noteTurn(of call: Model.Call, asked: Double, at node: Int, _ decision: Decision) {
-        guard case .acquire(let permits, _) = call, decision.isAllowed, decision.dueIn > 0 else { return }
+        guard case .acquire(let permits, _) = call.plain, decision.isAllowed, decision.dueIn > 0 else { return }
+        let id: String? = if case .once(let id, _) = call { id } else { nil }
         turns.append(
-            Turn(permit: permits[0], asked: asked, node: node, process: cluster.nodes[node].process, decision: decision)
+            Turn(
+                permit: permits[0], id: id, asked: asked, node: node, process: cluster.nodes[node].process,
+                decision: decision)
         )
     }
 
@@ -25,7 +29,7 @@ extension ModelRun {
         cluster.stop(nodes)
         for turn in turns.reversed() where turn.process === cluster.nodes[turn.node].process {
             if turn.process?.hasGivenUp(turn.decision) == true {
-                judge.gaveUpTurn(of: turn.permit, asked: turn.asked, at: now)
+                judge.gaveUpTurn(of: turn.permit, id: turn.id, asked: turn.asked, at: now)
             }
         }
         turns.removeAll { nodes.contains($0.node) }

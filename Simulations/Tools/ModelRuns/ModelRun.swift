@@ -10,7 +10,7 @@ package final class ModelRun {
     var judge: Histories
     /// The reservations whose callers never got an id.
     var unconfirmed: Set<Int> = []
-    /// The requests without an id that have had to wait for their turn.
+    /// The requests that have had to wait for their turn.
     var turns: [Turn] = []
     /// The first answer that the model does not allow.
     package internal(set) var disagreement: String?

@@ -58,6 +58,7 @@ extension MillraceClient {
         }
         let answer: Call.Answer = try await submit(Call(taking: wanted).idempotent(by: id))
         try validate(answer.decision, about: wanted[answer.deciding], of: permits[answer.deciding].rule)
+        try await waitForTurn(answer.decision)
         return Decision(rule: permits[answer.deciding].rule, core: answer.decision)
     }
 }

@@ -45,7 +45,7 @@ extension MillraceClient {
                 waited = path.clock() - start
                 continue
             }
-            if decision.isAllowed, decision.dueIn > 0 { try await Task.sleep(for: .nanoseconds(decision.dueIn)) }
+            try await waitForTurn(decision)
             decision.dueIn += waited
             return Decision(rule: rule, core: decision)
         }

@@ -273,11 +273,13 @@ public final class MillraceClient: Service {
         let call = Call(taking: cost, from: permit.bucket, key: permit.key, within: maximumWait)
         let decision = try await ask(call.idempotent(by: id).request).decision
         try validate(decision, about: permit, of: rule)
-        if maximumWait == nil, decision.isAllowed, decision.dueIn > 0 {
-            // The rule says `onLimit: delay`, so the caller waits for its turn.
-            try await Task.sleep(for: .nanoseconds(decision.dueIn))
-        }
+        if maximumWait == nil { try await waitForTurn(decision) }
         return Decision(rule: rule, core: decision)
+    }
+
+    /// Waits if a request is admitted but its turn has not come.
+    func waitForTurn(_ decision: LimiterCore.Decision) async throws {
+        if decision.isAllowed, decision.dueIn > 0 { try await Task.sleep(for: .nanoseconds(decision.dueIn)) }
     }
 
     /// Submits a call, and waits for its answer.

@@ -181,7 +181,7 @@ extension Holder {
                     decide(
                         waiting, decision, span: decision.isAllowed ? span(waiting.request, verdict, number: k) : nil)
                     if waiting.step == nil {
-                        noteAdmission(admission, of: waiting, from: waiting.request.bucket.id, counted: nil, now: now)
+                        noteAdmission(admission, of: waiting, from: waiting.request.bucket.id, in: nil, now: now)
                     }
                     retire(waiting)
                 case .isolated:

@@ -184,7 +184,7 @@ extension NodeRuntime {
         for i in outcomes.indices {
             switch batch.operations[i] {
             case .change(let request, _): if case .changed(.done) = outcomes[i] { changed(by: request, now: now) }
-            case .end:
+            case .end, .giveUp:
                 guard case .ended(let ended?) = outcomes[i] else { break }
                 holder.expectRest(of: ended, store: store, now: now)
                 if callers.isEmpty, batch.proposer.node == configuration.node { holder.repeatRefunds(of: ended) }

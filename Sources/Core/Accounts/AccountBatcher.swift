@@ -46,7 +46,7 @@ package struct AccountBatcher: Sendable {
             guard now - since > AccountBatcher.requestTimeout else { return false }
             return switch operation {
             case .request, .lockOut, .reserve, .end, .plain, .forgetIDs: true
-            case .change, .setClock, .readClock: now - since > AccountBatcher.changeTimeout
+            case .change, .setClock, .readClock, .giveUp: now - since > AccountBatcher.changeTimeout
             case .putBack, .drains: false
             }
         }
@@ -339,6 +339,7 @@ extension AccountOperation {
         case .reserve(let reserved, _): reserved.parts.reduce(64) { $0 + 144 + $1.watchedKey.count }
         case .plain(let commands): commands.maximumBytes
         case .putBack(let returned): 128 + 8 * returned.counters.count
+        case .giveUp: 512
         default: 128 + keyBytes
         }
     }

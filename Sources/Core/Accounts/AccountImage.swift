@@ -16,6 +16,7 @@ package struct AccountImage: Sendable {
     fileprivate var plain: PlainTable
     fileprivate var books: KeyBooks
     fileprivate var ids: RememberedCalls
+    fileprivate var turns: SharedTurns
 
     /// About the size of its encoding, and rather more.
     package var expectedBytes: Int {
@@ -78,6 +79,7 @@ package struct AccountImage: Sendable {
         plain.encode(into: &writer, at: clock)
         books.encode(into: &writer, at: clock)
         ids.encode(into: &writer, at: clock)
+        turns.encode(into: &writer, at: clock)
     }
 }
 
@@ -104,7 +106,7 @@ extension AccountTable {
         AccountImage(
             clock: clock, counters: counters, blocks: blocks, plans: plans, changes: history.all, proposers: proposers,
             reservations: reservations, clockSteps: clockSteps, era: era, knowsCalls: knowsCalls, plain: plain,
-            books: books, ids: ids)
+            books: books, ids: ids, turns: turns)
     }
 
     /// Reads what ``AccountImage/encode(into:)`` has written into an empty table.
@@ -155,6 +157,7 @@ extension AccountTable {
         try plain.read(from: &reader)
         try books.read(from: &reader)
         try ids.read(from: &reader)
+        try turns.read(from: &reader)
     }
 
     private mutating func readClockAndReservations(from reader: inout ByteReader) throws(DecodingFailure) {

@@ -54,16 +54,7 @@ extension ByteWriter {
             if request.call != 0 { write(request.call) }
             if let key = request.key { write(key) }
             request.id?.encode(into: &self)
-        case .putBack(let returned):
-            write(UInt8(returned.isOfFormat11 ? 2 : 13))
-            write(returned.account)
-            write(returned.limits)
-            write(varying: returned.tokens)
-            write(returned.time)
-            guard !returned.isOfFormat11 else { break }
-            write(varying: returned.earlier.overdraft)
-            write(varying: returned.earlier.fromCredits)
-            write(each: returned.counters) { $0.write($1) }
+        case .putBack(let returned): write(returned)
         case .lockOut(let account, let rule, let key):
             write(UInt8(key == nil ? 3 : 10))
             write(account)
@@ -96,7 +87,22 @@ extension ByteWriter {
         case .plain(let commands):
             write(UInt8(12))
             write(commands)
+        case .giveUp(let turn):
+            write(UInt8(14))
+            write(turn)
         }
+    }
+
+    mutating func write(_ returned: AccountReturn) {
+        write(UInt8(returned.isOfFormat11 ? 2 : 13))
+        write(returned.account)
+        write(returned.limits)
+        write(varying: returned.tokens)
+        write(returned.time)
+        guard !returned.isOfFormat11 else { return }
+        write(varying: returned.earlier.overdraft)
+        write(varying: returned.earlier.fromCredits)
+        write(each: returned.counters) { $0.write($1) }
     }
 
     mutating func write(_ limits: AccountLimits) {
@@ -204,17 +210,7 @@ extension ByteReader {
             if parts.contains(.key) { request.key = try readKey() }
             if parts.contains(.id) { request.id = try CallID(from: &self) }
             return .request(request)
-        case let kind where kind == 2 || kind == 13:
-            var returned = AccountReturn(
-                account: try readBucketID(), limits: try readAccountLimits(), tokens: try readVarying(),
-                time: try readTime())
-            guard kind == 13 else { return .putBack(returned) }
-            (returned.earlier.overdraft, returned.earlier.fromCredits) = (try readVarying(), try readVarying())
-            returned.counters = try readCounters()
-            guard !returned.isOfFormat11 else {
-                throw DecodingFailure("returned tokens at offset \(consumed) spell out figures that they do not have")
-            }
-            return .putBack(returned)
+        case let kind where kind == 2 || kind == 13: return .putBack(try readReturn(kind: kind))
         case 3: return .lockOut(try readBucketID(), rule: try read())
         case 4: return .change(try readKeyRequest(), by: try readOrigin())
         case 5: return .reserve(try readReserved(), call: try read())
@@ -228,8 +224,22 @@ extension ByteReader {
         case 10: return .lockOut(try readBucketID(), rule: try read(), key: Array(try readCounted()))
         case 11: return .forgetIDs(before: try read())
         case 12: return .plain(try readPlainCommands())
+        case 14: return .giveUp(try readGivenUpTurn())
         case let kind: throw DecodingFailure("an unknown operation \(kind) on accounts")
         }
+    }
+
+    mutating func readReturn(kind: UInt8) throws(DecodingFailure) -> AccountReturn {
+        var returned = AccountReturn(
+            account: try readBucketID(), limits: try readAccountLimits(), tokens: try readVarying(),
+            time: try readTime())
+        guard kind != 2 else { return returned }
+        (returned.earlier.overdraft, returned.earlier.fromCredits) = (try readVarying(), try readVarying())
+        returned.counters = try readCounters()
+        guard kind == 13, !returned.isOfFormat11 else {
+            throw DecodingFailure("returned tokens at offset \(consumed) spell out figures that they do not have")
+        }
+        return returned
     }
 
     private mutating func readCounters() throws(DecodingFailure) -> [UInt64] {

@@ -85,6 +85,8 @@ public enum AccountOperation: Hashable, Sendable {
     /// Keeps a reservation. It comes last in its call.
     indirect case reserve(Reserved, call: UInt32)
     case end(reservation: UInt64, actual: Int64, id: CallID? = nil)
+    /// Undoes a call that waits for its turn, once none of its callers does.
+    indirect case giveUp(GivenUpTurn)
     /// Lets the ids of requests before this second of steady time go, because memory is short.
     case forgetIDs(before: UInt32)
     /// A key with open reservations has got another rate.
@@ -101,7 +103,7 @@ public enum AccountOperation: Hashable, Sendable {
         switch self {
         case .request(let request): request.call
         case .reserve(_, let call): call
-        case .putBack, .lockOut, .change, .end, .drains, .setClock, .readClock, .plain, .forgetIDs: 0
+        case .putBack, .lockOut, .change, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .giveUp: 0
         }
     }
 
@@ -112,7 +114,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .putBack(let returned): returned.isOfFormat11
         case .lockOut(_, _, let key): key == nil
         case .change(let request, _): request.isOfFormat11
-        case .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs: false
+        case .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .giveUp: false
         }
     }
 
@@ -148,6 +150,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .request(let request): request.account
         case .putBack(let returned): returned.account
         case .lockOut(let account, _, _): account
+        case .giveUp(let turn): turn.account
         case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs: nil
         }
     }
@@ -159,7 +162,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .request(let request): limits = request.limits
         case .putBack(let returned): limits = returned.limits
         case .lockOut(_, let rule, _): return rule
-        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs: return nil
+        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .giveUp: return nil
         }
         return if case .rule(let rule, _) = limits { rule } else { nil }
     }
@@ -177,7 +180,7 @@ public enum AccountOutcome: Hashable, Sendable {
     case answer(AccountAnswer)
     /// To a change. If it is done, it has no state yet.
     case changed(KeyAnswer)
-    /// To the end of a reservation; nil if that was not open.
+    /// To the end of a reservation or a turn; nil if that was not open, or stays so.
     indirect case ended(EndedReservation?)
     /// To plain commands that were executed, one for each.
     case plain([PlainResult])

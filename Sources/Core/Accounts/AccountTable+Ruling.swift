@@ -13,6 +13,8 @@ extension AccountTable {
         var paid: Int64 = 0
         /// Whether the account is from before log format 12, and the request has its name.
         var bringsName: Bool = false
+        /// Whether it is a repeat, and the first call can still be given up.
+        var joinsTurn: Bool = false
         var block: Block?
         /// The steady time until which earlier allowances may come back; 0 if none can.
         var returnsUntil: Int64 = 0
@@ -22,7 +24,7 @@ extension AccountTable {
 
         /// Whether nothing is stored.
         package var isReadOnly: Bool {
-            !windows.indices.contains { windows[$0].isChanged } && block == nil && !bringsName
+            !windows.indices.contains { windows[$0].isChanged } && block == nil && !bringsName && !joinsTurn
         }
         /// Whether it could be another one a moment later.
         package var dependsOnTime: Bool { !answer.windows.isEmpty || answer.blockedUntil > 0 || answer.isRepeat }
@@ -45,7 +47,7 @@ extension AccountTable {
     func rule(on request: AccountRequest, at clock: ClusterClock, drift: DriftBound, into ruling: inout Ruling) {
         var windows: [Window] = ruling.windows.takeAll()
         windows.removeAll(keepingCapacity: true)
-        (ruling.paid, ruling.bringsName, ruling.block, ruling.isNew) = (0, false, nil, false)
+        (ruling.paid, ruling.bringsName, ruling.joinsTurn, ruling.block, ruling.isNew) = (0, false, false, nil, false)
         var (returnsUntil, lentSince): (Int64, Int64) = (0, .max)
         defer { ruling.windows = windows }
         var answer = AccountAnswer()
@@ -107,6 +109,7 @@ extension AccountTable {
             (answer.refusal, answer.firstResult) = (known.refusal, known.firstResult)
             answer.windows = ShortList(windows.lazy.compactMap(\.figures))
             ruling.answer = answer
+            ruling.joinsTurn = known.refusal == .replayed && call.reservation == 0 && isAhead(known.firstResult)
             return
         }
         count(request, room: room, first: first, options: options, in: &answer)

@@ -19,6 +19,7 @@ package struct AccountTable: ~Copyable {
     var plain = PlainTable()
     var books = KeyBooks()
     var ids = RememberedCalls()
+    var turns = SharedTurns()
     package internal(set) var reservations = ReservationTable<Reserved>()
     /// The last times that an operator has set the clock, and the number of all, modulo 256.
     var clockSteps: [ClockStep] = []
@@ -165,9 +166,11 @@ package struct AccountTable: ~Copyable {
             if isPlain(request) { return .answer(decide(withoutLending: request, drift: drift)) }
             rule(on: request, at: clock, drift: drift, into: &ruling)
             store(ruling, about: request)
-            if ruling.answer.admitted > 0 { remember(request) }
+            if ruling.answer.admitted > 0 { ruling.answer.firstResult = remember(request) }
+            if ruling.joinsTurn { joinTurn(of: request, due: ruling.answer.firstResult) }
             return .answer(ruling.answer)
         case .putBack(let returned): putBack(returned)
+        case .giveUp(let turn): return .ended(giveUp(turn))
         case .forgetIDs(let second): ids.forget(before: second, at: clock)
         case .reserve: return apply(together: [operation], drift: drift)[0]
         case .end(let id, let actual, let call?): return end(reservation: id, actual: actual, as: call)
@@ -271,6 +274,7 @@ package struct AccountTable: ~Copyable {
         plain.sweep(steps, at: clock)
         books.sweep(steps, at: clock)
         ids.sweep(steps, at: clock)
+        turns.sweep(steps, at: clock)
         loans.sweep(at: clock)
         for (limit, unnamed) in freed {
             keysByLimit.move(from: limit, to: nil)
@@ -292,8 +296,8 @@ package struct AccountTable: ~Copyable {
 
     /// The places that are left of `budget`.
     package func free(of budget: Int) -> Int {
-        budget - counters.count - plain.count - blocks.count - plans.count - books.places - ids.count
-            / AccountTable.idsPerPlace
+        budget - counters.count - plain.count - blocks.count - plans.count - books.places - turns.count
+            - ids.count / AccountTable.idsPerPlace
     }
 
     /// Whether a limit may have a new key, beside `pending` ones that are on their way to the log. As at the owners, a

@@ -114,6 +114,8 @@ struct AccountBatcherTests {
         var ledger = Ledger(rule(quota(50, .calendar(.week)), blockFor: hour))
         var random = SplitMix64(seed: 3)
         let window = try CallerWindow(tokens: 9, end: .after(hour), options: [.isBounded, .saturates, .followsEnd])
+        var turn = GivenUpTurn(try #require(IdempotencyKey("a")), of: ledger.account("k"), due: .max)
+        turn.tokens = GivenUpTurn.Tokens(rate: Reserved(id: 1, life: 0, caller: 0, cost: 1, parts: []), quotas: nil)
         let operations: [AccountOperation] = [
             .request(ledger.request(3, cost: 1 << 59, want: 1 << 59, purpose: .charge)),
             .request(ledger.request(want: 5, window: window)), .lockOut(ledger.account("k"), rule: 1),
@@ -124,7 +126,10 @@ struct AccountBatcherTests {
         var applied = 0
         for number in 1...3_000 as ClosedRange<UInt64> {
             var writer = ByteWriter()
-            writer.write(AccountBatch(proposer: Ledger.process, number: number, after: .max, operations: operations))
+            var whole = AccountBatch(proposer: Ledger.process, number: number, after: .max, operations: operations)
+            // Every other batch has log format 11.
+            if number % 2 == 0 { (whole.operations, whole.deadline) = (operations + [.giveUp(turn)], 1 << 60) }
+            writer.write(whole)
             var bytes = writer.bytes
             // The proposer and the number stay, so that later batches count.
             for _ in 0..<2 {

@@ -54,6 +54,45 @@ struct RememberedCallTests {
         #expect(refusals == [.replayed, .overloaded] && used == 1)
     }
 
+    /// Counts 3 tokens under the id "a", with a turn in a minute. Returns what its first caller and a repeat give up.
+    private func wait(in ledger: inout Ledger) throws -> (first: GivenUpTurn, repeated: GivenUpTurn) {
+        var request = ledger.named(3, id: "a")
+        request.id!.wait = 60 * second
+        guard case .answer(let answer) = ledger.apply(.request(request)) else { preconditionFailure("no answer") }
+        let repeated = GivenUpTurn(try #require(IdempotencyKey("a")), of: request.account, due: answer.firstResult)
+        var first = repeated
+        first.tokens = GivenUpTurn.Tokens(
+            rate: Reserved(id: 7, life: 0, caller: 0, cost: 3, parts: []),
+            quotas: AccountReturn(3, of: request.account, request.limits, countedBy: answer))
+        return (first, repeated)
+    }
+
+    @Test func aSnapshotKeepsWhoWaitsForATurnAndWhatItHasTaken() throws {
+        var ledger = Ledger(rule(quota(5)))
+        let (first, repeated) = try wait(in: &ledger)
+        for _ in 0..<2 { ledger.take(3, id: "a") }
+        var outcomes: [AccountOutcome] = []
+        for turn in [first, repeated, repeated] {
+            try ledger.restart()
+            outcomes.append(ledger.apply(.giveUp(turn)))
+        }
+        let (used, again) = (ledger.look()[0].used, ledger.take(3, id: "a"))
+        #expect(outcomes == [.ended(nil), .ended(nil), .ended(.init(reserved: first.tokens!.rate, actual: 0))])
+        #expect(used == 0 && again.counted == 3)
+    }
+
+    @Test func aReplicaAnswersARepeatOnlyOnceItsTurnCannotBeGivenUp() throws {
+        var ledger = Ledger(rule(quota(5)))
+        let first = try wait(in: &ledger).first
+        var estimate = ledger.table.clock
+        estimate.time += 61 * second
+        let early = ledger.table.ruling(on: ledger.named(3, id: "a"), at: estimate, drift: .standard)
+        ledger.wait(61 * second)
+        let outcome = ledger.apply(.giveUp(first))
+        let late = ledger.table.ruling(on: ledger.named(3, id: "a"), at: ledger.table.clock, drift: .standard)
+        #expect(!early.isReadOnly && outcome == .ended(nil) && late.isReadOnly && late.answer.refusal == .replayed)
+    }
+
     @Test func anIdTakesLessThan64Bytes() {
         var table = PagedTable<RememberedCalls.Entry>()
         var ledger = Ledger(rule(quota(5)))

@@ -19,10 +19,10 @@ struct GivenUpTurnTests {
 
     /// Asks at each of the nodes. Returns when the turns come, in hundreds of seconds.
     @discardableResult
-    private func turns(at nodes: [Int]) throws -> [Int] {
+    private func turns(at nodes: [Int], id: String? = nil) throws -> [Int] {
         try nodes.map { node in
             let bucket = try #require(run.cluster.bucket(node, rule: "r", key: "k"))
-            let call = Call(taking: 1, from: bucket, key: Array("k".utf8))
+            let call = Call(taking: 1, from: bucket, key: Array("k".utf8)).idempotent(by: id.flatMap { .init($0) })
             let decision = run.cluster.answers(to: [call], at: node)[0].decision
             #expect(decision.isAllowed)
             return Int((Double(decision.dueIn) / 1e11).rounded())
@@ -104,6 +104,34 @@ struct GivenUpTurnTests {
         #expect(try turns(at: [1]) == [2])
     }
 
+    @Test(arguments: [[0], [1, 0], [0, 1, 1]])
+    func aCallWithAnIdIsUndoneOnceNoCallerWaits(nodes: [Int]) throws {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100), quotas: monthly(10))
+        rule.delay = 3_600
+        run.call(.put(rule))
+        func used() -> Int? { run.answers(to: .key(rule: "r", key: "k", .look), at: 2)[0].state?.quotas[0].used }
+        try turns(at: [2])
+        #expect(try turns(at: nodes, id: "a") == nodes.map { _ in 1 })
+        for node in Set(nodes).sorted() {
+            #expect(used() == 2)
+            run.perform(.restart([node]))
+        }
+        #expect(used() == 1)
+        // Its repeat is a new call now.
+        #expect(try turns(at: [2]) + turns(at: [2], id: "a") == [1, 2] && used() == 3)
+    }
+
+    @Test func aRepeatWithPermitsWaitsForTheTurn() throws {
+        put(burst: 1)
+        try turns(at: [0])
+        try turns(at: [0], id: "a")
+        let bucket = try #require(run.cluster.bucket(1, rule: "r", key: "k"))
+        let call = Call(taking: [.init(bucket: bucket, key: Array("k".utf8), cost: 1)]).idempotent(by: .init("a"))
+        #expect(run.cluster.answers(to: [call], at: 1)[0].decision.dueIn / 10_000_000_000 == 9)
+        for node in [0, 1] { run.perform(.restart([node])) }
+        #expect(try turns(at: [2]) == [1])
+    }
+
     @Test func aSlowCountDoesNotDelayATurn() throws {
         var rule = Model.Rule("r", rate: Model.Rate(20, per: 1, burst: 6), quotas: monthly(100))
         rule.delay = 60
@@ -133,11 +161,13 @@ struct GivenUpTurnTests {
         #expect(try turns(at: [0]) == [3])
     }
 
-    @Test func aRestartOfAllNodesLeavesTheRateAndTheQuotaUnused() {
+    @Test(arguments: [false, true]) func aRestartOfAllNodesLeavesTheRateAndTheQuotaUnused(hasID: Bool) {
         var rule = Model.Rule("r", rate: Model.Rate(5, per: 600), quotas: monthly(100))
         rule.delay = 3_600
         run.call(.put(rule))
-        for _ in 0..<2 { run.take(3) }
+        run.take(3)
+        let call = Model.Call.acquire([Model.Permit("r", "k", cost: 3)])
+        for node in [0, 1] { run.perform(.call(hasID ? .once(id: "a", call) : call, node: node)) }
         run.perform(.restart([0, 1, 2]))
         #expect(run.look().map { [$0.rateRemaining, $0.quotas[0].used] } == [2, 3])
         #expect(run.disagreement == nil)

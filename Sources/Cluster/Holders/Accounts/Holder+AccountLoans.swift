@@ -75,11 +75,9 @@ extension Holder {
 
     /// Sends tokens back to the log.
     mutating func sendReturned(_ returned: [(view: AccountView, tokens: Int64)], now: ClockTime) {
-        for (view, tokens) in returned where (tokens > 0 || view.answer.lent > 0) && view.hasQuotas {
-            accounts.send(
-                .putBack(
-                    AccountReturn(tokens, of: view.account.id, view.account.accountLimits, countedBy: view.answer)),
-                OpenAccounts.Asked(concernsLoan: true, since: now))
+        for (view, tokens) in returned {
+            guard let rest = view.returning(tokens) else { continue }
+            accounts.send(.putBack(rest), OpenAccounts.Asked(concernsLoan: true, since: now))
         }
     }
 
@@ -162,6 +160,14 @@ extension Holder {
         for number in accounts.sentNumbers where now - accounts.asked[known: number].since > 2 * requestTimeout {
             receive(AccountAnswer(.timeout), to: number, store: store, now: now)
         }
+    }
+}
+
+extension AccountView {
+    /// What puts back tokens that its answer has counted; nil if the log need not hear of them.
+    func returning(_ tokens: Int64) -> AccountReturn? {
+        guard tokens > 0 || answer.lent > 0, hasQuotas else { return nil }
+        return AccountReturn(tokens, of: account.id, account.accountLimits, countedBy: answer)
     }
 }
 

@@ -29,7 +29,7 @@ extension Holder {
             let span: HeldSpan? = request.gathers ? permits[0].taken?.span : nil
             decide(call.waiting, failure ?? call.steps.permit(0) { $0.decision(now: now) }, span: span)
             guard isAdmitted, let (admission, bucket) = call.steps.permit(0, { $0.admitted }) else { return }
-            return noteAdmission(admission, of: call.waiting, from: bucket, counted: permits[0].account, now: now)
+            return noteAdmission(admission, of: call.waiting, from: bucket, in: call, now: now)
         }
         let decisions: [Decision] = permits.indices.map { i in
             // Reserved tokens are reported when they are used, and a refusal if it has made the difference.
@@ -59,13 +59,14 @@ extension Holder {
         switch isConflict ? nil : call.waiting.request.joint?.kind {
         case .reserve?: joint.reservation = earlier.firstResult
         case .end(_, let actual)?: joint.end = JointAnswer.End(max(0, actual), of: Int64(clamping: earlier.firstResult))
-        case .acquire?: break
-        case nil:
+        case .acquire?, nil:
             guard !isConflict, let view = call.steps.permits[0].account?.view else { break }
             decision.dueIn = min(view.time(until: Int64(clamping: earlier.firstResult), now: now), Rule.maximumDelay)
             decision.noteTurn(now: now)
+            call.firstResult = earlier.firstResult
         }
         answer(call, decision, call.waiting.request.joint == nil ? nil : joint)
+        noteTurn(of: call.waiting, in: call, taken: nil, now: now)
     }
 
     mutating func answer(_ call: OpenCalls.Call, _ decision: Decision, _ joint: JointAnswer?) {

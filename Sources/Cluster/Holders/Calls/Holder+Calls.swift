@@ -230,8 +230,11 @@ extension Holder {
         switch step.kind {
         case _ where result.view.answer.isRepeat: step.call?.steps.found(step.permit, result.view)
         case .read: step.call?.steps.read(step.permit, result)
-        case .remember: step.call?.steps.remembered()
+        case .remember:
+            step.call?.firstResult = result.view.answer.firstResult
+            step.call?.steps.remembered()
         case .count:
+            step.call?.firstResult = result.view.answer.firstResult
             if let read = step.call?.steps.permit(step.permit, { $0.account?.view }) { accounts.spareViews.add(read) }
             step.call?.steps.counted(step.permit, result)
         case .recall, .take, .look, .reservation, .refund: break

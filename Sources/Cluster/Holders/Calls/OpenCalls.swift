@@ -11,6 +11,8 @@ struct OpenCalls {
         /// The number of steps without an answer.
         @exclusivity(unchecked) var awaited: Int = 0
         @exclusivity(unchecked) private(set) var id: CallID?
+        /// The ``AccountAnswer/firstResult`` under which the log has its idempotency key.
+        @exclusivity(unchecked) var firstResult: UInt64 = 0
         /// How the reservation has ended, if that is what the call asks for.
         var end: JointAnswer.End?
 
@@ -22,7 +24,8 @@ struct OpenCalls {
         func begin(_ waiting: Holder.Waiting, for permit: consuming PermitProgress) {
             var permits: [PermitProgress] = steps.takeList()
             permits.append(permit)
-            (self.waiting, id, awaited) = (waiting, waiting.hasID ? CallID(of: waiting.request) : nil, 0)
+            (self.waiting, id) = (waiting, waiting.hasID ? CallID(of: waiting.request) : nil)
+            (awaited, firstResult) = (0, 0)
             steps = CallSteps(permits, reserves: false, hasID: waiting.hasID)
         }
 

@@ -44,9 +44,9 @@ struct RememberedCalls: Sendable {
                 fingerprint: call.fingerprint, result: result, since: since, until: Self.second(clock, plus: life)))
     }
 
-    private mutating func set(_ id: BucketID, to entry: Entry) {
+    mutating func set(_ id: BucketID, to entry: Entry?) {
         if let old = entries.set(id, to: entry) { countsByMinute.add(-1, to: old.since / 60) }
-        countsByMinute[entry.since / 60, default: 0] += 1
+        if let entry { countsByMinute[entry.since / 60, default: 0] += 1 }
     }
 
     mutating func sweep(_ steps: Int, at clock: ClusterClock) {

@@ -77,8 +77,8 @@ public struct AccountAnswer: Hashable, Sendable {
     package var counters: [UInt64] = []
     /// One for each window, if the key has terms of its own or a sliding quota.
     package var particulars: [Particulars]?
-    /// For a replay: the reservation that the first call has made, the cost of the one that it has ended, or when its
-    /// turn comes.
+    /// With an idempotency key: the reservation that the first call has made, the cost of the one that it has ended, or
+    /// when its turn comes.
     package var firstResult: UInt64 = 0
 
     /// The longest ``life``. It is under a second, so that a change of a key reaches all holders within one.

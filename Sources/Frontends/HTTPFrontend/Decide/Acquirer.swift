@@ -47,17 +47,21 @@ struct Acquirer: Sendable {
             let waited = try await waitForTurn(decision, client: channel)
             return answer.response(decision, to: head, waited: waited)
         case .permits(let requests):
-            return try await acquire(requests, for: head)
+            return try await acquire(requests, for: head, client: channel)
         }
     }
 
     /// Takes the tokens of all permits, or none.
-    private func acquire(_ requests: [ResolvedRequest], for head: HTTPRequest) async throws -> Response {
+    private func acquire(_ requests: [ResolvedRequest], for head: HTTPRequest, client channel: any Channel) async throws
+        -> Response
+    {
         let answer: Call.Answer = await submit(
             Call(taking: requests.map(\.permit)).idempotent(by: try IdempotencyKey(of: head)))
         if answer.decision.outcome == .unavailable { throw Acquirer.problem(answer.decision.cause) }
         let deciding: DecisionAnswer = requests[answer.deciding].answer
-        return deciding.response(answer.decision, to: head, rule: deciding.rule)
+        // Only the repeat of a call without permits can have a turn.
+        let waited: Int64 = try await waitForTurn(answer.decision, client: channel)
+        return deciding.response(answer.decision, to: head, waited: waited, rule: deciding.rule)
     }
 
     /// Submits a call, and waits for its answer.

@@ -1,0 +1,55 @@
+import Basics
+package import LimiterCore
+
+/// Says that one caller no longer waits for the turn of a call with an idempotency key.
+public struct GivenUpTurn: Hashable, Sendable {
+    /// What a call has taken.
+    package struct Tokens: Hashable, Sendable {
+        /// Those of its rate, under the id of its turn.
+        var rate: Reserved
+        var quotas: AccountReturn?
+
+        package init(rate: Reserved, quotas: AccountReturn?) { (self.rate, self.quotas) = (rate, quotas) }
+    }
+
+    let key: IdempotencyKey
+    let account: BucketID
+    /// The call's ``AccountAnswer/firstResult``.
+    let due: UInt64
+    /// Only the node of the first caller knows them.
+    package var tokens: Tokens?
+
+    package init(_ key: IdempotencyKey, of account: BucketID, due: UInt64) {
+        (self.key, self.account, self.due) = (key, account, due)
+    }
+}
+
+extension ByteWriter {
+    mutating func write(_ turn: GivenUpTurn) {
+        turn.key.encode(into: &self)
+        write(turn.account)
+        write(turn.due)
+        write(turn.tokens)
+    }
+
+    mutating func write(_ tokens: GivenUpTurn.Tokens?) {
+        write(tokens != nil)
+        guard let tokens else { return }
+        write(tokens.rate)
+        write(tokens.quotas != nil)
+        if let quotas = tokens.quotas { write(quotas) }
+    }
+}
+
+extension ByteReader {
+    mutating func readGivenUpTurn() throws(DecodingFailure) -> GivenUpTurn {
+        var turn = GivenUpTurn(try IdempotencyKey(from: &self), of: try readBucketID(), due: try read())
+        turn.tokens = try readTokensOfTurn()
+        return turn
+    }
+
+    mutating func readTokensOfTurn() throws(DecodingFailure) -> GivenUpTurn.Tokens? {
+        guard try readBool() else { return nil }
+        return GivenUpTurn.Tokens(rate: try readReserved(), quotas: try readBool() ? readReturn(kind: read()) : nil)
+    }
+}
