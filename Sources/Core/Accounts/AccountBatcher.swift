@@ -150,6 +150,11 @@ package struct AccountBatcher: Sendable {
         if !table.knowsCalls { request.reduceToFormat11() }
         if request.id?.use == .record, !table.hasRoomForID(budget: context.budget) { request.id!.use = .refuse }
         request.mayOpen = table.hasRoom(for: request.limits, pending: pendingNewKeys, budget: context.budget)
+        // The replica could only say whether its key is new. While few are, it does no harm to assume that.
+        if request.needsLog, request.mayOpen, pendingNewKeys < context.budget / 64 {
+            ruling.isNew = true
+            return nil
+        }
         let estimate: ClusterClock? = clock(of: table, now: now)
         table.rule(on: request, at: estimate ?? table.clock, drift: context.drift, into: &ruling)
         guard context.isCurrent, request.call == 0, !request.needsLog, ruling.isReadOnly,

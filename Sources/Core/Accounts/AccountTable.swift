@@ -100,7 +100,7 @@ package struct AccountTable: ~Copyable {
         while outcomes.count < operations.count {
             // Each operation has a time of its own, so a time tells whether tokens were counted before a reset.
             clock.time += 1
-            if outcomes.count % 8 == 0, counters.count > 4_096 {
+            if outcomes.count % 16 == 0, counters.count > 4_096 {
                 prefetch(operations.extracting(droppingFirst: outcomes.count))
             }
             let call: UInt32 = operations[outcomes.count].call
@@ -216,18 +216,25 @@ package struct AccountTable: ~Copyable {
         policies[rule]?.periods.first.map { CounterTerms.id(of: $0, in: account) } ?? account
     }
 
-    /// The same for the first eight operations.
+    /// The same for the first sixteen operations. All take one step before any takes the next, so their waits overlap.
     @inline(never)
     private func prefetch(_ operations: Span<AccountOperation>) {
-        var (ids, accounts) = (InlineArray<8, BucketID?>(repeating: nil), InlineArray<8, BucketID?>(repeating: nil))
-        for i in 0..<min(8, operations.count) {
+        var (ids, accounts) = (InlineArray<16, BucketID?>(repeating: nil), InlineArray<16, BucketID?>(repeating: nil))
+        let first: Range<Int> = 0..<min(16, operations.count)
+        for i in first {
             guard case .request(let request) = operations[i] else { continue }
             ids[i] = request.limits.rule.map { firstCounter(of: request.account, rule: $0) } ?? request.account
             if ids[i] != request.account { accounts[i] = request.account }
+            counters.prefetch(ids[i]!, .list)
+            if let account = accounts[i] { books.names.prefetch(account, .list) }
         }
-        for i in 0..<8 { if let id = ids[i] { counters.prefetch(id) } }
+        for i in first { if let id = ids[i] { counters.prefetch(id, .chunk) } }
+        for i in first { if let id = ids[i] { counters.prefetch(id, .page) } }
         // Only a new key needs its name.
-        for i in 0..<8 { if let account = accounts[i], counters[ids[i]!] == nil { books.names.prefetch(account) } }
+        for i in first where accounts[i] != nil {
+            if counters[ids[i]!] == nil { books.names.prefetch(accounts[i]!, .chunk) } else { accounts[i] = nil }
+        }
+        for i in first { if let account = accounts[i] { books.names.prefetch(account, .page) } }
     }
 
     func counter(_ id: BucketID, at clock: ClusterClock) -> Counter? {

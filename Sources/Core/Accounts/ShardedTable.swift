@@ -18,8 +18,8 @@ struct ShardedTable<Value: Sendable>: Sendable {
     subscript(id: BucketID) -> Value? { count > 0 ? shards.span.inPlace(at: Self.shard(of: id)) { $0[id] } : nil }
 
     /// Makes a later look-up faster.
-    func prefetch(_ id: BucketID) {
-        if count > 4_096 { shards.span.inPlace(at: Self.shard(of: id)) { $0.prefetch(id) } }
+    func prefetch(_ id: BucketID, _ step: LookUpStep = .page) {
+        if count > 4_096 { shards.span.inPlace(at: Self.shard(of: id)) { $0.prefetch(id, step) } }
     }
 
     /// Makes room for this many values.
@@ -36,7 +36,7 @@ struct ShardedTable<Value: Sendable>: Sendable {
     /// Looks at about `steps` values. It removes those for which `isRemoved` is true, and passes each to `removed`.
     mutating func sweep(_ steps: Int, where isRemoved: (Value) -> Bool, removed: (Value) -> Void) {
         guard count > 0 else { return }
-        owedSteps = min(owedSteps + (isClean ? 1 + steps / 8 : steps), count)
+        owedSteps = min(owedSteps + (isClean ? 1 + steps / 64 : steps), count)
         while owedSteps > 0, owedSteps >= min(Self.stepsPerShard, shards[hand].count), count > 0 {
             let before: Int = shards[hand].count
             if before > 0 {

@@ -142,7 +142,9 @@ extension Holder {
         if !requests.isEmpty {
             let first: Waiting = requests[0]
             if !first.isRead { (request.purpose, request.cost) = (first.request.purpose, first.request.cost) }
-            (request.mayDrain, request.id, request.needsLog) = (first.request.isDemand, first.id, first.needsLog)
+            (request.mayDrain, request.id) = (first.request.isDemand, first.id)
+            // A call has read the replica before it counts.
+            request.needsLog = first.needsLog || first.step?.kind == .count
             // A look has numbers of its own, and a reset must leave the key unused.
             mayBorrow = mayBorrow && first.request.cost > 0 && first.request.purpose != .giveBack && request.id == nil
             accounts.open[at: at].operationsWithRequests += 1

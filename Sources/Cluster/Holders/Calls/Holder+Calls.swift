@@ -227,16 +227,15 @@ extension Holder {
                 waiting,
                 result.decision(about: waiting.request.cost, rate: nil, isBrief: waiting.request.isBrief, now: now))
         }
+        guard let call = step.call else { return }
+        if call.id != nil { call.firstResult = result.view.answer.firstResult }
         switch step.kind {
-        case _ where result.view.answer.isRepeat: step.call?.steps.found(step.permit, result.view)
-        case .read: step.call?.steps.read(step.permit, result)
-        case .remember:
-            step.call?.firstResult = result.view.answer.firstResult
-            step.call?.steps.remembered()
+        case _ where result.view.answer.isRepeat: call.steps.found(step.permit, result.view)
+        case .read: call.steps.read(step.permit, result)
+        case .remember: call.steps.remembered()
         case .count:
-            step.call?.firstResult = result.view.answer.firstResult
-            if let read = step.call?.steps.permit(step.permit, { $0.account?.view }) { accounts.spareViews.add(read) }
-            step.call?.steps.counted(step.permit, result)
+            if let read = call.steps.permit(step.permit, { $0.account?.view }) { accounts.spareViews.add(read) }
+            call.steps.counted(step.permit, result)
         case .recall, .take, .look, .reservation, .refund: break
         }
         calls.answered(step)

@@ -1,12 +1,13 @@
 /// The bytes of a key, which need no array if they are few.
 ///
 /// A front end would allocate that array for each request, and the runtime would free it on another thread.
+@usableFromInline
 package struct KeyBytes: Hashable, Sendable {
-    private typealias Words = (UInt64, UInt64, UInt64, UInt64, UInt64, UInt64)
+    @usableFromInline typealias Words = (UInt64, UInt64, UInt64, UInt64, UInt64, UInt64)
 
     /// The bytes of a short key. The last byte is their number.
-    private var words: Words = (0, 0, 0, 0, 0, 0)
-    private let stored: [UInt8]?
+    @usableFromInline private(set) var words: Words = (0, 0, 0, 0, 0, 0)
+    @usableFromInline let stored: [UInt8]?
 
     /// Shares the array.
     package init(_ array: [UInt8]) { stored = array }
@@ -27,15 +28,15 @@ package struct KeyBytes: Hashable, Sendable {
     /// The memory that it takes beside its own, in bytes.
     package var allocatedBytes: Int { stored.map { 48 + $0.count } ?? 0 }
 
-    package static func == (a: KeyBytes, b: KeyBytes) -> Bool {
+    @usableFromInline package static func == (a: KeyBytes, b: KeyBytes) -> Bool {
         a.withBytes { own in b.withBytes { $0.elementsEqual(own) } }
     }
-    package func hash(into hasher: inout Hasher) { withBytes { hasher.combine(bytes: $0) } }
+    @usableFromInline package func hash(into hasher: inout Hasher) { withBytes { hasher.combine(bytes: $0) } }
 
     /// This may allocate.
     package var array: [UInt8] { stored ?? withBytes { Array($0) } }
 
-    package func withBytes<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
+    @inlinable package func withBytes<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
         if let stored { return stored.withUnsafeBytes(body) }
         return withUnsafeBytes(of: words) { body(UnsafeRawBufferPointer(rebasing: $0.prefix(Int($0[$0.count - 1])))) }
     }

@@ -1,3 +1,5 @@
+public import Basics
+
 /// An array in chunks. If it has a copy, the first change copies one chunk and not all elements.
 @usableFromInline
 struct ChunkedArray<Element: Sendable>: Sendable {
@@ -28,6 +30,20 @@ struct ChunkedArray<Element: Sendable>: Sendable {
             $0.baseAddress! + index / Self.chunkSize
         }
         return chunk.pointee.withUnsafeBufferPointer { $0.baseAddress! + index % Self.chunkSize }
+    }
+
+    /// Prefetches the address of an element's chunk.
+    @inlinable @inline(__always)
+    func prefetchList(for index: Int) {
+        chunks.withUnsafeBufferPointer { UnsafeRawPointer($0.baseAddress! + index / Self.chunkSize).prefetch() }
+    }
+
+    /// Prefetches an element, and the header of its chunk, which a change reads.
+    @inlinable @inline(__always)
+    func prefetch(_ index: Int) {
+        let element = UnsafeRawPointer(address(of: index))
+        element.prefetch()
+        (element - index % Self.chunkSize * MemoryLayout<Element>.stride - 24).prefetch()
     }
 
     @inlinable mutating func append(_ element: Element) {

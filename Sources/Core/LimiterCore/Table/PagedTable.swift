@@ -1,5 +1,8 @@
 public import Basics
 
+/// What a look-up in a ``PagedTable`` reads. Each has the address of the next.
+@frozen public enum LookUpStep: Sendable { case list, chunk, page }
+
 /// A map from bucket identities to small values, for millions of keys (decision 27).
 ///
 /// The values are sorted by identity, in small pages with hardly any empty cells. Identities are keyed hashes, so their
@@ -91,11 +94,17 @@ public struct PagedTable<Value: Sendable>: Sendable {
 
     @inlinable public subscript(id: BucketID) -> Value? { used > 0 ? place(of: id).value : nil }
 
-    /// Makes a later look-up faster.
-    @inlinable public func prefetch(_ id: BucketID) {
+    /// Makes a later look-up faster. It waits for the steps before `step`, unless they were prefetched.
+    @inlinable public func prefetch(_ id: BucketID, _ step: LookUpStep = .page) {
         guard depth > 2 else { return }
         let position: UInt64 = position(of: id)
         let bits: Int = bits(at: position)
+        let index = Int(position >> (64 - bits))
+        switch step {
+        case .list: return bits > depth ? halves.prefetchList(for: index) : pages.prefetchList(for: index)
+        case .chunk: return bits > depth ? halves.prefetch(index) : pages.prefetch(index)
+        case .page: break
+        }
         // Reading the page's own count would be the wait that this is meant to avoid.
         let cell: Int = Self.guess(position, bits: bits, count: used >> bits)
         // An array is the address of a short header, which its elements follow.
