@@ -12,7 +12,7 @@ public struct TextFile: Equatable, Sendable {
     public init(name: String, text: String) {
         self.name = name
         let mark: [UInt8] = [0xEF, 0xBB, 0xBF]
-        guard text.utf8.contains(mark[0]) else {
+        guard !text.utf8Span.isKnownASCII, text.utf8.contains(mark[0]) else {
             self.text = text
             return
         }

@@ -81,8 +81,10 @@ package struct YAMLDocument: ~Copyable {
     private static func refuseBombs(_ bytes: [UInt8]) throws(DocumentError) {
         var position = Position.start
         var (separators, directives) = (0, 0)
-        var before: UInt8 = 0x0A
-        for (offset, byte) in bytes.enumerated() {
+        var (offset, before): (Int, UInt8) = (0, 0x0A)
+        // An iterator is slow in a debug build.
+        while offset < bytes.count {
+            let byte: UInt8 = bytes[offset]
             switch byte {
             case UInt8(ascii: ","), UInt8(ascii: "["), UInt8(ascii: "{"): separators += 1
             // Some of YAML's line breaks are not ASCII.
@@ -102,7 +104,7 @@ package struct YAMLDocument: ~Copyable {
                 throw DocumentError(position: position, message: "tags are not supported: remove the lines with %TAG")
             }
             position.advance(over: byte)
-            before = byte
+            (offset, before) = (offset + 1, byte)
         }
     }
 
