@@ -20,6 +20,15 @@ package struct Handover: Hashable, Sendable {
 
     /// The place of a request that waits for its turn.
     package struct Turn: Hashable, Sendable {
+        package enum State: UInt8, Sendable {
+            case onTime
+            /// The axis may have fallen back, so it may come before its due time. No request may get a gap below it.
+            case early
+            /// It is given up, but an early one is behind it.
+            case abandoned
+        }
+
+        package var state: State = .onTime
         package var key: BucketID
         package var id: UInt64
         package var start: AxisTime

@@ -3,8 +3,9 @@ import LimiterModel
 import ModelRuns
 import NodeRuntime
 import Owners
-import Simulator
 import Testing
+
+@testable import Simulator
 
 /// Requests that wait for their turn at a node that stops.
 struct GivenUpTurnTests {
@@ -51,6 +52,20 @@ struct GivenUpTurnTests {
         for node in run.cluster.living { run.cluster.crash(node, parts: 3) }
         run.perform(.restart([0, 1, 2]))
         #expect(try turns(at: [1]) == [3])
+    }
+
+    /// The two nodes that do not own the key at first have the turns. `stopping` lists those that stop.
+    @Test(arguments: [([0], [4, 5]), ([1], [3, 4]), ([0, 1], [1, 2])])
+    func afterASlowHandoverTurnsComeBackFromTheEnd(stopping: [Int], next: [Int]) throws {
+        put(burst: 1)
+        let range = try #require(run.cluster.bucket(0, rule: "r", key: "k")).range
+        let owner = try #require(run.cluster.owner(of: range))
+        let holders = [(owner + 1) % 3, (owner + 2) % 3]
+        try turns(at: [owner, holders[0], holders[0], holders[1]])
+        for node in run.cluster.nodes { node.stall = 70_000_000 }
+        for _ in 0..<2 { run.perform(.restart([owner])) }
+        for i in stopping { run.perform(.restart([holders[i]])) }
+        #expect(try turns(at: [owner, owner]) == next)
     }
 
     @Test func thoseBehindMoveUpAsFarAsTheBurstAllows() throws {

@@ -26,6 +26,7 @@ extension ByteWriter {
             writer.write(turn.key)
             writer.write(turn.id)
             for time in [turn.start, turn.end, turn.due] { writer.write(time.ns) }
+            writer.write(turn.state.rawValue)
         }
     }
 }
@@ -53,11 +54,16 @@ extension ByteReader {
             (reader: inout ByteReader) throws(DecodingFailure) -> Handover.Usage in
             Handover.Usage(key: try reader.readBucketID(), tat: try reader.readPoint())
         }
-        handover.turns = try readEach(limit: Handover.maximumReservations, bytesEach: 48) {
+        handover.turns = try readEach(limit: Handover.maximumReservations, bytesEach: 49) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Handover.Turn in
-            Handover.Turn(
+            var turn = Handover.Turn(
                 key: try reader.readBucketID(), id: try reader.read(), start: try reader.readPoint(),
                 end: try reader.readPoint(), due: try reader.readPoint())
+            guard let state = Handover.Turn.State(rawValue: try reader.read()) else {
+                throw DecodingFailure("an unknown state of a turn in a release, before offset \(reader.consumed)")
+            }
+            turn.state = state
+            return turn
         }
         return handover
     }

@@ -14,7 +14,7 @@ struct Turns {
     /// Further turns of a range stay used if they are given up.
     private static let maximumCount: Int = Handover.maximumReservations
 
-    /// How far an axis may fall back in a handover that keeps them, in nanoseconds.
+    /// How far an axis may fall back in a handover after which they are still on time, in nanoseconds.
     fileprivate static let longestLag: Int64 = 50_000_000
 
     subscript(key: BucketID) -> [Handover.Turn] { count == 0 ? [] : lists[key] ?? [] }
@@ -55,13 +55,41 @@ extension Tenure {
 
     /// Waits go on while an axis falls back. A later request in a gap below them would come that much too close.
     mutating func inherit(turns inherited: [Handover.Turn], lag: AxisLag?) {
-        guard let lag, lag.time <= Turns.longestLag else { return }
-        for turn in inherited where turn.end <= storedBucket(turn.key)?.tat ?? .never { turns.add(turn) }
+        let (isOnTime, axis): (Bool, AxisTime) = (lag?.time ?? .max <= Turns.longestLag, axis(at: since))
+        var behind: Handover.Turn?
+        var kept: [Handover.Turn] = []
+        for var turn in inherited.reversed() {
+            guard let tat = storedBucket(turn.key)?.tat, turn.end <= tat else { continue }
+            if !isOnTime, turn.state == .onTime { turn.state = .early }
+            if turn.state != .onTime {
+                // A request without a note might wait behind it.
+                let next: AxisTime = behind?.key == turn.key ? behind!.start : tat
+                let free: Int64 =
+                    returned.time(of: turn.key, upTo: next, at: axis)
+                    - returned.time(of: turn.key, upTo: turn.end, at: axis)
+                guard next - turn.end == free else { continue }
+            }
+            kept.append(turn)
+            behind = turn
+        }
+        for turn in kept.reversed() { turns.add(turn) }
     }
 
     /// Takes back a turn that has not come, and returns its time. Nil if it knows no such turn.
     mutating func giveUpTurn(_ id: UInt64, of bucket: inout OwnedBucket, axis: AxisTime) -> Int64? {
-        guard let at = turns[bucket.id].lastIndex(where: { $0.id == id && $0.due > axis }) else { return nil }
+        guard let at = turns[bucket.id].lastIndex(where: { $0.id == id && $0.due > axis && $0.state != .abandoned })
+        else { return nil }
+        let time: Int64 = turns[bucket.id][at].end - turns[bucket.id][at].start
+        turns.update(bucket.id) { $0[at].state = .abandoned }
+        while let last = turns[bucket.id].lastIndex(where: { $0.state != .onTime }),
+            turns[bucket.id][last].state == .abandoned
+        {
+            free(turnAt: last, of: &bucket, axis: axis)
+        }
+        return time
+    }
+
+    private mutating func free(turnAt at: Int, of bucket: inout OwnedBucket, axis: AxisTime) {
         let turn: Handover.Turn = turns.update(bucket.id) { $0.remove(at: at) }
         let gaps: [AxisSpan] = turns.update(bucket.id) { Tenure.moveDown(&$0, from: at, into: turn, axis: axis) }
         bucket.record.mayFall = true
@@ -76,7 +104,6 @@ extension Tenure {
             ].filter { $0.start < $0.end }
         }
         noteSpent(turn.start - turn.end, of: bucket.id, bucket.record, axis: axis)
-        return turn.end - turn.start
     }
 
     /// A change of the rate counts a key's turns as spent. From then on, they come back as reservations do.
@@ -110,7 +137,7 @@ extension Tenure {
         guard group.mayWaitForTurn, !returned.isEmpty, let last = turns[bucket.id].last?.start else { return nil }
         let allowed: AxisTime = allowedEnd(
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
-        let first: AxisTime = turns[bucket.id][0].start
+        let first: AxisTime = turns[bucket.id].last { $0.state != .onTime }?.end ?? turns[bucket.id][0].start
         let gap: ReturnedSpans.Part? = returned.parts(of: bucket.id, at: axis).first {
             first <= $0.end && $0.end <= last && $0.end - max($0.free, axis) >= group.time
         }
