@@ -5,6 +5,22 @@ import Testing
 @testable import MillraceClient
 
 extension SystemTests {
+    @Test func aRepeatWithPermitsWaitsForTheTurnOfItsCall() async throws {
+        try await TestCluster.with(nodes: 1, [try rule("api", 1, burst: 1, onLimit: .delay(900 * second))]) { cluster in
+            try await withClient(of: cluster) { client in
+                _ = try await client.charge("api", key: "k", cost: 600)
+                // With a wait of its own, a call returns without waiting.
+                let first = try await client.ask(
+                    "api", key: "k", plan: nil, cost: 1, maximumWait: 900 * second, id: IdempotencyKey("a"))
+                try #require(first.isAllowed)
+                let repeated = Task { try await client.acquireAll([.init("api", key: "k")], idempotencyKey: "a") }
+                try await Task.sleep(for: .milliseconds(500))
+                repeated.cancel()
+                await #expect(throws: CancellationError.self) { try await repeated.value }
+            }
+        }
+    }
+
     @Test("Calls with an id count once, and credits pay for a cost above the quota")
     func idsAndCredits() async throws {
         try await TestCluster.with(nodes: 1, [try rule("api", quota: 10)]) { cluster in

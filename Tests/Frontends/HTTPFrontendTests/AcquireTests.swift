@@ -131,12 +131,12 @@ import Testing
     @Test func aRepeatThatAsksForNoWaitStillWaitsForTheTurnOfItsCall() async throws {
         try await Bench.run(hasQuickPath: true) { bench in
             _ = try await bench.acquire(#"{"rule":"api","key":"k","cost":4}"#)
-            for wait in [#","waitMs":5000"#, ""] {
-                let body = #"{"rule":"api","key":"k","cost":4\#(wait)}"#
+            let permit = #""rule":"api","key":"k","cost":4"#
+            for body in [#"{\#(permit),"waitMs":5000}"#, "{\(permit)}", #"{"permits":[{\#(permit)}]}"#] {
                 #expect(
                     try await bench.call("POST", "/v1/acquire", body, headers: ["Idempotency-Key: a"]).status == 200)
             }
-            #expect(bench.sleeper.asked.map { ($0 + 50_000_000) / 100_000_000 } == [20, 20])
+            #expect(bench.sleeper.asked.map { ($0 + 50_000_000) / 100_000_000 } == [20, 20, 20])
         }
     }
 
