@@ -69,7 +69,7 @@ package struct Judge {
     /// Notes that a stop has given up the turn of a request that was made at `asked`.
     mutating func gaveUpTurn(of permit: Model.Permit, id: String?, asked: Double, at time: Double) {
         let turns: [Int] = model.turns(of: permit.name)
-        guard let turn = model.leaveTurn(of: permit, id: id, asked: asked) else { return }
+        guard let turn = model.leaveTurn(of: permit, id: id, asked: asked, at: time) else { return }
         _ = check(.commit(id: turn, actual: 0), [Model.Answer(.ok)], isAlone: false, at: time)
         // The due times behind it are fixed. So the bucket may be full when its turn passes unused.
         if turn != turns.last { doubts[permit.name]?.more += Double(permit.cost) }

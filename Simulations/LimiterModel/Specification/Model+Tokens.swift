@@ -56,9 +56,14 @@ extension Model {
                 count(cost, for: name, waits.limits)
             }
             if answer.status == .ok, let (id, life) = held {
+                let finalAt: [Period.Counter: Double] = self[name].windows.reduce(into: [:]) { all, counted in
+                    guard windows[counted.key] != nil, !counted.key.slides else { return }
+                    all[counted.key] = counted.value.end + min(10, counted.key.length / 2)
+                }
                 reservations[id] = Reservation(
                     permit: waits.permit, takenAt: now, deadline: now + life, windows: windows,
-                    credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter, callers: [now])
+                    credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter, callers: [now],
+                    finalAt: finalAt)
             }
             // Only a caller that is over its own limit is blocked, and further requests do not extend the block.
             let isOver: Bool = waits.quota > 0 || waits.rate > 0 && !sparedKeys.contains(name)
@@ -139,7 +144,7 @@ extension Model {
     }
 
     /// The call that was made at `asked` no longer waits. Returns its turn if no repeat does. That must be cancelled.
-    mutating func leaveTurn(of permit: Permit, id: String?, asked: Double) -> Int? {
+    mutating func leaveTurn(of permit: Permit, id: String?, asked: Double, at time: Double) -> Int? {
         for number in turns(of: permit.name).reversed() {
             let turn: Reservation = reservations[number]!
             guard turn.id == id, id != nil || turn.permit == permit,
@@ -147,6 +152,14 @@ extension Model {
             else { continue }
             reservations[number]!.callers.remove(at: at)
             guard turn.callers.count == 1 else { return nil }
+            for (counter, finalAt) in turn.finalAt {
+                let isKept: Bool = turn.windows[counter].flatMap { self[permit.name].windows[counter]?.has($0) } == true
+                // With an id it is undone as a whole or not at all, since its repeat would count again.
+                if id != nil, time >= finalAt || !isKept { return nil }
+                guard time >= finalAt else { continue }
+                reservations[number]!.windows[counter] = nil
+                if counter == turn.paidIn { reservations[number]!.credits = 0 }
+            }
             if let id, self[permit.name].ids[id]?.since == turn.takenAt { self[permit.name].ids[id] = nil }
             return number
         }

@@ -35,6 +35,8 @@ package struct Model {
         /// For a turn: its idempotency key, and when each of the calls that wait for it was made.
         var id: String?
         var callers: [Double]
+        /// When the bill of each window becomes final. A turn that is given up later stays on it.
+        var finalAt: [Period.Counter: Double]
     }
 
     private(set) var rules: [String: Rule] = [:]

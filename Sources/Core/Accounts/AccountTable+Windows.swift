@@ -134,6 +134,19 @@ extension AccountTable {
         return freed
     }
 
+    /// Whether all windows that have counted tokens would take them back. A final one does not, nor one that was reset.
+    func takesBack(_ returned: AccountReturn) -> Bool {
+        allCounters(of: returned.account, by: returned.limits).allSatisfy { terms in
+            guard let period = terms.period, returned.counters.contains(period.counter) else { return true }
+            if case .sliding = period { return true }
+            guard let counter = window(terms, at: clock).stored else { return false }
+            if returned.time >= counter.start { return !terms.isClosed(counter.end, at: clock.time) }
+            let bill: Bill? = storedBill(of: counter, terms.id)
+            return isPrevious(returned.time, to: counter, bill, terms)
+                && !terms.isClosed(bill?.previous.end ?? 0, at: clock.time)
+        }
+    }
+
     private func isPrevious(_ time: Int64, to counter: Counter, _ bill: Bill?, _ terms: CounterTerms?) -> Bool {
         if let bill, bill.current.end == counter.end {
             return counter.previousUsed > 0 && bill.previous.start <= time && time < bill.previous.end

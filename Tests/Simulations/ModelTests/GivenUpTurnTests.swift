@@ -136,6 +136,20 @@ struct GivenUpTurnTests {
         #expect(try turns(at: [2]) + turns(at: [2], id: "a") == [1, 2] && used() == 3)
     }
 
+    @Test(arguments: [false, true]) func aFinalBillNeverChangesAndARepeatIsOnNoOther(hasID: Bool) throws {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 600), quotas: [Model.Quota(10, per: .calendar(.minute))])
+        rule.delay = 3_600
+        run.call(.put(rule))
+        let plain = Model.Call.acquire([Model.Permit("r", "k")])
+        let call: Model.Call = hasID ? .once(id: "a", plain) : plain
+        for asked in [plain, call] { run.perform(.call(asked, node: 0)) }
+        run.perform(.wait(seconds: 80 - run.now.truncatingRemainder(dividingBy: 60)))
+        run.perform(.restart([0]))
+        #expect(run.perform(.call(call, node: 1))[0].isReplayed == hasID)
+        #expect(run.look().map { [$0.quotas[0].previousUsed, $0.quotas[0].used] } == [2, hasID ? 0 : 1])
+        #expect(run.disagreement == nil)
+    }
+
     @Test func aRepeatWithPermitsWaitsForTheTurn() throws {
         put(burst: 1)
         try turns(at: [0])

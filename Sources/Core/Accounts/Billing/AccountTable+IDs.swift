@@ -71,7 +71,9 @@ extension AccountTable {
     mutating func giveUp(_ turn: GivenUpTurn) -> EndedReservation? {
         let call: BucketID = identity(of: turn.key, in: turn.account)
         guard isAhead(turn.due),
-            let tokens = turns.leave(identity(ofTurn: turn.due, of: call), with: turn.tokens, at: clock)
+            let tokens = turns.leave(identity(ofTurn: turn.due, of: call), with: turn.tokens, at: clock),
+            // Its repeat would be on a second bill.
+            tokens.quotas.map({ takesBack($0) }) != false
         else { return nil }
         if ids.entry(call, at: clock)?.result == turn.due { ids.set(call, to: nil) }
         if let counted = tokens.quotas { putBack(counted) }
