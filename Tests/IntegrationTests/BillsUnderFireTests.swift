@@ -16,7 +16,8 @@ extension SystemTests {
             let error: Int = july - 900 - clock.now
             try clock.set(error: error)
             try ClusterHarness.run(nodes: 3, in: network, prepare: { $0.environment = clock.environment }) { cluster in
-                let rule: String = "rules: [{name: api, rate: 100000/s, quota: 100000000/month}]"
+                // A crash may cost six seconds of refill. With a minute's burst, every refusal is wrong.
+                let rule: String = "rules: [{name: api, rate: 6000000/minute, quota: 100000000/month}]"
                 try run("rules", "apply", cluster.folder.write("rules.yaml", rule), at: cluster)
                 try run("key", "set", "api", "prepaid", "--quota", "0/month", at: cluster)
                 let callers: [BilledCaller] = (0..<8).map {
