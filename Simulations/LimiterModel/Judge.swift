@@ -66,7 +66,12 @@ package struct Judge {
         lateBlocks.formUnion(names(of: call).map { model[$0].blockedUntil }.filter { $0 > model.now })
     }
 
-    /// Notes that a stop has given up the turn of a request that was made at `asked`.
+    /// Whether a window that has counted a turn becomes final in this time.
+    func closesWindowOfTurn(during times: ClosedRange<Double>) -> Bool {
+        model.reservations.contains { $0 < 0 && $1.finalAt.values.contains(where: times.contains) }
+    }
+
+    /// Notes that a node has given up the turn of a request that was made at `asked`.
     mutating func gaveUpTurn(of permit: Model.Permit, id: String?, asked: Double, at time: Double) {
         let turns: [Int] = model.turns(of: permit.name)
         guard let turn = model.leaveTurn(of: permit, id: id, asked: asked, at: time) else { return }

@@ -41,6 +41,8 @@ extension SystemTests {
                 try hold(callers[...]) { try restore(cluster) }
                 for caller in callers { caller.stop() }
                 try #require(eventually(within: 60) { callers.allSatisfy(\.hasStopped) })
+                // June's bill waits for the longest turn.
+                try clock.set(error: clock.error + 3_660)
                 try compare(callers.map(\.books), with: cluster)
             }
         }

@@ -47,6 +47,39 @@ extension SystemTests {
             }
         }
 
+        @Test("A waiting call is not billed if it disconnects, or if its node is the last to stop")
+        func turnsThatAreGivenUp() throws {
+            try ClusterHarness.run(nodes: 3) { cluster in
+                try cluster.apply(#"{"rules":[{"name":"r","rate":"1/10m","quota":"100/month"}]}"#)
+                let (last, body) = (cluster.nodes[2], #"{"rule":"r","key":"k","waitMs":3600000}"#)
+                func isUsed(_ tokens: Int) throws -> Bool {
+                    try eventually(within: 30) {
+                        let rows = try last.get("/v1/rules/r/usage").json["usage"] as? [[String: Any]]
+                        return rows?.first?["used"] as? Int == tokens
+                    }
+                }
+                func wait(id: String?) throws -> Socket {
+                    let socket = try Socket(host: last.host, port: last.httpPort, timeout: 30)
+                    let head = "POST /v1/acquire HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: \(body.utf8.count)\r\n"
+                    try socket.write(
+                        Array((head + (id.map { "Idempotency-Key: \($0)\r\n" } ?? "") + "\r\n" + body).utf8))
+                    return socket
+                }
+                try #require(try HTTPCall.send("POST /v1/acquire", port: last.httpPort, body: body).status == 200)
+                var callers = try [nil, "a", "a"].map(wait)
+                try #require(try isUsed(3))
+                callers.removeAll()
+                #expect(try isUsed(1))
+
+                callers = try [nil, "a", "b"].map(wait)
+                try #require(try isUsed(4))
+                for node in cluster.nodes { #expect(cluster.terminate(node) == .exited(0)) }
+                for caller in callers { #expect(try caller.readToEnd().starts(with: "HTTP/1.1 503".utf8)) }
+                try cluster.startAll()
+                #expect(try isUsed(1))
+            }
+        }
+
         /// Stops a node, and starts it again.
         private func stop(
             _ leaving: ClusterHarness.Node, of cluster: ClusterHarness, under streams: [Stream]

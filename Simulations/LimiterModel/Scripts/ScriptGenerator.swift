@@ -49,7 +49,7 @@ package struct ScriptGenerator {
         return [.hurriedCall(call, node: node), .hurriedCall(other, node: otherNode), outer]
     }
 
-    /// Calls that come to wait for their turn at a node that stops.
+    /// Calls that come to wait for their turn, and then disconnect or meet a stop.
     private mutating func queue() -> [ScriptStep] {
         let (name, node): (String, Int) = (pick(["r", "s"]), pick([0, 1, 2]))
         var rule: Model.Rule = rules[name]!
@@ -66,8 +66,12 @@ package struct ScriptGenerator {
         let calls: [ScriptStep] = (0..<3 + choices.count).map { _ in
             .hurriedCall(pick(choices), node: pick([node, 0, 1, 2]))
         }
-        return [.call(.put(rule))] + calls + (chance(30) ? [step(pick([.plan, .change, .rule, .restart]))] : [])
-            + [.restart(pick([[node], [0, 1, 2]])), .call(.key(rule: name, key: asked.key, plan: asked.plan, .look))]
+        let meanwhile: [ScriptStep] =
+            (chance(30) ? [step(pick([.plan, .change, .rule, .restart, .shortWait]))] : [])
+            + (chance(30) ? [.hangUp(node: pick([0, 1, 2]))] : [])
+        let end: ScriptStep = pick([.restart([node]), .restart([0, 1, 2]), .shutDown(last: node), .hangUp(node: node)])
+        let look: ScriptStep = .call(.key(rule: name, key: asked.key, plan: asked.plan, .look))
+        return [.call(.put(rule))] + calls + meanwhile + [end, look] + (chance(50) ? [.call(choices.last!), look] : [])
     }
 
     /// Calls that make a node borrow tokens, and then one that needs about all that is left.

@@ -9,6 +9,10 @@ package enum ScriptStep: Hashable, Sendable {
     case restart([Int])
     /// The same, with a call while they give their ranges back. A node that stops may leave it without an answer.
     case handover(from: [Int], milliseconds: Int, Model.Call, node: Int)
+    /// Stops all nodes one after the other, so that the last one has no majority, and starts them again.
+    case shutDown(last: Int)
+    /// The callers that must still wait at a node for over five seconds disconnect.
+    case hangUp(node: Int)
     /// Kills nodes, and starts them again.
     case crash([Int])
     /// Moves all wall clocks by so many days for three seconds.
@@ -45,6 +49,8 @@ extension ScriptStep: CustomStringConvertible {
         case .restart(let nodes): "stop and start node \(names(nodes))"
         case .handover(let stopping, let milliseconds, let call, let node):
             "stop and start node \(names(stopping)), and \(milliseconds) ms into that, node \(node + 1): \(call)"
+        case .shutDown(let last): "stop the nodes one by one, node \(last + 1) last, and start them"
+        case .hangUp(let node): "those who wait at node \(node + 1) disconnect"
         case .crash(let nodes): "kill and start node \(names(nodes))"
         case .wrongClocks(let days): "move all wall clocks by \(days) days for 3s"
         }

@@ -40,7 +40,8 @@ extension ScriptStep {
         case .hurriedCall(let call, let node, _): [.call(call, node: node)]
         case .handover(_, _, let call, let node): [.call(call, node: node)]
         case .crash(let nodes): [.restart(nodes)]
-        case .call, .wait, .restart, .wrongClocks: []
+        case .shutDown: [.restart([0, 1, 2])]
+        case .call, .wait, .restart, .hangUp, .wrongClocks: []
         }
     }
 }

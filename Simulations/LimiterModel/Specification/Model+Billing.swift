@@ -7,12 +7,14 @@ extension Model {
         var status: Answer.Status
         var since: Double
         var until: Double
+        /// If its turn was given up, its repeat is decided anew. But it counts in no period whose window has kept it.
+        var isGivenUp: Bool = false
+        var keptIn: Set<Period.Counter> = []
     }
 
     /// A call that has succeeded under this id succeeds again, and changes nothing. Any other one gets 422.
     mutating func apply(_ call: Call, once id: String) -> Answer {
         var (trial, names, essence) = (self, names(of: call), call)
-        let answer: Answer = trial.apply(call, at: now)
         var (permits, isCritical, least): ([Permit], Bool, Double) = ([], false, 0)
         func bare(_ permit: Permit) -> Permit { Permit(permit.rule, permit.key, cost: permit.cost) }
         switch call {
@@ -25,11 +27,16 @@ extension Model {
             names = (reservations[number].map { [$0.permit.name] } ?? []) + [Name(rule: "", key: "#\(number)")]
         case .put, .delete, .throttle, .count, .usage, .once: preconditionFailure("\(call) takes no id")
         }
+        let earlier: [Remembered] = names.compactMap { self[$0].ids[id] }
+        let keptIn: Set<Period.Counter> = earlier.first { $0.call == essence }?.keptIn ?? []
+        trial.countedIn = keptIn
+        let answer: Answer = trial.apply(call, at: now)
+        trial.countedIn = []
         // A front end finds these errors before anybody looks for the id.
         guard isKnown(call),
             permits.allSatisfy({ $0.cost <= rules[$0.rule]!.largestCost(of: $0.key, isCritical: isCritical) })
         else { return answer }
-        let known: [Remembered] = names.compactMap { self[$0].ids[id] }
+        let known: [Remembered] = earlier.filter { !$0.isGivenUp }
         guard known.allSatisfy({ $0.call == essence }) else { return Answer(.neverPasses) }
         if let first = known.first {
             var replay = Answer(first.status)
@@ -51,7 +58,7 @@ extension Model {
         for name in names where hasActed {
             let life: Double = (rules[name.rule] ?? rules[names[0].rule])?.rememberIdsFor ?? 3_600
             self[name].ids[id] = Remembered(
-                call: essence, status: answer.status, since: now, until: now + max(least, life))
+                call: essence, status: answer.status, since: now, until: now + max(least, life), keptIn: keptIn)
         }
         return answer
     }

@@ -58,7 +58,7 @@ extension Model {
             if answer.status == .ok, let (id, life) = held {
                 let finalAt: [Period.Counter: Double] = self[name].windows.reduce(into: [:]) { all, counted in
                     guard windows[counted.key] != nil, !counted.key.slides else { return }
-                    all[counted.key] = counted.value.end + min(10, counted.key.length / 2)
+                    all[counted.key] = counted.value.end + min(3_660, counted.key.length / 2)
                 }
                 reservations[id] = Reservation(
                     permit: waits.permit, takenAt: now, deadline: now + life, windows: windows,
@@ -115,6 +115,10 @@ extension Model {
         var opened: [Period.Counter: Double] = [:]
         for (period, tokens) in limits.periods where !limits.quotas.isEmpty {
             var window: Window = window(of: name, period, tokens: tokens)
+            guard !countedIn.contains(period.counter) else {
+                self[name].windows[period.counter] = window
+                continue
+            }
             let credits: Int =
                 period == limits.longest ? min(self[name].credits, max(0, cost - window.room(tokens!))) : 0
             window.take(cost, paying: credits)
@@ -152,15 +156,18 @@ extension Model {
             else { continue }
             reservations[number]!.callers.remove(at: at)
             guard turn.callers.count == 1 else { return nil }
+            var keptIn: Set<Period.Counter> = []
             for (counter, finalAt) in turn.finalAt {
-                let isKept: Bool = turn.windows[counter].flatMap { self[permit.name].windows[counter]?.has($0) } == true
-                // With an id it is undone as a whole or not at all, since its repeat would count again.
-                if id != nil, time >= finalAt || !isKept { return nil }
+                let exists: Bool = turn.windows[counter].flatMap { self[permit.name].windows[counter]?.has($0) } == true
+                if time >= finalAt || !exists { keptIn.insert(counter) }
                 guard time >= finalAt else { continue }
                 reservations[number]!.windows[counter] = nil
                 if counter == turn.paidIn { reservations[number]!.credits = 0 }
             }
-            if let id, self[permit.name].ids[id]?.since == turn.takenAt { self[permit.name].ids[id] = nil }
+            if let id, self[permit.name].ids[id]?.since == turn.takenAt {
+                self[permit.name].ids[id]!.isGivenUp = true
+                self[permit.name].ids[id]!.keptIn.formUnion(keptIn)
+            }
             return number
         }
         return nil

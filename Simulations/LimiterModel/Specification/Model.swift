@@ -47,6 +47,8 @@ package struct Model {
     /// tokens of a rate, and refusals that block nobody.
     var extraUsage: (Name, Rate) -> Double = { _, _ in 0 }
     var sparedKeys: Set<Name> = []
+    /// The periods that have counted the present call already.
+    var countedIn: Set<Period.Counter> = []
 
     package init() {}
 

@@ -24,9 +24,8 @@ extension SimulatedCluster {
 
     /// A process that stops stores the axes once more, and waits for the disk.
     func saveAxesAtStop(of i: Int, _ process: SimulatedNode.Process) {
-        guard !nodes[i].disk.isFull, let saved = process.runtime.savedAxes(at: nodes[i].machineTime(at: time)) else {
-            return
-        }
+        let now: MachineTime = nodes[i].machineTime(at: time)
+        guard !nodes[i].disk.isFull, let saved = process.runtime.savedAxes(atStop: now) else { return }
         nodes[i].disk.savedAxes = saved.encoded
     }
 

@@ -73,7 +73,7 @@ package final class SimulatedNode {
         (wallOffset, wallOffsets) = (wall, wall...wall)
     }
 
-    func clock(at time: Int64) -> ClockTime { clock.reading(at: time) }
+    package func clock(at time: Int64) -> ClockTime { clock.reading(at: time) }
 
     func machineTime(at time: Int64) -> MachineTime {
         MachineTime(boot: UInt64(index + 1) << 32 | boots, clock: clock(at: time), wall: wallOffset + time)

@@ -1,8 +1,10 @@
 import LimiterCore
 import LimiterModel
+import NodeRuntime
 import Simulator
 
-// A request that waits for its turn is judged at once. If its node stops before the turn comes, it is undone.
+// A request that waits for its turn is judged at once. If its node stops or its caller disconnects before the turn
+// comes, it is undone.
 
 extension ModelRun {
     struct Turn {
@@ -11,16 +13,18 @@ extension ModelRun {
         var asked: Double
         var node: Int
         var process: SimulatedNode.Process?
-        var decision: Decision
+        var name: TurnID
     }
 
-    func noteTurn(of call: Model.Call, asked: Double, at node: Int, _ decision: Decision) {
-        guard case .acquire(let permits, _) = call.plain, decision.isAllowed, decision.dueIn > 0 else { return }
+    func noteTurn(of call: Model.Call, as request: Call, asked: Double, at node: Int, _ decision: Decision) {
+        guard case .acquire(let permits, _) = call.plain, decision.isAllowed,
+            let name = TurnID(of: decision, about: request.request.bucket.id)
+        else { return }
         let id: String? = if case .once(let id, _) = call { id } else { nil }
         turns.append(
             Turn(
                 permit: permits[0], id: id, asked: asked, node: node, process: cluster.nodes[node].process,
-                decision: decision)
+                name: name)
         )
     }
 
@@ -28,10 +32,49 @@ extension ModelRun {
     func stop(_ nodes: [Int]) {
         cluster.stop(nodes)
         for turn in turns.reversed() where turn.process === cluster.nodes[turn.node].process {
-            if turn.process?.hasGivenUp(turn.decision) == true {
+            if turn.process?.hasGivenUp(turn.name.due) == true {
                 judge.gaveUpTurn(of: turn.permit, id: turn.id, asked: turn.asked, at: now)
             }
         }
         turns.removeAll { nodes.contains($0.node) }
+    }
+
+    /// The last node has no majority, so its next process gives its turns up.
+    func shutDown(last: Int) {
+        waitUntilNoWindowCloses()
+        catchUp()
+        let waiting: [Turn] = turns.filter { $0.node == last }
+        for node in [(last + 1) % 3, (last + 2) % 3, last] {
+            stop([node])
+            waitUntilStopped([node])
+        }
+        start([0, 1, 2], afterCrash: false)
+        // A rate takes no turn back that has passed meanwhile.
+        let passed: ClockTime = cluster.nodes[last].clock(at: cluster.time)
+        for turn in waiting where turn.name.due < passed && turn.process?.hasGivenUp(turn.name.due) == true {
+            judge.mayLoseTokens(of: .acquire([turn.permit]))
+        }
+    }
+
+    func hangUp(at node: Int) {
+        waitUntilNoWindowCloses()
+        let soon: ClockTime = cluster.nodes[node].clock(at: cluster.time) + 5 * ModelRun.second
+        let leaves = { (turn: Turn) in turn.process === self.cluster.nodes[node].process && turn.name.due > soon }
+        let gone: [Turn] = turns.filter(leaves)
+        turns.removeAll(where: leaves)
+        cluster.act(node) { runtime, now in runtime.abandon(gone.map(\.name), now: now) }
+        for hasID in [false, true] {
+            // A repeat has three seconds to take the place.
+            if hasID { cluster.run(for: 3 * ModelRun.second) }
+            for turn in gone.reversed() where (turn.id != nil) == hasID {
+                judge.gaveUpTurn(of: turn.permit, id: turn.id, asked: turn.asked, at: now)
+            }
+        }
+        cluster.run(for: ModelRun.second / 10)
+    }
+
+    /// The judge could not tell whether such a window takes a turn back.
+    private func waitUntilNoWindowCloses() {
+        while judge.closesWindowOfTurn(during: now - 1...now + 10) { wait(1) }
     }
 }

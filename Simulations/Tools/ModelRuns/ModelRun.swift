@@ -98,6 +98,8 @@ package final class ModelRun {
                 cluster.run(for: 2 * ModelRun.second)
             }
             startWhenStopped(stopping)
+        case .shutDown(let last): shutDown(last: last)
+        case .hangUp(let node): hangUp(at: node)
         case .crash(let nodes):
             catchUp()
             for node in nodes { cluster.crash(node, parts: 3) }
@@ -135,10 +137,14 @@ package final class ModelRun {
     }
 
     /// A leader moves the log's clock each second, but not in time that was skipped. It must do so before it stops.
-    private func catchUp() { if caughtUpAt > cluster.time { cluster.run(for: caughtUpAt - cluster.time) } }
+    func catchUp() { if caughtUpAt > cluster.time { cluster.run(for: caughtUpAt - cluster.time) } }
+
+    func waitUntilStopped(_ nodes: [Int]) {
+        _ = cluster.run(atMost: 5 * ModelRun.second) { cluster in nodes.allSatisfy { !cluster.living.contains($0) } }
+    }
 
     private func startWhenStopped(_ nodes: [Int]) {
-        _ = cluster.run(atMost: 5 * ModelRun.second) { cluster in nodes.allSatisfy { !cluster.living.contains($0) } }
+        waitUntilStopped(nodes)
         start(nodes, afterCrash: false)
     }
 

@@ -2,19 +2,19 @@ import Accounts
 import Basics
 package import LimiterCore
 
-// A request that waits for its turn has its tokens already. If this node stops before the turn comes, its caller gets
-// an error, and they go back.
+// A request that waits for its turn has its tokens already. They go back if its caller disconnects, or if this node
+// stops before the turn comes.
 
 extension Holder {
     /// A request that waits.
     struct Turn {
-        var due: ClockTime
-        /// The tokens of its rate, under the id of their admission. A repeat has taken none.
-        var rate: Reserved?
-        /// What its quotas have counted.
+        var id: TurnID
+        /// What the log hears if it is given up. Repeats may wait at other nodes, and the log outlives the owners.
+        var givenUp: GivenUpTurn
+        /// What its quotas have counted, unless `givenUp` has that. It may belong to an allowance.
         var counted: AccountResult?
-        /// Set if it has an idempotency key. Repeats may wait at other nodes, so the log decides what goes back.
-        var shared: GivenUpTurn?
+        /// When it is given up, because its caller has disconnected.
+        var endsAt: ClockTime?
     }
 
     /// The turns of this process's own callers. Some of them may have come.
@@ -23,9 +23,13 @@ extension Holder {
         fileprivate var sweepsAtCount: Int = 0
         /// Later ones are given up.
         fileprivate var last: ClockTime?
+        /// When the list is next searched for turns whose callers have disconnected.
+        fileprivate var reviewsAt: ClockTime = .distantFuture
 
-        /// At least so many of the latest ones are known.
-        fileprivate static let maximumCount: Int = 32_768
+        /// How long the turn of a call with an idempotency key stays after its caller has disconnected, so that a
+        /// repeat keeps the place. In nanoseconds.
+        fileprivate static let repeatTime: Int64 = 3_000_000_000
+        fileprivate static let reviewInterval: Int64 = 20_000_000
 
         /// Whether some have yet to be given up.
         var areEnding: Bool { last != nil && !list.isEmpty }
@@ -44,20 +48,24 @@ extension Holder {
         of waiting: Waiting, in call: OpenCalls.Call?, taken: (admission: AdmissionID, bucket: BucketID)?,
         now: ClockTime
     ) {
-        let due: ClockTime = decided[decided.count - 1].decision.turn
-        guard due > now, !role.isClient, waiting.sink >= 0, knowsCalls,
+        guard decided[decided.count - 1].decision.turn > now, !role.isClient, waiting.sink >= 0, knowsCalls,
             case let request = call?.steps.permits[0].request ?? waiting.request, !request.bucket.isShadow,
+            let name = TurnID(of: decided[decided.count - 1].decision, about: request.bucket.id),
             let key = identity(of: request.bucket, key: request.keyBytes)?.id
         else { return }
-        var turn = Turn(due: due, counted: call?.steps.permits[0].account)
+        var turn = Turn(id: name, givenUp: GivenUpTurn(call?.id?.key, of: key, due: call?.firstResult ?? 0))
+        // A repeat has taken nothing.
         if let (admission, bucket) = taken {
             var part = Reserved.Part(account: key, rule: request.bucket.ruleHash, cost: request.cost)
             part.rate = Reserved.Rate(bucket: bucket, range: request.bucket.range, takenAt: .never, drainTime: 0)
-            turn.rate = Reserved(id: admission.value, life: 0, caller: 0, cost: request.cost, parts: [part])
+            let rate = Reserved(id: admission.value, life: 0, caller: 0, cost: request.cost, parts: [part])
+            let counted: AccountResult? = call?.steps.permits[0].account
+            let quotas: AccountReturn? = call?.id == nil ? nil : counted.flatMap { $0.view.returning($0.tokens) }
+            turn.givenUp.tokens = GivenUpTurn.Tokens(rate: rate, quotas: quotas)
+            if call?.id == nil { turn.counted = counted }
         }
-        if let call, let id = call.id { turn.shared = GivenUpTurn(id.key, of: key, due: call.firstResult) }
         if turns.list.count >= turns.sweepsAtCount {
-            turns.list = turns.list.filter { $0.due > now }.suffix(Turns.maximumCount)
+            turns.list = turns.list.filter { $0.id.due > now || $0.endsAt != nil }.suffix(TurnID.maximumCount)
             turns.sweepsAtCount = 2 * turns.list.count
         }
         turns.list.append(turn)
@@ -66,20 +74,36 @@ extension Holder {
     /// Gives up all turns after `last`, also those of later requests. The front ends must know that already.
     package mutating func endTurns(after last: ClockTime) { turns.last = last }
 
-    /// Returns whether it has given up any. `now` must be read after the front ends were told.
-    package mutating func giveUpTurns(store: some AllowanceStore, now: ClockTime) -> Bool {
-        guard turns.areEnding, let last = turns.last else { return false }
-        // The latest first, so that few others have to move.
-        for turn in turns.list.takeAll().reversed() where turn.due > max(last, now) {
-            if var shared = turn.shared {
-                let quotas: AccountReturn? = turn.counted.flatMap { $0.view.returning($0.tokens) }
-                shared.tokens = turn.rate.map { GivenUpTurn.Tokens(rate: $0, quotas: quotas) }
-                accounts.send(.giveUp(shared), OpenAccounts.Asked(concernsLoan: true, since: now))
-            } else if let rate = turn.rate {
-                refund(rate.parts[0], used: 0, as: rate.id, for: nil, store: store, now: now)
-                if let counted = turn.counted { accounts.unused.append((counted.view, counted.tokens)) }
-            }
+    /// Takes the turns whose callers have disconnected.
+    package mutating func abandon(_ abandoned: [TurnID], now: ClockTime) {
+        guard !abandoned.isEmpty else { return }
+        // Repeats of one call may have the same.
+        var counts: [TurnID: Int] = Dictionary(abandoned.map { ($0, 1) }, uniquingKeysWith: +)
+        for i in turns.list.indices where turns.list[i].endsAt == nil && counts[turns.list[i].id] != nil {
+            let turn: Turn = turns.list[i]
+            counts.add(-1, to: turn.id)
+            turns.list[i].endsAt =
+                turn.givenUp.key == nil ? now : min(now + Turns.repeatTime, turn.id.due + -Decision.shortWait)
         }
-        return true
+        turns.reviewsAt = now
+    }
+
+    /// Returns whether it has given up any. `now` must be read after the front ends were told.
+    package mutating func giveUpTurns(now: ClockTime) -> Bool {
+        guard turns.reviewsAt <= now || turns.areEnding else { return false }
+        let last: ClockTime? = turns.last
+        func hasEnded(_ turn: Turn) -> Bool {
+            guard let last else { return turn.endsAt ?? .distantFuture <= now }
+            return turn.endsAt != nil || turn.id.due > max(last, now)
+        }
+        let ended: [Turn] = turns.list.filter(hasEnded)
+        turns.list.removeAll { last != nil || hasEnded($0) }
+        turns.reviewsAt = max(turns.list.lazy.compactMap(\.endsAt).min() ?? .distantFuture, now + Turns.reviewInterval)
+        // The latest first, so that few others have to move.
+        for turn in ended.reversed() {
+            accounts.send(.giveUp(turn.givenUp), OpenAccounts.Asked(concernsLoan: true, since: now))
+            if let counted = turn.counted { accounts.unused.append((counted.view, counted.tokens)) }
+        }
+        return !ended.isEmpty
     }
 }

@@ -107,7 +107,7 @@ public struct Holder: ~Copyable {
     /// that it is connected to.
     var owners: [NodeProcessID?]
     /// When each range lost its owner; nil while it has one.
-    package internal(set) var ownerlessSince: [ClockTime?]
+    var ownerlessSince: [ClockTime?]
     /// The newest epoch of each range in this node's own log; a client has none.
     var epochs = [UInt64](repeating: 0, count: RangeID.count)
     /// The floor of each range in this node's own log, which says when an owner has last crashed.

@@ -158,13 +158,21 @@ extension NodeRuntime {
             }
         }
         let hasAsked: Bool = submitOwnOperations(now: now)
-        var batches: [AccountBatch] = accountBatcher.flush(applied: state.applied, now: now, isTick: isTick)
+        var batches: [AccountBatch] = dueBatches(now: now, isTick: isTick)
         for i in batches.indices where state.format >= .calls { batches[i].deadline = deadline(now: now) }
         // A batch that is not appended is lost. The batcher repeats it later.
         for i in batches.indices where raft.role != .leader || stamp(&batches[i], now: now) {
             _ = propose(.accounts(batches[i]))
         }
         return hasReturned || hasAsked || !batches.isEmpty
+    }
+
+    private mutating func dueBatches(now: ClockTime, isTick: Bool) -> [AccountBatch] {
+        guard leftovers.remain(beside: state.accounts) else {
+            return accountBatcher.flush(applied: state.applied, now: now, isTick: isTick)
+        }
+        // The replica may not have come to the entry of their format yet.
+        return raft.leader != nil && state.format >= .calls ? leftovers.flush(now: now) : []
     }
 
     /// Passes the holder's operations to the batcher. Returns whether there were any.

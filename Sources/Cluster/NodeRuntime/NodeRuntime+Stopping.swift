@@ -23,6 +23,9 @@ extension NodeRuntime {
         drain()
     }
 
+    /// Gives up the turns of callers that have disconnected.
+    package mutating func abandon(_ turns: [TurnID], now: ClockTime) { holder.abandon(turns, now: now) }
+
     var isDraining: Bool { drainsSince != nil }
 
     /// Whether this node has returned its allowances, and given away all ranges and, if another node can take it, the

@@ -70,6 +70,9 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// Whether the leader has said that no other node needs this one.
     var mayStop = false
     var outage: Outage?
+    var leftovers = LeftoverBatches()
+    /// Whether the node has last said that it is ready. Then a failover does not change that.
+    package var wasReady: Bool = false
     /// The first tick at which owners may be asked for their axes again.
     var nextAxesQuestion: UInt64 = 0
     /// Whether another node has measured an outage by its wall clock, and this process should say what it knows.

@@ -46,8 +46,8 @@ package struct AccountBatcher: Sendable {
             guard now - since > AccountBatcher.requestTimeout else { return false }
             return switch operation {
             case .request, .lockOut, .reserve, .end, .plain, .forgetIDs: true
-            case .change, .setClock, .readClock, .giveUp: now - since > AccountBatcher.changeTimeout
-            case .putBack, .drains: false
+            case .change, .setClock, .readClock: now - since > AccountBatcher.changeTimeout
+            case .putBack, .giveUp, .drains: false
             }
         }
     }
@@ -98,7 +98,7 @@ package struct AccountBatcher: Sendable {
     /// A batch must stay below Raft's limit for a proposal, which is a mebibyte.
     private static var maximumBytes: Int { 1_000_000 }
     /// How long a batch waits before it is repeated, in nanoseconds.
-    private static var proposalTimeout: Int64 { 150_000_000 }
+    static var proposalTimeout: Int64 { 150_000_000 }
     /// How long the node's estimate of the cluster's time holds. Wall clocks may jump, and the node may be cut off.
     private static var anchorLife: Int64 { 1_000_000_000 }
     /// Operations that have waited so long for a batch are dropped, since nobody waits for them any more.
@@ -169,7 +169,7 @@ package struct AccountBatcher: Sendable {
     private mutating func add(_ pending: consuming Pending) -> AccountOutcome? {
         if queue.count >= Self.maximumQueued {
             // Tokens that come back have room of their own.
-            guard case .putBack = pending.operation, queue.count < 2 * Self.maximumQueued else {
+            guard pending.operation.returnsTokens, queue.count < 2 * Self.maximumQueued else {
                 return Self.failure(.overloaded, of: pending.operation)
             }
         }
@@ -238,6 +238,22 @@ package struct AccountBatcher: Sendable {
                 AccountBatch(proposer: process, number: inFlight[i].number, after: applied, operations: operations))
         }
         return due
+    }
+
+    /// The ``LeftoverBatches`` of this process, which must propose nothing afterwards.
+    package func leftovers(applied: LogIndex) -> [AccountBatch] {
+        var batches: [(number: UInt64, pending: [Pending])] = inFlight.map { ($0.number, $0.pending) }
+        let size: Int = Self.maximumBytes / 1_024
+        for (number, start) in zip(nextBatch..., stride(from: 0, to: queue.count, by: size)) {
+            batches.append((number, Array(queue[start...].prefix(size))))
+        }
+        var room: Int = LeftoverBatches.maximumOperations
+        return batches.compactMap { number, pending in
+            let kept: [AccountOperation] = Array(pending.map(\.operation).filter(\.returnsTokens).prefix(room))
+            room -= kept.count
+            return kept.isEmpty
+                ? nil : AccountBatch(proposer: process, number: number, after: applied, operations: kept)
+        }
     }
 
     /// Repeats the batches in flight with the next flush, because they may have been lost with a leader.

@@ -79,7 +79,7 @@ package struct AccountImage: Sendable {
         plain.encode(into: &writer, at: clock)
         books.encode(into: &writer, at: clock)
         ids.encode(into: &writer, at: clock)
-        turns.encode(into: &writer, at: clock)
+        turns.encode(into: &writer, at: clock, ids: ids)
     }
 }
 

@@ -107,6 +107,14 @@ public enum AccountOperation: Hashable, Sendable {
         }
     }
 
+    /// Whether it only brings tokens back.
+    var returnsTokens: Bool {
+        switch self {
+        case .putBack, .giveUp: true
+        case .request, .lockOut, .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs: false
+        }
+    }
+
     /// Whether log format 11 has it.
     var isOfFormat11: Bool {
         switch self {

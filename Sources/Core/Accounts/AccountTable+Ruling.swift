@@ -13,7 +13,7 @@ extension AccountTable {
         var paid: Int64 = 0
         /// Whether the account is from before log format 12, and the request has its name.
         var bringsName: Bool = false
-        /// Whether it is a repeat, and the first call can still be given up.
+        /// Whether it repeats a call that has had to wait, and so might still be given up.
         var joinsTurn: Bool = false
         var block: Block?
         /// The steady time until which earlier allowances may come back; 0 if none can.
@@ -105,12 +105,16 @@ extension AccountTable {
         if returnsUntil > 0 { answer.borrowed = loans.tokens(of: request.account, since: lentSince, at: clock) }
         if !isOrdinary { answer.particulars = windows.compactMap(\.particulars) }
         answer.life = max(0, min(AccountAnswer.maximumLife, end - clock.time - AccountTable.endingMargin))
-        if let call = request.id, let known = recall(call, in: request.account, at: clock) {
-            (answer.refusal, answer.firstResult) = (known.refusal, known.firstResult)
-            answer.windows = ShortList(windows.lazy.compactMap(\.figures))
-            ruling.answer = answer
-            ruling.joinsTurn = known.refusal == .replayed && call.reservation == 0 && isAhead(known.firstResult)
-            return
+        if let call = request.id {
+            let earlier: RememberedCalls.Entry? = ids.entry(identity(of: call.key, in: request.account), at: clock)
+            if let known = recall(call, after: earlier) {
+                (answer.refusal, answer.firstResult) = (known.refusal, known.firstResult)
+                answer.windows = ShortList(windows.lazy.compactMap(\.figures))
+                ruling.answer = answer
+                ruling.joinsTurn = known.refusal == .replayed && call.reservation == 0 && known.firstResult != 0
+                return
+            }
+            if earlier != nil { spare(&windows, thatHave: call, in: &answer) }
         }
         count(request, room: room, first: first, options: options, in: &answer)
         let isRefused: Bool = answer.admitted < request.count
@@ -228,5 +232,6 @@ extension AccountTable {
             let isChanged: Bool = windows[i].slide == nil ? windows[i].counter != windows[i].stored : counted > 0
             windows[i].isChanged = isChanged || request.purpose == .reset
         }
+        if request.id != nil, !windows.isEmpty, windows.allSatisfy(\.isSpared) { ruling.answer.counted = 0 }
     }
 }

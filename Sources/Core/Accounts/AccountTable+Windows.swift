@@ -11,6 +11,8 @@ extension AccountTable {
         var isOpen: Bool
         /// Whether a ruling stores it.
         var isChanged: Bool = false
+        /// Whether it counts nothing, because an earlier window has the call.
+        var isSpared: Bool = false
         var fromCredits: Int64 = 0
         var slide: SlidingUsage?
 
@@ -46,6 +48,7 @@ extension AccountTable {
 
         /// Counts tokens. Returns how many of them credits have paid for.
         mutating func count(_ tokens: Int64, at time: Int64) -> Int64 {
+            if isSpared { return 0 }
             let paid: Int64 = terms.credits.map { min($0, max(0, max(0, tokens) - (room ?? 0))) } ?? 0
             (counter.used, fromCredits) = (
                 max(0, (Amount(counter.used) + tokens).value), (Amount(fromCredits) + paid).value
@@ -77,19 +80,25 @@ extension AccountTable {
 
     /// Takes back the rest of an allowance, or the tokens of a call that has not passed. They make up for what
     /// charges have overdrawn since, then for credits, and then for the quota.
-    mutating func putBack(_ returned: AccountReturn) {
+    ///
+    /// Returns the counters whose window has kept them, because it is final or gone. A sliding quota has no windows.
+    @discardableResult
+    mutating func putBack(_ returned: AccountReturn) -> [BucketID] {
         loans.end(lentAt: returned.time, of: returned.account)
-        // The clock was set back since, so nobody knows their window.
-        if knowsCalls, returned.time > clock.time { return }
-        let present: ShortList<CounterTerms> = allCounters(of: returned.account, by: returned.limits)
         let named: [BucketID] = returned.counters.map { CounterTerms.id(ofCounter: $0, in: returned.account) }
+        // The clock was set back since, so nobody knows their window.
+        if knowsCalls, returned.time > clock.time { return named }
+        let present: ShortList<CounterTerms> = allCounters(of: returned.account, by: returned.limits)
+        var keeping: [BucketID] = []
         for id in named.isEmpty ? present.map(\.id) : named {
             let terms: CounterTerms? = present.first { $0.id == id }
             let most: Int64 = terms?.takesCredits == false ? 0 : returned.tokens
             let credits: Int64? = putBack(
                 returned.tokens, credits: most, countedAt: returned.time, to: id, terms, earlier: returned.earlier)
             books.addCredits(credits ?? 0, to: returned.account)
+            if credits == nil, terms?.period?.isSliding == false { keeping.append(id) }
         }
+        return keeping
     }
 
     /// Takes tokens off the window in which they were counted, if that is the latest one or the one before. Returns
@@ -132,19 +141,6 @@ extension AccountTable {
         }
         store(counter, as: id)
         return freed
-    }
-
-    /// Whether all windows that have counted tokens would take them back. A final one does not, nor one that was reset.
-    func takesBack(_ returned: AccountReturn) -> Bool {
-        allCounters(of: returned.account, by: returned.limits).allSatisfy { terms in
-            guard let period = terms.period, returned.counters.contains(period.counter) else { return true }
-            if case .sliding = period { return true }
-            guard let counter = window(terms, at: clock).stored else { return false }
-            if returned.time >= counter.start { return !terms.isClosed(counter.end, at: clock.time) }
-            let bill: Bill? = storedBill(of: counter, terms.id)
-            return isPrevious(returned.time, to: counter, bill, terms)
-                && !terms.isClosed(bill?.previous.end ?? 0, at: clock.time)
-        }
     }
 
     private func isPrevious(_ time: Int64, to counter: Counter, _ bill: Bill?, _ terms: CounterTerms?) -> Bool {

@@ -141,17 +141,17 @@ package struct AccountTable: ~Copyable {
     }
 
     /// Whether a batch is newer than all of its node that have counted. Tokens would come back twice otherwise.
+    func isNew(_ batch: AccountBatch) -> Bool {
+        guard let known = proposers.first(where: { $0.process.node == batch.proposer.node }) else { return true }
+        // An earlier process cannot have applied an entry that a later one has proposed.
+        return known.process == batch.proposer ? batch.number > known.number : batch.after >= known.since
+    }
+
+    /// Notes a batch as the last one of its node. Returns false if it is not new.
     private mutating func accept(_ batch: AccountBatch, at index: LogIndex) -> Bool {
-        var since: LogIndex = index
-        if let at = proposers.firstIndex(where: { $0.process.node == batch.proposer.node }) {
-            let known: Proposer = proposers[at]
-            // An earlier process cannot have applied an entry that a later one has proposed.
-            guard known.process == batch.proposer ? batch.number > known.number : batch.after >= known.since else {
-                return false
-            }
-            if known.process == batch.proposer { since = known.since }
-            proposers.remove(at: at)
-        }
+        guard isNew(batch) else { return false }
+        let since: LogIndex = proposers.first { $0.process == batch.proposer }?.since ?? index
+        proposers.removeAll { $0.process.node == batch.proposer.node }
         proposers.append(Proposer(process: batch.proposer, number: batch.number, since: since))
         if proposers.count > AccountTable.maximumProposers { proposers.removeFirst() }
         return true
@@ -281,7 +281,7 @@ package struct AccountTable: ~Copyable {
         plain.sweep(steps, at: clock)
         books.sweep(steps, at: clock)
         ids.sweep(steps, at: clock)
-        turns.sweep(steps, at: clock)
+        turns.sweep(steps, at: clock, ids: ids)
         loans.sweep(at: clock)
         for (limit, unnamed) in freed {
             keysByLimit.move(from: limit, to: nil)

@@ -15,6 +15,20 @@ import Testing
         ]
     }
 
+    @Test func survivorsStayReadyUnlessTheyHaveNoMajority() throws {
+        let cluster = cluster(seed: 1, try Self.rules())
+        for i in cluster.living { cluster.act(i) { runtime, _ in runtime.wasReady = true } }
+        func reasonsAfterALoss() -> Set<String> {
+            cluster.crash(cluster.leader!, parts: 0)
+            return (0..<200).reduce(into: []) { reasons, _ in
+                cluster.run(for: 10 * millisecond)
+                reasons.formUnion(cluster.living.compactMap { cluster.act($0) { $0.notReadyReason(now: $1) } })
+            }
+        }
+        #expect(reasonsAfterALoss() == [])
+        #expect(reasonsAfterALoss().contains { $0.hasPrefix("no leader is known") })
+    }
+
     /// Puts load on a fast and a slow key that the victim owns, and on one that it does not own.
     private func watched(_ cluster: SimulatedCluster, victim: Int, seconds: Int64) -> (
         fast: String, slow: String, other: String

@@ -30,6 +30,14 @@ struct SavedAxesTests {
         #expect(seconds(boot: 8, clock: 5, wall: 5_030, .sameBoot) == nil)
     }
 
+    @Test func theFileOfAReleaseOpens() throws {
+        // It lacks the empty list of leftovers.
+        var writer = ByteWriter()
+        writer.write(raw: [1] + saved.encoded.dropFirst().dropLast(8))
+        writer.write(CRC32C.checksum(writer.bytes))
+        #expect(try SavedAxes(decoding: writer.bytes) == saved)
+    }
+
     @Test func anyDamageIsNoticed() throws {
         let bytes = saved.encoded
         #expect(try SavedAxes(decoding: bytes) == saved)

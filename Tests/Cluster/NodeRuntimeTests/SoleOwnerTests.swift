@@ -47,6 +47,7 @@ import Testing
     @Test(.long) func allNodesStayReadyWhileRangesMove() throws {
         let cluster = try threeNodes(seed: 5)
         cluster.drive(0, perSecond: 200, for: 5 * second)
+        for i in cluster.living { cluster.act(i) { runtime, _ in runtime.wasReady = true } }
         var unready: Set<String> = []
         for _ in 0..<5_000 {
             cluster.run(for: millisecond)

@@ -32,6 +32,46 @@ struct AccountBatcherTests {
         }
     }
 
+    /// Of three returns, two are in flight when their process stops. The log gets `arrived` of those all the same.
+    @Test(arguments: 0...2) func leftoversCountOnce(arrived: Int) {
+        var node = Node()
+        node.ledger.follow([rule(quota(100))])
+        let context = AccountBatcher.Context(budget: 1_000, drift: .standard, isCurrent: true)
+        _ = node.ask(1)
+        let first = node.flush()[0]
+        guard case .answer(let answer)? = node.ledger.apply(first)?[0] else { preconditionFailure("no answer") }
+        _ = node.batcher.applied(
+            first.number, outcomes: [.answer(answer)], clock: node.ledger.table.clock, now: node.now)
+        let charge = AccountBatch(
+            proposer: NodeProcessID(node: NodeID(2), incarnation: 1), number: 1, after: 0,
+            operations: [.request(node.ledger.request(cost: 9))])
+        _ = node.ledger.apply(charge)
+        var sent: [AccountBatch] = []
+        for tokens: Int64 in [1, 2, 4] {
+            let returned = AccountReturn(tokens, of: node.ledger.account("k"), node.ledger.limits(), countedBy: answer)
+            _ = node.batcher.submit(
+                .putBack(returned), for: .nobody, table: node.ledger.table, context: context, now: node.now)
+            sent += node.flush()
+        }
+        _ = node.ask(2)
+        let stored = node.batcher.leftovers(applied: node.ledger.index)
+        for batch in sent.prefix(arrived) { _ = node.ledger.apply(batch) }
+        var proposed = 0
+        // The second process finds the file of the first one again.
+        for _ in 0..<2 {
+            var leftovers = LeftoverBatches(stored)
+            while leftovers.remain(beside: node.ledger.table), proposed < 10 {
+                for batch in leftovers.flush(now: node.now) { _ = node.ledger.apply(batch) }
+                proposed += 1
+            }
+        }
+        let used = node.ledger.table.ruling(
+            on: node.ledger.request(cost: 0), at: node.ledger.table.clock, drift: .standard
+        )
+        .answer.windows[0].used
+        #expect(sent.count == 2 && proposed == 3 - arrived && used == 3)
+    }
+
     @Test func aBatchThatWasOvertakenCountsOnceUnderANewNumber() {
         var node = Node()
         _ = node.ask(1)
@@ -114,7 +154,7 @@ struct AccountBatcherTests {
         var ledger = Ledger(rule(quota(50, .calendar(.week)), blockFor: hour))
         var random = SplitMix64(seed: 3)
         let window = try CallerWindow(tokens: 9, end: .after(hour), options: [.isBounded, .saturates, .followsEnd])
-        var turn = GivenUpTurn(try #require(IdempotencyKey("a")), of: ledger.account("k"), due: .max)
+        var turn = GivenUpTurn(IdempotencyKey("a"), of: ledger.account("k"), due: .max)
         turn.tokens = GivenUpTurn.Tokens(rate: Reserved(id: 1, life: 0, caller: 0, cost: 1, parts: []), quotas: nil)
         let operations: [AccountOperation] = [
             .request(ledger.request(3, cost: 1 << 59, want: 1 << 59, purpose: .charge)),

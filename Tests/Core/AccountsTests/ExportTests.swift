@@ -105,7 +105,9 @@ struct ExportTests {
         var part = Reserved.Part(account: ledger.account("k"), rule: 0, cost: 10)
         (part.limits, part.time) = (ledger.limits(), answer.time)
         _ = ledger.apply(.reserve(Reserved(id: 1, life: hour, caller: 0, cost: 10, parts: [part]), call: 0))
-        ledger.wait(60 * second)
+        // The reservation ages by steady time.
+        ledger.wall += hour
+        ledger.wait(62 * second)
         var lines = ledger.usage(.previous)
         _ = ledger.apply(.end(reservation: 1, actual: 4))
         ledger.putBack(20, of: answer)

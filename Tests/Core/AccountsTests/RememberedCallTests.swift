@@ -55,11 +55,11 @@ struct RememberedCallTests {
     }
 
     /// Counts 3 tokens under the id "a", with a turn in a minute. Returns what its first caller and a repeat give up.
-    private func wait(in ledger: inout Ledger) throws -> (first: GivenUpTurn, repeated: GivenUpTurn) {
+    private func wait(in ledger: inout Ledger) -> (first: GivenUpTurn, repeated: GivenUpTurn) {
         var request = ledger.named(3, id: "a")
         request.id!.wait = 60 * second
         guard case .answer(let answer) = ledger.apply(.request(request)) else { preconditionFailure("no answer") }
-        let repeated = GivenUpTurn(try #require(IdempotencyKey("a")), of: request.account, due: answer.firstResult)
+        let repeated = GivenUpTurn(IdempotencyKey("a"), of: request.account, due: answer.firstResult)
         var first = repeated
         first.tokens = GivenUpTurn.Tokens(
             rate: Reserved(id: 7, life: 0, caller: 0, cost: 3, parts: []),
@@ -69,7 +69,7 @@ struct RememberedCallTests {
 
     @Test func aSnapshotKeepsWhoWaitsForATurnAndWhatItHasTaken() throws {
         var ledger = Ledger(rule(quota(5)))
-        let (first, repeated) = try wait(in: &ledger)
+        let (first, repeated) = wait(in: &ledger)
         for _ in 0..<2 { ledger.take(3, id: "a") }
         var outcomes: [AccountOutcome] = []
         for turn in [first, repeated, repeated] {
@@ -81,16 +81,32 @@ struct RememberedCallTests {
         #expect(used == 0 && again.counted == 3)
     }
 
-    @Test func aReplicaAnswersARepeatOnlyOnceItsTurnCannotBeGivenUp() throws {
+    /// Times are in seconds, and the turn comes at 60.
+    @Test(arguments: [(nil, 600, 0), (30, 600, 3), (90, 600, 3), (nil, 3_700, 3)] as [(Int64?, Int64, Int64)])
+    func aPastTurnIsGivenUpOnlyIfNoRepeatCanHaveHadIt(repeatedAt: Int64?, givenUpAt: Int64, used: Int64) throws {
         var ledger = Ledger(rule(quota(5)))
-        let first = try wait(in: &ledger).first
-        var estimate = ledger.table.clock
-        estimate.time += 61 * second
-        let early = ledger.table.ruling(on: ledger.named(3, id: "a"), at: estimate, drift: .standard)
-        ledger.wait(61 * second)
-        let outcome = ledger.apply(.giveUp(first))
-        let late = ledger.table.ruling(on: ledger.named(3, id: "a"), at: ledger.table.clock, drift: .standard)
-        #expect(!early.isReadOnly && outcome == .ended(nil) && late.isReadOnly && late.answer.refusal == .replayed)
+        let first = wait(in: &ledger).first
+        if let repeatedAt {
+            ledger.wait(repeatedAt * second)
+            let ruling = ledger.table.ruling(on: ledger.named(3, id: "a"), at: ledger.table.clock, drift: .standard)
+            #expect(!ruling.isReadOnly)
+            ledger.take(3, id: "a")
+        }
+        ledger.wait((givenUpAt - (repeatedAt ?? 0)) * second)
+        _ = ledger.apply(.readClock)
+        try ledger.restart()
+        _ = ledger.apply(.giveUp(first))
+        let found = ledger.look()[0].used
+        #expect(found == used)
+    }
+
+    @Test func aRepeatThatCountsNowhereHasNothingToReturn() {
+        var ledger = Ledger(rule(quota(5, .calendar(.minute))))
+        let first = wait(in: &ledger).first
+        ledger.wait(95 * second)
+        _ = ledger.apply(.giveUp(first))
+        let (again, other) = (ledger.take(3, id: "a"), ledger.take(5))
+        #expect(again.admitted == 1 && again.counted == 0 && other.admitted == 1)
     }
 
     @Test func anIdTakesLessThan64Bytes() {

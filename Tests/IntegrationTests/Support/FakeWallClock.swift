@@ -6,7 +6,7 @@ final class FakeWallClock {
     private let library: String
     /// It starts at noon on 15 June 2027, so that no month ends during a test.
     private let base: Int = 1_813_060_800 - Int(Date().timeIntervalSince1970)
-    private var error: Int = 0
+    private(set) var error: Int = 0
 
     init() throws {
         let paths: [String] = ["x86_64", "aarch64"].map { "/usr/lib/\($0)-linux-gnu/faketime/libfaketimeMT.so.1" }

@@ -1,13 +1,13 @@
 import LimiterCore
 import LimiterModel
-import ModelRuns
 import NodeRuntime
 import Owners
 import Testing
 
+@testable import ModelRuns
 @testable import Simulator
 
-/// Requests that wait for their turn at a node that stops.
+/// Requests that wait for their turn at a node that stops, or whose callers disconnect.
 struct GivenUpTurnTests {
     private let run = ModelRun(seed: 1, start: february20)
 
@@ -136,18 +136,71 @@ struct GivenUpTurnTests {
         #expect(try turns(at: [2]) + turns(at: [2], id: "a") == [1, 2] && used() == 3)
     }
 
-    @Test(arguments: [false, true]) func aFinalBillNeverChangesAndARepeatIsOnNoOther(hasID: Bool) throws {
-        var rule = Model.Rule("r", rate: Model.Rate(1, per: 600), quotas: [Model.Quota(10, per: .calendar(.minute))])
-        rule.delay = 3_600
+    /// One call passes, and the other one waits for ten minutes or more.
+    private func queue(_ quotas: [Model.Quota], hasID: Bool, per seconds: Int = 600, at node: Int = 0) -> Model.Call {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: seconds), quotas: quotas)
+        (rule.delay, rule.rememberIdsFor) = (3_600, 7_200)
         run.call(.put(rule))
         let plain = Model.Call.acquire([Model.Permit("r", "k")])
         let call: Model.Call = hasID ? .once(id: "a", plain) : plain
-        for asked in [plain, call] { run.perform(.call(asked, node: 0)) }
-        run.perform(.wait(seconds: 80 - run.now.truncatingRemainder(dividingBy: 60)))
-        run.perform(.restart([0]))
-        #expect(run.perform(.call(call, node: 1))[0].isReplayed == hasID)
-        #expect(run.look().map { [$0.quotas[0].previousUsed, $0.quotas[0].used] } == [2, hasID ? 0 : 1])
+        for asked in [plain, call] { run.perform(.call(asked, node: node)) }
+        return call
+    }
+
+    private func usage() -> [Int] { run.look()?.quotas.flatMap { [$0.previousUsed, $0.used] } ?? [] }
+
+    @Test(arguments: [false, true]) func onlyAFinalWindowKeepsATurnAndARepeatIsOnNoOther(hasID: Bool) throws {
+        let call = queue([Model.Quota(10, per: .calendar(.minute))] + monthly(10), hasID: hasID)
+        run.perform(.wait(seconds: 95 - run.now.truncatingRemainder(dividingBy: 60)))
+        for node in [0, 1] {
+            run.perform(.restart([node]))
+            #expect(usage() == [2, 0, 0, 1])
+            #expect(!run.perform(.call(call, node: node + 1))[0].isReplayed)
+            #expect(usage() == [2, hasID ? 0 : 1, 0, 2])
+        }
         #expect(run.disagreement == nil)
+    }
+
+    @Test(arguments: [false, true]) func aDaysBillTakesBackTheLongestWait(hasID: Bool) {
+        run.perform(.wait(seconds: 86_390 - run.now.truncatingRemainder(dividingBy: 86_400)))
+        _ = queue([Model.Quota(10, per: .calendar(.day))], hasID: hasID, per: 3_600)
+        run.perform(.wait(seconds: 3_580))
+        run.perform(.restart([0]))
+        #expect(usage() == [1, 0] && run.disagreement == nil)
+    }
+
+    @Test(arguments: [false, true], [0, 1, 2]) func theLastNodeToStopGivesUpLater(hasID: Bool, last: Int) throws {
+        _ = queue(monthly(10), hasID: hasID, at: last)
+        run.perform(.shutDown(last: last))
+        #expect(usage() == [0, 1] && run.disagreement == nil)
+        #expect(try turns(at: [1]) == [6])
+    }
+
+    @Test(arguments: [false, true]) func aCallerThatDisconnectsLeavesItsTurn(hasID: Bool) throws {
+        _ = queue(monthly(10), hasID: hasID)
+        run.perform(.hangUp(node: 0))
+        #expect(usage() == [0, 1] && run.disagreement == nil)
+        #expect(try turns(at: [1]) == [6])
+    }
+
+    @Test(arguments: [[ScriptStep.hangUp(node: 0), .restart([1])], [.restart([1]), .hangUp(node: 0)]])
+    func oneAttemptDisconnectsAndTheOtherMeetsAStop(steps: [ScriptStep]) {
+        run.perform(.call(queue(monthly(10), hasID: true), node: 1))
+        let used = steps.map {
+            run.perform($0)
+            return usage()[1]
+        }
+        #expect(used == [2, 1] && run.disagreement == nil)
+    }
+
+    @Test func aPromptRepeatKeepsThePlaceOfACallerThatHasDisconnected() throws {
+        _ = queue(monthly(10), hasID: true)
+        let turn = try #require(run.turns.last).name
+        run.cluster.act(0) { runtime, now in runtime.abandon([turn], now: now) }
+        run.cluster.run(for: 2_500_000_000)
+        #expect(try turns(at: [2]) + turns(at: [1], id: "a") == [12, 6])
+        run.cluster.run(for: 1_000_000_000)
+        #expect(try turns(at: [2]) == [18])
     }
 
     @Test func aRepeatWithPermitsWaitsForTheTurn() throws {

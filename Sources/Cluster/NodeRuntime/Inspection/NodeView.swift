@@ -84,6 +84,9 @@ extension NodeRuntime {
     public var isForming: Bool { formation != nil }
 
     /// Why this node cannot decide for every key, for an operator; nil if it can.
+    ///
+    /// During a failover or a handover, requests only wait. All nodes go through it together, so a load balancer must
+    /// not eject them for that.
     public func notReadyReason(now: ClockTime) -> String? {
         if let damage { return damage }
         if isRemoved {
@@ -95,25 +98,21 @@ extension NodeRuntime {
         if stalledTime > NodeRuntime.maximumStall {
             return "this node's log has made no progress for \(stalledTime / 1_000_000_000) s: the disk may be slow"
         }
-        if raft.leader == nil { return "no leader is known: a majority of the nodes must be up and reach each other" }
+        let patience: UInt64 = wasReady ? configuration.timing.ticks(configuration.timing.requestTimeout) : 0
+        if raft.leader == nil, ticks >= leaderChangedAt + patience {
+            return "no leader is known: a majority of the nodes must be up and reach each other"
+        }
         if directory == nil { return "the cluster has not been formed yet" }
         // Whoever restarts nodes one by one must wait here, or a second lost disk would end the cluster.
         if raft.isReplacingDisk { return "this node has a new disk and does not vote yet: keep the others running" }
         var (ownerless, isolated): (Int, Int) = (0, 0)
         for range in RangeID.all {
-            if state.owner(of: range) == nil, !isChangingHands(range, now: now) { ownerless += 1 }
-            if holder.isIsolated(range, now: now) { isolated += 1 }
+            let isIsolated: Bool = holder.isIsolated(range, now: now)
+            if state.owner(of: range) == nil, isIsolated || !wasReady { ownerless += 1 }
+            if isIsolated { isolated += 1 }
         }
         if ownerless > 0 { return "\(ownerless) of \(RangeID.count) key ranges have no owner yet" }
         if isolated > 0 { return "the owners of \(isolated) key ranges do not answer" }
-        return nil
-    }
-
-    /// Whether a range was given back a moment ago, under a settled leader. Its requests only wait for a few commits,
-    /// and a load balancer must not eject the node for that.
-    private func isChangingHands(_ range: RangeID, now: ClockTime) -> Bool {
-        let detection = configuration.timing.detection
-        guard let since = holder.ownerlessSince[range.index] else { return false }
-        return now - since < detection && ticks >= leaderChangedAt + 2 * configuration.timing.ticks(detection)
+        return leftovers.batches.isEmpty ? nil : "this node has yet to return the tokens that it held when it stopped"
     }
 }

@@ -29,16 +29,24 @@ extension NodeRuntime {
     /// Takes what the last process on this disk has stored. Call it before the first event.
     public mutating func resume(from saved: SavedAxes, at now: MachineTime, refills: OutageRefill) {
         if now.boot != 0, now.boot == saved.time.boot { leapWatch.read(saved.time.wall, now: saved.time.clock) }
-        guard saved.cluster == cluster, let (time, isCertain) = saved.outage(until: now, refills: refills) else {
-            return
-        }
+        guard saved.cluster == cluster else { return }
+        leftovers = LeftoverBatches(saved.leftovers)
+        guard let (time, isCertain) = saved.outage(until: now, refills: refills) else { return }
         outage = Outage(stamps: saved.stamps, isCertain: isCertain, measuredAt: now.clock + -time)
     }
 
     /// What the next process on this disk needs to measure an outage; nil if the stored axes must stay.
     public func savedAxes(at now: MachineTime) -> SavedAxes? {
         guard outage == nil, state.format >= .keys, let cluster else { return nil }
-        return SavedAxes(cluster: cluster, time: now, stamps: owner.stamps(state: state, now: now.clock))
+        let stamps: [Stamp] = owner.stamps(state: state, now: now.clock)
+        return SavedAxes(cluster: cluster, time: now, stamps: stamps, leftovers: leftovers.batches)
+    }
+
+    /// The same, with the tokens that this process has not returned. It must handle no event afterwards.
+    package func savedAxes(atStop now: MachineTime) -> SavedAxes? {
+        var saved: SavedAxes? = savedAxes(at: now)
+        if state.format >= .calls { saved?.leftovers += accountBatcher.leftovers(applied: state.applied) }
+        return saved
     }
 
     /// The disk has refused ``savedAxes(at:)``. Those that it has may be of earlier epochs, and measure no outage.

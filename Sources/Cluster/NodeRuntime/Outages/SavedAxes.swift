@@ -1,3 +1,4 @@
+import Accounts
 public import Basics
 import ClusterState
 public import LimiterCore
@@ -29,21 +30,24 @@ public enum OutageRefill: String, CaseIterable, Sendable {
 
 /// How far the axes had come at one moment, as a node keeps it for its next process (design, section 4).
 ///
-///     version   UInt8    1
+///     version   UInt8    2
 ///     cluster   UInt64
 ///     boot      UInt64, clock Int64, wall Int64
 ///     stamps    as in an `outage` entry
+///     leftovers a list of batches, each as in an `accounts` entry; not in version 1
 ///     checksum  UInt32   of everything before it (CRC-32C)
 public struct SavedAxes: Equatable, Sendable {
     var cluster: UInt64
     var time: MachineTime
     var stamps: [Stamp]
+    /// See ``LeftoverBatches``.
+    var leftovers: [AccountBatch] = []
 
     /// How far a wall clock may gain during an outage, in nanoseconds.
     public static let wallTolerance: Int64 = 1_000_000_000
     /// A longer outage counts as this long: ten years. An axis has room for 73.
     private static let maximumOutage: Int64 = 315_360_000_000_000_000
-    private static let version: UInt8 = 1
+    private static let version: UInt8 = 2
 
     /// The time that has passed at least, and whether no wall clock is needed to know that. Nil if none counts.
     func outage(until now: MachineTime, refills: OutageRefill) -> (time: Int64, isCertain: Bool)? {
@@ -64,6 +68,12 @@ public struct SavedAxes: Equatable, Sendable {
         writer.write(time.clock.ns)
         writer.write(time.wall)
         writer.write(stamps)
+        writer.write(each: leftovers) { writer, batch in
+            var batch: AccountBatch = batch
+            // A reader expects one if any bytes follow.
+            batch.deadline = 0
+            writer.write(batch)
+        }
         writer.write(CRC32C.checksum(writer.bytes))
         return writer.bytes
     }
@@ -73,12 +83,18 @@ extension SavedAxes {
     /// Throws if the bytes are damaged.
     public init(decoding bytes: [UInt8]) throws(DecodingFailure) {
         var reader = ByteReader(bytes)
-        guard try reader.read(UInt8.self) == SavedAxes.version else {
+        let version: UInt8 = try reader.read()
+        guard (1...SavedAxes.version).contains(version) else {
             throw DecodingFailure("its format is not known to this version of Millrace")
         }
         cluster = try reader.read()
         time = MachineTime(boot: try reader.read(), clock: ClockTime(ns: try reader.read()), wall: try reader.read())
         stamps = try reader.readStamps()
+        if version > 1 {
+            leftovers = try reader.readEach(bytesEach: 48) { (reader: inout ByteReader) throws(DecodingFailure) in
+                try reader.readAccountBatch()
+            }
+        }
         guard try reader.read(UInt32.self) == CRC32C.checksum(Array(bytes.dropLast(4))) else {
             throw DecodingFailure("its checksum is wrong")
         }

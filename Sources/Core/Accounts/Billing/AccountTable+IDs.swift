@@ -3,7 +3,7 @@ import LimiterCore
 // A call with an idempotency key counts once: the operation that counts it also remembers its key.
 
 extension AccountTable {
-    private func identity(of key: IdempotencyKey, in scope: BucketID) -> BucketID {
+    func identity(of key: IdempotencyKey, in scope: BucketID) -> BucketID {
         var state = SipState(hash.secret)
         state.absorb(scope.high)
         state.absorb(scope.low)
@@ -15,7 +15,12 @@ extension AccountTable {
 
     /// The answer to a call that must not be decided, because of its key; nil if it is new. `scope` is its account.
     func recall(_ call: CallID, in scope: BucketID, at clock: ClusterClock) -> AccountAnswer? {
-        guard let first = ids.entry(identity(of: call.key, in: scope), at: clock) else {
+        recall(call, after: ids.entry(identity(of: call.key, in: scope), at: clock))
+    }
+
+    /// The same, if `first` is what is remembered under its key.
+    func recall(_ call: CallID, after first: RememberedCalls.Entry?) -> AccountAnswer? {
+        guard let first, first.result != RememberedCalls.Entry.givenUp else {
             return call.use == .refuse ? AccountAnswer(.overloaded) : nil
         }
         var answer = AccountAnswer(first.fingerprint == call.fingerprint ? .replayed : .conflict)
@@ -48,36 +53,6 @@ extension AccountTable {
         guard let ended = end(reservation: id, actual: actual) else { return .ended(nil) }
         for scope in scopes { remember(call, in: scope, rule: part?.rule, result: UInt64(ended.reserved.cost)) }
         return .ended(ended)
-    }
-
-    // MARK: Turns
-
-    /// Whether a turn has yet to come by the last batch. A replica's estimate of the time must not decide that: the
-    /// log may have given the turn up meanwhile.
-    func isAhead(_ due: UInt64) -> Bool { Int64(clamping: due) > clock.time }
-
-    /// A key that has expired may serve a second call while the first one waits.
-    private func identity(ofTurn due: UInt64, of call: BucketID) -> BucketID {
-        BucketID(high: call.high, low: call.low ^ due)
-    }
-
-    /// Notes that a repeat waits for its first call's turn.
-    mutating func joinTurn(of request: AccountRequest, due: UInt64) {
-        let id: BucketID = identity(ofTurn: due, of: identity(of: request.id!.key, in: request.account))
-        turns.join(id, wait: min(Int64(clamping: due) - clock.time, Rule.maximumDelay), at: clock)
-    }
-
-    /// Undoes a call if its last caller has left before its turn. Returns what its rate must get back.
-    mutating func giveUp(_ turn: GivenUpTurn) -> EndedReservation? {
-        let call: BucketID = identity(of: turn.key, in: turn.account)
-        guard isAhead(turn.due),
-            let tokens = turns.leave(identity(ofTurn: turn.due, of: call), with: turn.tokens, at: clock),
-            // Its repeat would be on a second bill.
-            tokens.quotas.map({ takesBack($0) }) != false
-        else { return nil }
-        if ids.entry(call, at: clock)?.result == turn.due { ids.set(call, to: nil) }
-        if let counted = tokens.quotas { putBack(counted) }
-        return EndedReservation(reserved: tokens.rate, actual: 0)
     }
 
     // MARK: The budget

@@ -1,7 +1,7 @@
 import Basics
 package import LimiterCore
 
-/// Says that one caller no longer waits for the turn of a call with an idempotency key.
+/// Says that one caller no longer waits for the turn of a call.
 public struct GivenUpTurn: Hashable, Sendable {
     /// What a call has taken.
     package struct Tokens: Hashable, Sendable {
@@ -12,21 +12,23 @@ public struct GivenUpTurn: Hashable, Sendable {
         package init(rate: Reserved, quotas: AccountReturn?) { (self.rate, self.quotas) = (rate, quotas) }
     }
 
-    let key: IdempotencyKey
+    /// Without one, the call has had no other caller.
+    package let key: IdempotencyKey?
     let account: BucketID
     /// The call's ``AccountAnswer/firstResult``.
     let due: UInt64
     /// Only the node of the first caller knows them.
     package var tokens: Tokens?
 
-    package init(_ key: IdempotencyKey, of account: BucketID, due: UInt64) {
+    package init(_ key: IdempotencyKey?, of account: BucketID, due: UInt64) {
         (self.key, self.account, self.due) = (key, account, due)
     }
 }
 
 extension ByteWriter {
     mutating func write(_ turn: GivenUpTurn) {
-        turn.key.encode(into: &self)
+        write(turn.key != nil)
+        turn.key?.encode(into: &self)
         write(turn.account)
         write(turn.due)
         write(turn.tokens)
@@ -43,7 +45,8 @@ extension ByteWriter {
 
 extension ByteReader {
     mutating func readGivenUpTurn() throws(DecodingFailure) -> GivenUpTurn {
-        var turn = GivenUpTurn(try IdempotencyKey(from: &self), of: try readBucketID(), due: try read())
+        let key: IdempotencyKey? = try readBool() ? IdempotencyKey(from: &self) : nil
+        var turn = GivenUpTurn(key, of: try readBucketID(), due: try read())
         turn.tokens = try readTokensOfTurn()
         return turn
     }

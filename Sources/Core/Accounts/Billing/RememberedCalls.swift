@@ -11,6 +11,9 @@ struct RememberedCalls: Sendable {
         fileprivate var since: UInt32
         fileprivate var until: UInt32
 
+        /// The ``result`` of a call whose turn was given up. Its repeat is decided anew.
+        static let givenUp: UInt64 = .max
+
         fileprivate func isOver(at second: UInt32, floor: UInt32) -> Bool { until < second || since < floor }
     }
 

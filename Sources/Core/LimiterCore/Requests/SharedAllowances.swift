@@ -110,6 +110,7 @@ public final class SharedAllowances: Sendable {
     private let recorder = Callback<(WatchedRequest, RuleDirectory)>()
     private let directoryGeneration: Atomic<Int>
     private let lastTurn = Atomic<Int64>(ClockTime.distantFuture.ns)
+    private let abandonedTurns = Mutex<[TurnID]>([])
     private let observer: (any AdmissionObserver)?
     /// Checking the optional existential would cost a quarter of a decision; a flag does not.
     private let hasObserver: Bool
@@ -143,7 +144,7 @@ public final class SharedAllowances: Sendable {
         shards.deallocate()
     }
 
-    // MARK: Stopping
+    // MARK: Turns
 
     /// Gives up all turns but those that come shortly after the first such call. Returns the last one that comes.
     @discardableResult
@@ -154,6 +155,14 @@ public final class SharedAllowances: Sendable {
 
     /// Whether the request with this ``Decision/turn`` must get an error. Ask when its wait is over.
     package func hasGivenUp(_ turn: ClockTime) -> Bool { turn.ns > lastTurn.load(ordering: .sequentiallyConsistent) }
+
+    /// Says that a request will not be served at its turn, because nobody waits for that any more.
+    package func abandon(_ decision: Decision, about bucket: BucketID) {
+        guard let turn = TurnID(of: decision, about: bucket) else { return }
+        abandonedTurns.withLock { if $0.count < TurnID.maximumCount { $0.append(turn) } }
+    }
+
+    package func takeAbandonedTurns() -> [TurnID] { abandonedTurns.withLock { $0.takeAll() } }
 
     // MARK: Rules
 

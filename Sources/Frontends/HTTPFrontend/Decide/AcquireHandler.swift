@@ -107,7 +107,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     }
 
     private func leave() {
-        (context, encoder, asked) = (nil, nil, nil)
+        (context, encoder) = (nil, nil)
         held.removeAll()
         idleCheck?.cancel()
     }
@@ -307,10 +307,12 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
 
     /// Answers the request that the runtime has decided.
     func decided(_ decision: Decision) {
+        guard let (answer, form) = asked.take() else { return }
+        // Only the repeat of a call can have a turn here. Another handler asks again, and waits.
+        router.acquirer.path.abandon(decision, about: answer.bucket.id)
         // The client may have disconnected meanwhile.
-        guard let context, let (answer, form) = asked.take() else { return }
+        guard let context else { return }
         if let request = repeatable.take(), decision.dueIn > 0 {
-            // It repeats a call that still waits for its turn.
             passWhole(request, context)
         } else if decision.outcome == .unavailable {
             write(answer.problem(decision.cause).text(form: form, date: date.now))

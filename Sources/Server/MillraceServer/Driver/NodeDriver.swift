@@ -192,7 +192,7 @@ final class NodeDriver: @unchecked Sendable {
     func stop() -> EventLoopFuture<Void> {
         loop.preconditionInEventLoop()
         // The stored axes may be old, or from stamps that arrived late.
-        if !isStopped { saveAxes() }
+        if !isStopped { save(runtime.savedAxes(atStop: .beforeOutage())) }
         isStopped = true
         ticker.stop()
         endDraining()
@@ -228,6 +228,7 @@ final class NodeDriver: @unchecked Sendable {
         watchDisk(now)
         if axesFile.hasFailed { runtime.couldNotSaveAxes() }
         watchForCluster()
+        runtime.abandon(path.takeAbandonedTurns(), now: now)
         repeat {
             runtime.tick(now: now)
             finish(now)
@@ -273,6 +274,7 @@ final class NodeDriver: @unchecked Sendable {
         if runtime.isForming, let searchResult { new = new.map { "\($0); \(searchResult)" } }
         readinessBox.withLock { $0 = new }
         lastReady = new == nil ? (now, leader) : nil
+        runtime.wasReady = new == nil
         if new == nil { firstReady.reach() }
     }
 
@@ -371,7 +373,7 @@ final class NodeDriver: @unchecked Sendable {
         for write in outputs.writes { submit(write) }
         if let image = outputs.image { encode(image) }
         if let snapshot = outputs.snapshot { wal.saveSnapshot(snapshot) }
-        if outputs.savesAxes { saveAxes() }
+        if outputs.savesAxes { save(runtime.savedAxes(at: .beforeOutage())) }
         if !outputs.messages.isEmpty {
             for next in outputs.messages {
                 _ = transport.send(PeerCodec.encode(next.message), to: next.to, asDatagram: next.mayGetLost)
@@ -389,8 +391,8 @@ final class NodeDriver: @unchecked Sendable {
         if drained != nil, runtime.hasDrained { endDraining() }
     }
 
-    private func saveAxes() {
-        if let saved = runtime.savedAxes(at: .beforeOutage()) { axesFile.save(saved.encoded) }
+    private func save(_ axes: SavedAxes?) {
+        if let axes { axesFile.save(axes.encoded) }
     }
 
     /// Encodes a copy of the state on another thread, since a large one takes longer than an election.

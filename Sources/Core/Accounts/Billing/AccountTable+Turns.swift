@@ -1,0 +1,40 @@
+import LimiterCore
+
+// A call that waits for its turn is undone once all its callers have left without it
+// (docs/internals/proof.md, "Waiting").
+
+extension AccountTable {
+    /// Notes that a repeat gets its first call's turn.
+    mutating func joinTurn(of request: AccountRequest, due: UInt64) {
+        let name = SharedTurns.Name(call: identity(of: request.id!.key, in: request.account), due: due)
+        turns.join(name, at: clock, ids: ids)
+    }
+
+    /// Undoes a call if its last caller has left. Returns what its rate must get back.
+    mutating func giveUp(_ turn: GivenUpTurn) -> EndedReservation? {
+        guard let key = turn.key else { return turn.tokens.map { EndedReservation(reserved: $0.rate, actual: 0) } }
+        let name = SharedTurns.Name(call: identity(of: key, in: turn.account), due: turn.due)
+        let first: RememberedCalls.Entry? = ids.entry(name.call, at: clock).flatMap { $0.result == turn.due ? $0 : nil }
+        // Otherwise nobody knows whether a repeat was served.
+        guard first != nil || Int64(clamping: turn.due) > clock.time,
+            let tokens = turns.leave(name, with: turn.tokens, at: clock, ids: ids)
+        else { return nil }
+        let keeping: [BucketID] = tokens.quotas.map { putBack($0) } ?? []
+        if var entry = first {
+            entry.result = RememberedCalls.Entry.givenUp
+            for scope in [turn.account] + keeping { ids.set(identity(of: key, in: scope), to: entry) }
+        }
+        return EndedReservation(reserved: tokens.rate, actual: 0)
+    }
+
+    /// Keeps the repeat of a call that was given up off a second bill: it counts in no period whose window had to keep
+    /// the call.
+    func spare(_ windows: inout [Window], thatHave call: CallID, in answer: inout AccountAnswer) {
+        for i in windows.indices {
+            let kept: RememberedCalls.Entry? = ids.entry(identity(of: call.key, in: windows[i].terms.id), at: clock)
+            guard kept?.fingerprint == call.fingerprint else { continue }
+            windows[i].isSpared = true
+            answer.counters.removeAll { $0 == windows[i].terms.period?.counter }
+        }
+    }
+}
