@@ -15,7 +15,7 @@ extension SimulatedCluster {
     /// Calls `body` once it is known whether a decision holds, as a front end would answer. Most hold at once.
     func whenTurnComes(of decision: Decision, at i: Int, _ body: @escaping (SimulatedCluster, _ holds: Bool) -> Void) {
         guard decision.turn > .distantPast, let process = nodes[i].process else { return body(self, true) }
-        after(decision.dueIn) { body($0, !process.hasGivenUp(decision.turn)) }
+        after(decision.dueIn) { body($0, !process.hasGivenUp(decision)) }
     }
 
     /// Takes a turn that was given up out of the books. Returns whether `returned` is one.
@@ -29,5 +29,5 @@ extension SimulatedCluster {
 }
 
 extension SimulatedNode.Process {
-    package func hasGivenUp(_ turn: ClockTime) -> Bool { turn > lastTurn }
+    package func hasGivenUp(_ decision: Decision) -> Bool { decision.turn > lastTurn }
 }

@@ -32,7 +32,7 @@ extension ModelRun {
                 let request: Call = try request(for: call, in: directory)
                 let asked: Double = now
                 return cluster.answers(to: Array(repeating: request, count: times), at: node).map {
-                    noteTurn(of: call, as: request, asked: asked, at: node, $0.decision)
+                    noteTurn(of: call, asked: asked, at: node, $0.decision)
                     return Model.Answer($0.decision, $0.joint, isOfCharge: request.request.purpose == .charge)
                 }
             } catch {

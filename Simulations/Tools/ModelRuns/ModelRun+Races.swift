@@ -4,7 +4,7 @@ import Simulator
 
 extension ModelRun {
     private typealias Begun = (
-        call: Model.Call, node: Int, request: Call, time: Double, process: SimulatedNode.Process?
+        call: Model.Call, node: Int, isCharge: Bool, time: Double, process: SimulatedNode.Process?
     )
 
     /// Makes a call at each node at once, lets the fault strike and end, and judges the answers.
@@ -40,18 +40,18 @@ extension ModelRun {
             let request = try? request(for: call, in: directory)
         else { return nil }
         cluster.begin([request], from: node, at: node)
-        return (call, node, request, now, cluster.nodes[node].process)
+        return (call, node, request.request.purpose == .charge, now, cluster.nodes[node].process)
     }
 
     /// Nil if the call has got no verdict, and `mayFail`.
     private func answer(to begun: Begun, mayFail: Bool) -> Model.Answer? {
         var decided: Call.Answer? = cluster.scriptAnswers!.decided.removeValue(forKey: begun.node)
-        if let decision = decided?.decision, begun.process?.hasGivenUp(decision.turn) == true { decided = nil }
+        if let decision = decided?.decision, begun.process?.hasGivenUp(decision) == true { decided = nil }
         if let decided, begun.process === cluster.nodes[begun.node].process {
-            noteTurn(of: begun.call, as: begun.request, asked: begun.time, at: begun.node, decided.decision)
+            noteTurn(of: begun.call, asked: begun.time, at: begun.node, decided.decision)
         }
         let answer: Model.Answer =
-            decided.map { Model.Answer($0.decision, $0.joint, isOfCharge: begun.request.request.purpose == .charge) }
+            decided.map { Model.Answer($0.decision, $0.joint, isOfCharge: begun.isCharge) }
             ?? Model.Answer(.unavailable)
         guard mayFail, answer.status == .unavailable else { return answer }
         if case .reserve(let id, _, _) = begun.call.plain { unconfirmed.insert(id) }

@@ -13,18 +13,16 @@ extension ModelRun {
         var asked: Double
         var node: Int
         var process: SimulatedNode.Process?
-        var name: TurnID
+        var decision: Decision
     }
 
-    func noteTurn(of call: Model.Call, as request: Call, asked: Double, at node: Int, _ decision: Decision) {
-        guard case .acquire(let permits, _) = call.plain, decision.isAllowed,
-            let name = TurnID(of: decision, about: request.request.bucket.id)
-        else { return }
+    func noteTurn(of call: Model.Call, asked: Double, at node: Int, _ decision: Decision) {
+        guard case .acquire(let permits, _) = call.plain, decision.isAllowed, decision.dueIn > 0 else { return }
         let id: String? = if case .once(let id, _) = call { id } else { nil }
         turns.append(
             Turn(
                 permit: permits[0], id: id, asked: asked, node: node, process: cluster.nodes[node].process,
-                name: name)
+                decision: decision)
         )
     }
 
@@ -32,7 +30,7 @@ extension ModelRun {
     func stop(_ nodes: [Int]) {
         cluster.stop(nodes)
         for turn in turns.reversed() where turn.process === cluster.nodes[turn.node].process {
-            if turn.process?.hasGivenUp(turn.name.due) == true {
+            if turn.process?.hasGivenUp(turn.decision) == true {
                 judge.gaveUpTurn(of: turn.permit, id: turn.id, asked: turn.asked, at: now)
             }
         }
@@ -51,7 +49,7 @@ extension ModelRun {
         start([0, 1, 2], afterCrash: false)
         // A rate takes no turn back that has passed meanwhile.
         let passed: ClockTime = cluster.nodes[last].clock(at: cluster.time)
-        for turn in waiting where turn.name.due < passed && turn.process?.hasGivenUp(turn.name.due) == true {
+        for turn in waiting where turn.decision.turn < passed && turn.process?.hasGivenUp(turn.decision) == true {
             judge.mayLoseTokens(of: .acquire([turn.permit]))
         }
     }
@@ -59,10 +57,10 @@ extension ModelRun {
     func hangUp(at node: Int) {
         waitUntilNoWindowCloses()
         let soon: ClockTime = cluster.nodes[node].clock(at: cluster.time) + 5 * ModelRun.second
-        let leaves = { (turn: Turn) in turn.process === self.cluster.nodes[node].process && turn.name.due > soon }
+        let leaves = { (turn: Turn) in turn.process === self.cluster.nodes[node].process && turn.decision.turn > soon }
         let gone: [Turn] = turns.filter(leaves)
         turns.removeAll(where: leaves)
-        cluster.act(node) { runtime, now in runtime.abandon(gone.map(\.name), now: now) }
+        cluster.act(node) { runtime, now in runtime.abandon(turns: gone.map(\.decision.turnNumber), now: now) }
         for hasID in [false, true] {
             // A repeat has three seconds to take the place.
             if hasID { cluster.run(for: 3 * ModelRun.second) }

@@ -8,7 +8,8 @@ package import LimiterCore
 extension Holder {
     /// A request that waits.
     struct Turn {
-        var id: TurnID
+        var number: UInt64
+        var due: ClockTime
         /// What the log hears if it is given up. Repeats may wait at other nodes, and the log outlives the owners.
         var givenUp: GivenUpTurn
         /// What its quotas have counted, unless `givenUp` has that. It may belong to an allowance.
@@ -20,6 +21,7 @@ extension Holder {
     /// The turns of this process's own callers. Some of them may have come.
     struct Turns {
         fileprivate var list: [Turn] = []
+        fileprivate var lastNumber: UInt64 = 0
         fileprivate var sweepsAtCount: Int = 0
         /// Later ones are given up.
         fileprivate var last: ClockTime?
@@ -48,12 +50,16 @@ extension Holder {
         of waiting: Waiting, in call: OpenCalls.Call?, taken: (admission: AdmissionID, bucket: BucketID)?,
         now: ClockTime
     ) {
-        guard decided[decided.count - 1].decision.turn > now, !role.isClient, waiting.sink >= 0, knowsCalls,
+        let due: ClockTime = decided[decided.count - 1].decision.turn
+        guard due > now, !role.isClient, waiting.sink >= 0, knowsCalls,
             case let request = call?.steps.permits[0].request ?? waiting.request, !request.bucket.isShadow,
-            let name = TurnID(of: decided[decided.count - 1].decision, about: request.bucket.id),
             let key = identity(of: request.bucket, key: request.keyBytes)?.id
         else { return }
-        var turn = Turn(id: name, givenUp: GivenUpTurn(call?.id?.key, of: key, due: call?.firstResult ?? 0))
+        turns.lastNumber += 1
+        decided[decided.count - 1].decision.turnNumber = turns.lastNumber
+        var turn = Turn(
+            number: turns.lastNumber, due: due,
+            givenUp: GivenUpTurn(call?.id?.key, of: key, due: call?.firstResult ?? 0))
         // A repeat has taken nothing.
         if let (admission, bucket) = taken {
             var part = Reserved.Part(account: key, rule: request.bucket.ruleHash, cost: request.cost)
@@ -65,7 +71,7 @@ extension Holder {
             if call?.id == nil { turn.counted = counted }
         }
         if turns.list.count >= turns.sweepsAtCount {
-            turns.list = turns.list.filter { $0.id.due > now || $0.endsAt != nil }.suffix(TurnID.maximumCount)
+            turns.list = turns.list.filter { $0.due > now || $0.endsAt != nil }.suffix(SharedAllowances.maximumTurns)
             turns.sweepsAtCount = 2 * turns.list.count
         }
         turns.list.append(turn)
@@ -75,15 +81,12 @@ extension Holder {
     package mutating func endTurns(after last: ClockTime) { turns.last = last }
 
     /// Takes the turns whose callers have disconnected.
-    package mutating func abandon(_ abandoned: [TurnID], now: ClockTime) {
-        guard !abandoned.isEmpty else { return }
-        // Repeats of one call may have the same.
-        var counts: [TurnID: Int] = Dictionary(abandoned.map { ($0, 1) }, uniquingKeysWith: +)
-        for i in turns.list.indices where turns.list[i].endsAt == nil && counts[turns.list[i].id] != nil {
-            let turn: Turn = turns.list[i]
-            counts.add(-1, to: turn.id)
-            turns.list[i].endsAt =
-                turn.givenUp.key == nil ? now : min(now + Turns.repeatTime, turn.id.due + -Decision.shortWait)
+    package mutating func abandon(turns numbers: [UInt64], now: ClockTime) {
+        guard !numbers.isEmpty else { return }
+        let abandoned: Set<UInt64> = Set(numbers)
+        for i in turns.list.indices where abandoned.contains(turns.list[i].number) {
+            let latest: ClockTime = turns.list[i].due + -Decision.shortWait
+            turns.list[i].endsAt = turns.list[i].givenUp.key == nil ? now : min(now + Turns.repeatTime, latest)
         }
         turns.reviewsAt = now
     }
@@ -94,7 +97,7 @@ extension Holder {
         let last: ClockTime? = turns.last
         func hasEnded(_ turn: Turn) -> Bool {
             guard let last else { return turn.endsAt ?? .distantFuture <= now }
-            return turn.endsAt != nil || turn.id.due > max(last, now)
+            return turn.endsAt != nil || turn.due > max(last, now)
         }
         let ended: [Turn] = turns.list.filter(hasEnded)
         turns.list.removeAll { last != nil || hasEnded($0) }

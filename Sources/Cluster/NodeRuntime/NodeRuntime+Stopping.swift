@@ -24,7 +24,7 @@ extension NodeRuntime {
     }
 
     /// Gives up the turns of callers that have disconnected.
-    package mutating func abandon(_ turns: [TurnID], now: ClockTime) { holder.abandon(turns, now: now) }
+    package mutating func abandon(turns numbers: [UInt64], now: ClockTime) { holder.abandon(turns: numbers, now: now) }
 
     var isDraining: Bool { drainsSince != nil }
 

@@ -251,8 +251,10 @@ package struct AccountBatcher: Sendable {
         return batches.compactMap { number, pending in
             let kept: [AccountOperation] = Array(pending.map(\.operation).filter(\.returnsTokens).prefix(room))
             room -= kept.count
-            return kept.isEmpty
-                ? nil : AccountBatch(proposer: process, number: number, after: applied, operations: kept)
+            var batch = AccountBatch(proposer: process, number: number, after: applied, operations: kept)
+            // It gets a real one when it is proposed. Only the last bytes of a message can do without any.
+            batch.deadline = 0
+            return kept.isEmpty ? nil : batch
         }
     }
 

@@ -50,9 +50,11 @@ final class ConnectionHandler: ChannelDuplexHandler {
     private var hasOnePipeline: Bool = false
     private var hasHeard = false
     /// When each admitted request that waits for its turn is due.
-    private var due: [UInt32: (deadline: NIODeadline, turn: ClockTime)] = [:]
+    private var due: [UInt32: (deadline: NIODeadline, turn: ClockTime, number: UInt64)] = [:]
     /// Replies leave in order, so only the first one needs a timer. Cancelling a timer scans all timers of the loop.
     private var turn: Scheduled<Void>?
+    /// Whether the first byte of the next reply was sent before its turn.
+    private var hasBegunReply: Bool = false
     private var idleCheck: Scheduled<Void>?
 
     /// The maximum capacity that a nearly empty ``input`` keeps, in bytes.
@@ -102,6 +104,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
         }
         context = nil
         turn?.cancel()
+        for waiting in due.values { session.path.abandon(turn: waiting.number) }
         due = [:]
         idleCheck?.cancel()
     }
@@ -115,6 +118,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         if case ChannelEvent.inputClosed = event {
             isInputClosed = true
+            turn.take()?.cancel()
             withdrawSlots()
             if isClosing { context.close(promise: nil) } else { proceed() }
         } else if event is Dismissal, session.isSettled, !isClosing {
@@ -225,7 +229,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
     /// Moves the replies that are ready or due to the output, and sets the timer for the next one.
     private func writeReplies(on loop: any EventLoop) {
         session.writeReplies()
-        while turn == nil, !due.isEmpty, let first = session.replies.first, let (deadline, time) = due[first] {
+        while turn == nil, !due.isEmpty, let first = session.replies.first, let (deadline, time, number) = due[first] {
             // In this order, so that no turn is both answered and given up.
             let (isDue, isGivenUp): (Bool, Bool) = (deadline <= loop.now, session.path.hasGivenUp(time))
             guard isDue || isGivenUp else {
@@ -233,13 +237,29 @@ final class ConnectionHandler: ChannelDuplexHandler {
                     turn = nil
                     proceed()
                 }
+                if isInputClosed, number != 0, !hasBegunReply { beginReply() }
                 return
             }
             due[first] = nil
             if due.isEmpty { due = [:] }  // frees its memory
             if isGivenUp { session.giveUp(first) } else { session.due(first) }
             session.writeReplies()
+            if hasBegunReply { completeReply(isError: isGivenUp) }
         }
+    }
+
+    /// A client that has ended its input may still read. If it has gone instead, its system answers this byte with a
+    /// reset, and its turns are given up.
+    private func beginReply() {
+        [UInt8(ascii: "*")].withUnsafeBytes { session.output.append($0) }
+        hasBegunReply = true
+    }
+
+    /// Makes the output follow that byte. It has begun an array, so an error becomes its only element.
+    private func completeReply(isError: Bool) {
+        let replies: [UInt8] = session.output.cut(from: 0)
+        (isError ? "1\r\n".utf8 + replies : Array(replies.dropFirst())).withUnsafeBytes { session.output.append($0) }
+        hasBegunReply = false
     }
 
     private func send(_ context: ChannelHandlerContext) {
@@ -336,7 +356,11 @@ final class ConnectionHandler: ChannelDuplexHandler {
     /// Handles a decision of the runtime. True if the caller must call ``proceedIfComplete()`` afterwards.
     func take(_ decision: Decision, for place: UInt32) -> Bool {
         let wait = session.decided(place, decision)
-        if wait > 0, let context { due[place] = (context.eventLoop.now + .nanoseconds(wait), decision.turn) }
+        if wait > 0, let context {
+            due[place] = (context.eventLoop.now + .nanoseconds(wait), decision.turn, decision.turnNumber)
+        } else {
+            session.path.abandon(turn: decision.turnNumber)
+        }
         defer { isTouched = true }
         return !isTouched
     }

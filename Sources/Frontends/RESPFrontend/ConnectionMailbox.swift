@@ -9,6 +9,7 @@ final class ConnectionMailbox: LoopMailbox, PlainAnswerSink, @unchecked Sendable
     private var lastNumber: UInt32 = 0
     /// The connections that have held replies back since the timer was set.
     private var holding: Set<UInt32> = []
+    private let path: SharedAllowances
     private let plainHandler: any PlainCommandHandler
     /// The lists of plain commands of this turn of the event loop, each with its connection's number.
     private var plainLists: [(number: UInt64, commands: [PlainCommand])] = []
@@ -16,8 +17,8 @@ final class ConnectionMailbox: LoopMailbox, PlainAnswerSink, @unchecked Sendable
     /// How long a reply waits at most for the later ones of its pipeline.
     static let maximumHold: TimeAmount = .milliseconds(10)
 
-    init(eventLoop: any EventLoop, runtime: any PendingRequestHandler & PlainCommandHandler) {
-        plainHandler = runtime
+    init(eventLoop: any EventLoop, path: SharedAllowances, runtime: any PendingRequestHandler & PlainCommandHandler) {
+        (self.path, plainHandler) = (path, runtime)
         super.init(eventLoop: eventLoop, handler: runtime)
     }
 
@@ -58,7 +59,10 @@ final class ConnectionMailbox: LoopMailbox, PlainAnswerSink, @unchecked Sendable
         for (number, decision) in decisions {
             if last?.number != UInt32(number >> 32) { last = connections[UInt32(number >> 32)] }
             // The client may have disconnected meanwhile.
-            guard let connection = last else { continue }
+            guard let connection = last else {
+                path.abandon(turn: decision.turnNumber)
+                continue
+            }
             if connection.take(decision, for: UInt32(truncatingIfNeeded: number)) { touched.append(connection) }
         }
         for connection in touched where !connection.proceedIfComplete() { hold(connection.number) }

@@ -43,7 +43,7 @@ public final class RESPServer: Service {
         self.group = group
         self.logger = logger
         state = ServerState(options.topology) { handler.takesPlainCommands }
-        mailboxes = group.makeIterator().map { ConnectionMailbox(eventLoop: $0, runtime: handler) }
+        mailboxes = group.makeIterator().map { ConnectionMailbox(eventLoop: $0, path: path, runtime: handler) }
         gate = Gate(
             options: options, path: path, totals: totals, state: state, mailboxes: mailboxes, slots: handler,
             logger: logger)

@@ -1,3 +1,4 @@
+import Accounts
 import Basics
 import ClusterState
 import LimiterCore
@@ -30,15 +31,15 @@ struct SavedAxesTests {
         #expect(seconds(boot: 8, clock: 5, wall: 5_030, .sameBoot) == nil)
     }
 
-    @Test func theFileOfAReleaseOpens() throws {
-        // It lacks the empty list of leftovers.
-        var writer = ByteWriter()
-        writer.write(raw: [1] + saved.encoded.dropFirst().dropLast(8))
-        writer.write(CRC32C.checksum(writer.bytes))
-        #expect(try SavedAxes(decoding: writer.bytes) == saved)
-    }
-
-    @Test func anyDamageIsNoticed() throws {
+    @Test(arguments: [0, 2]) func anyDamageIsNoticed(leftovers: Int) throws {
+        var (saved, batch) = (
+            saved,
+            AccountBatch(proposer: NodeProcessID(node: NodeID(1), incarnation: 2), number: 3, after: 4, operations: [])
+        )
+        batch.deadline = 0
+        saved.leftovers = Array(repeating: batch, count: leftovers)
+        // Earlier releases can read a file without any.
+        #expect(saved.encoded[0] == (leftovers == 0 ? 1 : 2))
         let bytes = saved.encoded
         #expect(try SavedAxes(decoding: bytes) == saved)
         for i in bytes.indices {

@@ -61,7 +61,10 @@ struct AccountBatcherTests {
         for _ in 0..<2 {
             var leftovers = LeftoverBatches(stored)
             while leftovers.remain(beside: node.ledger.table), proposed < 10 {
-                for batch in leftovers.flush(now: node.now) { _ = node.ledger.apply(batch) }
+                for var batch in leftovers.flush(now: node.now) {
+                    batch.deadline = Period.latestTime
+                    _ = node.ledger.apply(batch)
+                }
                 proposed += 1
             }
         }

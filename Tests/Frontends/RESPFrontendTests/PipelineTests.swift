@@ -22,7 +22,8 @@ struct PipelineTests {
                 session: Session(
                     number: 7, clientID: 1, peer: "", options: .init(), path: node.path, totals: SharedCounts(),
                     state: ServerState(.alone)),
-                mailbox: ConnectionMailbox(eventLoop: channel.eventLoop, runtime: node.slots), slots: node.slots,
+                mailbox: ConnectionMailbox(eventLoop: channel.eventLoop, path: node.path, runtime: node.slots),
+                slots: node.slots,
                 totals: SharedCounts(), options: .init(), logger: Logger(label: "test"))
             try channel.pipeline.syncOperations.addHandler(handler)
         }

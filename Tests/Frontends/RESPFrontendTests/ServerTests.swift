@@ -230,6 +230,30 @@ import Testing
         await server.stop()
     }
 
+    @Test func onlyAClientThatHasGoneLosesItsTurn() async throws {
+        let (node, second) = (try TestNode(), Int64(1_000_000_000))
+        try node.limiter.put([
+            Rule(name: "q", limit: Limit(tokens: 10, per: second, burst: 500), onLimit: .delay(60 * second))
+        ])
+        let server = try await RunningServer(node) { $0.shutdownTime = .seconds(60) }
+        var clients: [TestClient] = []
+        for (key, cost) in [("soon", 15), ("late", 500), ("gone", 500)] {
+            let client = try await TestClient(server.address)
+            try await client.send("MR.ACQUIRE q \(key) 500\r\nMR.ACQUIRE q \(key) \(cost)\r\nPING\r\n")
+            #expect(await client.receive("*5\r\n:0\r\n:500\r\n:0\r\n:-1\r\n:50\r\n").hasSuffix(":50\r\n"))
+            if key == "gone" { await client.close() } else { try await client.closeOutput() }
+            clients.append(client)
+        }
+        let served = await clients[0].receiveToEnd()
+        #expect(served.hasPrefix("*5\r\n:0\r\n") && served.hasSuffix("+PONG\r\n"))
+        try await Self.wait { server.statistics[.openConnections] == 1 }
+        #expect(node.path.takeAbandonedTurns().count == 1)
+        await server.stop()
+        #expect(
+            await clients[1].receiveToEnd() == "*1\r\n-CLUSTERDOWN this node is stopping; ask another node\r\n+PONG\r\n"
+        )
+    }
+
     @Test func decisionsForClientsThatLeftAreDropped() async throws {
         let node = try TestNode()
         node.limiter.isHolding = true

@@ -195,8 +195,8 @@ struct GivenUpTurnTests {
 
     @Test func aPromptRepeatKeepsThePlaceOfACallerThatHasDisconnected() throws {
         _ = queue(monthly(10), hasID: true)
-        let turn = try #require(run.turns.last).name
-        run.cluster.act(0) { runtime, now in runtime.abandon([turn], now: now) }
+        let turn = try #require(run.turns.last).decision.turnNumber
+        run.cluster.act(0) { runtime, now in runtime.abandon(turns: [turn], now: now) }
         run.cluster.run(for: 2_500_000_000)
         #expect(try turns(at: [2]) + turns(at: [1], id: "a") == [12, 6])
         run.cluster.run(for: 1_000_000_000)

@@ -30,11 +30,11 @@ public enum OutageRefill: String, CaseIterable, Sendable {
 
 /// How far the axes had come at one moment, as a node keeps it for its next process (design, section 4).
 ///
-///     version   UInt8    2
+///     version   UInt8    1, or 2 if it has leftovers
 ///     cluster   UInt64
 ///     boot      UInt64, clock Int64, wall Int64
 ///     stamps    as in an `outage` entry
-///     leftovers a list of batches, each as in an `accounts` entry; not in version 1
+///     leftovers a list of batches, each as in an `accounts` entry
 ///     checksum  UInt32   of everything before it (CRC-32C)
 public struct SavedAxes: Equatable, Sendable {
     var cluster: UInt64
@@ -47,7 +47,6 @@ public struct SavedAxes: Equatable, Sendable {
     public static let wallTolerance: Int64 = 1_000_000_000
     /// A longer outage counts as this long: ten years. An axis has room for 73.
     private static let maximumOutage: Int64 = 315_360_000_000_000_000
-    private static let version: UInt8 = 2
 
     /// The time that has passed at least, and whether no wall clock is needed to know that. Nil if none counts.
     func outage(until now: MachineTime, refills: OutageRefill) -> (time: Int64, isCertain: Bool)? {
@@ -62,18 +61,13 @@ public struct SavedAxes: Equatable, Sendable {
     /// The bytes to store.
     public var encoded: [UInt8] {
         var writer = ByteWriter()
-        writer.write(SavedAxes.version)
+        writer.write(UInt8(leftovers.isEmpty ? 1 : 2))
         writer.write(cluster)
         writer.write(time.boot)
         writer.write(time.clock.ns)
         writer.write(time.wall)
         writer.write(stamps)
-        writer.write(each: leftovers) { writer, batch in
-            var batch: AccountBatch = batch
-            // A reader expects one if any bytes follow.
-            batch.deadline = 0
-            writer.write(batch)
-        }
+        if !leftovers.isEmpty { writer.write(each: leftovers) { $0.write($1) } }
         writer.write(CRC32C.checksum(writer.bytes))
         return writer.bytes
     }
@@ -84,13 +78,13 @@ extension SavedAxes {
     public init(decoding bytes: [UInt8]) throws(DecodingFailure) {
         var reader = ByteReader(bytes)
         let version: UInt8 = try reader.read()
-        guard (1...SavedAxes.version).contains(version) else {
+        guard version == 1 || version == 2 else {
             throw DecodingFailure("its format is not known to this version of Millrace")
         }
         cluster = try reader.read()
         time = MachineTime(boot: try reader.read(), clock: ClockTime(ns: try reader.read()), wall: try reader.read())
         stamps = try reader.readStamps()
-        if version > 1 {
+        if version == 2 {
             leftovers = try reader.readEach(bytesEach: 48) { (reader: inout ByteReader) throws(DecodingFailure) in
                 try reader.readAccountBatch()
             }

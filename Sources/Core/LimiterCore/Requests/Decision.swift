@@ -56,6 +56,8 @@ public struct Decision: Equatable, Sendable {
     package var borrowed: Int64 = 0
     /// When a wait ends that is longer than ``shortWait``, by the clock of this process. A stop may give it up.
     package var turn: ClockTime = .distantPast
+    /// Names that turn at its node; 0 if the node cannot take it back.
+    package var turnNumber: UInt64 = 0
 
     /// A node that stops still answers the requests whose turn comes within this time, in nanoseconds.
     package static let shortWait: Int64 = 500_000_000

@@ -110,7 +110,7 @@ public final class SharedAllowances: Sendable {
     private let recorder = Callback<(WatchedRequest, RuleDirectory)>()
     private let directoryGeneration: Atomic<Int>
     private let lastTurn = Atomic<Int64>(ClockTime.distantFuture.ns)
-    private let abandonedTurns = Mutex<[TurnID]>([])
+    private let abandonedTurns = Mutex<[UInt64]>([])
     private let observer: (any AdmissionObserver)?
     /// Checking the optional existential would cost a quarter of a decision; a flag does not.
     private let hasObserver: Bool
@@ -156,13 +156,16 @@ public final class SharedAllowances: Sendable {
     /// Whether the request with this ``Decision/turn`` must get an error. Ask when its wait is over.
     package func hasGivenUp(_ turn: ClockTime) -> Bool { turn.ns > lastTurn.load(ordering: .sequentiallyConsistent) }
 
-    /// Says that a request will not be served at its turn, because nobody waits for that any more.
-    package func abandon(_ decision: Decision, about bucket: BucketID) {
-        guard let turn = TurnID(of: decision, about: bucket) else { return }
-        abandonedTurns.withLock { if $0.count < TurnID.maximumCount { $0.append(turn) } }
+    /// A node knows at least so many of its latest turns.
+    package static let maximumTurns: Int = 32_768
+
+    /// Says that the request with this ``Decision/turnNumber`` will not be served, because nobody waits for it.
+    package func abandon(turn number: UInt64) {
+        guard number != 0 else { return }
+        abandonedTurns.withLock { if $0.count < SharedAllowances.maximumTurns { $0.append(number) } }
     }
 
-    package func takeAbandonedTurns() -> [TurnID] { abandonedTurns.withLock { $0.takeAll() } }
+    package func takeAbandonedTurns() -> [UInt64] { abandonedTurns.withLock { $0.takeAll() } }
 
     // MARK: Rules
 

@@ -107,7 +107,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     }
 
     private func leave() {
-        (context, encoder) = (nil, nil)
+        (context, encoder, asked) = (nil, nil, nil)
         held.removeAll()
         idleCheck?.cancel()
     }
@@ -307,11 +307,10 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
 
     /// Answers the request that the runtime has decided.
     func decided(_ decision: Decision) {
-        guard let (answer, form) = asked.take() else { return }
         // Only the repeat of a call can have a turn here. Another handler asks again, and waits.
-        router.acquirer.path.abandon(decision, about: answer.bucket.id)
+        router.acquirer.path.abandon(turn: decision.turnNumber)
         // The client may have disconnected meanwhile.
-        guard let context else { return }
+        guard let context, let (answer, form) = asked.take() else { return }
         if let request = repeatable.take(), decision.dueIn > 0 {
             passWhole(request, context)
         } else if decision.outcome == .unavailable {

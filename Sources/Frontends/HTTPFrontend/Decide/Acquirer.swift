@@ -44,7 +44,7 @@ struct Acquirer: Sendable {
         case .undecided(let request, let answer):
             let decision = await pending.decide(request, by: handler).decision
             if decision.outcome == .unavailable { throw answer.problem(decision.cause) }
-            let waited = try await waitForTurn(decision, about: answer.bucket.id, client: channel)
+            let waited = try await waitForTurn(decision, client: channel)
             return answer.response(decision, to: head, waited: waited)
         case .permits(let requests):
             return try await acquire(requests, for: head, client: channel)
@@ -60,7 +60,7 @@ struct Acquirer: Sendable {
         if answer.decision.outcome == .unavailable { throw Acquirer.problem(answer.decision.cause) }
         let deciding: DecisionAnswer = requests[answer.deciding].answer
         // Only the repeat of a call without permits can have a turn.
-        let waited: Int64 = try await waitForTurn(answer.decision, about: deciding.bucket.id, client: channel)
+        let waited: Int64 = try await waitForTurn(answer.decision, client: channel)
         return deciding.response(answer.decision, to: head, waited: waited, rule: deciding.rule)
     }
 
@@ -177,15 +177,11 @@ struct Acquirer: Sendable {
     }
 
     /// Waits if the request is admitted but its turn has not come. Returns how long, in nanoseconds.
-    private func waitForTurn(
-        _ decision: Decision, about bucket: BucketID, client channel: any Channel
-    ) async throws -> Int64 {
+    private func waitForTurn(_ decision: Decision, client channel: any Channel) async throws -> Int64 {
         guard decision.isAllowed, decision.dueIn > 0 else { return 0 }
         switch await turn.wait(for: decision, on: path, client: channel) {
         case .come: return decision.dueIn
-        case .clientGone:
-            path.abandon(decision, about: bucket)
-            throw CancellationError()
+        case .clientGone: throw CancellationError()
         case .serverStopping:
             throw Problem.unavailable("the node is stopping", remedy: "send the request to another node")
         }

@@ -32,6 +32,7 @@ struct Turn: Sendable {
         InboundCloseWatcher.set(channel, nil)
         if path.hasGivenUp(turn) { return .serverStopping }
         if case .success = result { return .come }
+        path.abandon(turn: decision.turnNumber)
         return .clientGone
     }
 }
