@@ -72,18 +72,8 @@ package struct Histories {
             return
                 "at @\(Int(time)), the answers are: \(answers.joined(separator: "; "))\nthe model gives them in no order"
         }
-        judges = all
+        judges = all.flatMap { $0.afterLateReturns() }.merged
         return nil
-    }
-}
-
-extension Judge {
-    fileprivate func after(_ call: Histories.Concurrent, at time: Double) -> [Judge] {
-        guard let answer = call.answer else { return afterUnanswered(call.call) }
-        var judge: Judge = self
-        guard judge.check(call.call, [answer], isAlone: false, at: time) == nil else { return [] }
-        // A refusal does not wait until the log has its block.
-        return [judge] + (call.metFault && answer.status == .refused ? afterUnanswered(call.call) : [])
     }
 }
 

@@ -4,7 +4,7 @@
 /// that docs/operating/failures.md lists.
 package struct Judge {
     /// How far a key's usage of its rate may be from the model's. It ends when the bucket has been full.
-    private struct Doubt {
+    struct Doubt {
         /// In tokens.
         var fewer: Double = 0
         var more: Double = 0
@@ -17,8 +17,9 @@ package struct Judge {
         var returnsAt: Double = .infinity
     }
 
-    private var model = Model()
-    private var doubts: [Model.Name: Doubt] = [:]
+    var model = Model()
+    var lateReturns: Set<LateReturn> = []
+    var doubts: [Model.Name: Doubt] = [:]
     /// The fastest rate that each reservation's key has had since.
     private var fastest: [Int: Double] = [:]
     private var crashedAt: Double = -.infinity
@@ -115,7 +116,9 @@ package struct Judge {
         }
         if isAlone, answers.count == 1 { lastCalls += names(of: call).map { ($0, node, time) } }
         // Calls at once have no order, so the judge takes the one that is easiest to explain.
-        let ordered: [Model.Answer] = answers.sorted { $0.rank < $1.rank }
+        let ordered: [Model.Answer] = answers.sorted {
+            $0.rank(hasID: call != call.plain) < $1.rank(hasID: call != call.plain)
+        }
         for (number, answer) in ordered.enumerated() {
             var answer: Model.Answer = answer
             for other in answers where other.blocked.count == answer.blocked.count {
@@ -150,68 +153,6 @@ package struct Judge {
         return nil
     }
 
-    /// Notes that a fault has met a call, whose tokens its rates may have lost.
-    mutating func mayLoseTokens(of call: Model.Call) {
-        let permits: [Model.Permit] =
-            switch call.plain {
-            case .acquire(let permits, _): permits
-            case .reserve(_, let permit, _), .charge(let permit): [permit]
-            case .commit(let id, _): model.reservations[id].map { [$0.permit] } ?? []
-            case .throttle(let key, _, let cost): [Model.Permit("", key, cost: abs(cost))]
-            case .put, .delete, .key, .count, .usage, .once: []
-            }
-        for permit in permits { doubts[permit.name, default: Doubt()].more += Double(permit.cost) }
-    }
-
-    /// The judges for all that a call without an answer may have done: nothing, some of its steps, or all.
-    func afterUnanswered(_ call: Model.Call) -> [Judge] {
-        readings(of: names(of: call)).flatMap { reading in
-            var done: Judge = self
-            done.model = reading
-            _ = done.model.apply(call, at: model.now)
-            done.addDoubts(after: call, before: model)
-            var (uncounted, returned) = (done, done)
-            for (name, key) in done.model.keys {
-                (uncounted.model[name].windows, uncounted.model[name].blockedUntil) = (
-                    model[name].windows, model[name].blockedUntil
-                )
-                (uncounted.model[name].credits, uncounted.model[name].ids) = (model[name].credits, model[name].ids)
-                // With an id they stay for its repeat, unless its turn is given up.
-                guard call == call.plain || done.model.turns(of: name) != model.turns(of: name) else { continue }
-                (returned.model[name].credits, returned.model[name].ids) = (model[name].credits, model[name].ids)
-                // Tokens that were counted too late go back, and leave their window open.
-                for (counter, window) in key.windows {
-                    let old: Model.Window? = model[name].windows[counter]
-                    var empty: Model.Window = window
-                    (empty.used, empty.fromCredits) = (0, 0)
-                    returned.model[name].windows[counter] = counter.slides || old?.opened == window.opened ? old : empty
-                }
-            }
-            return [self]
-                + [done, uncounted, returned].map { judge in
-                    var judge: Judge = judge
-                    for name in names(of: call) {
-                        judge.doubts[name, default: Doubt()].fewer += max(
-                            0, done.model[name].bucket.used - model[name].bucket.used)
-                    }
-                    return judge
-                }
-        }
-    }
-
-    /// Takes in another judge if that differs only in its doubts. Returns whether it did.
-    mutating func merge(_ other: Judge) -> Bool {
-        guard model.reservations.mapValues(\.callers) == other.model.reservations.mapValues(\.callers),
-            Set(model.keys.keys).union(other.model.keys.keys).allSatisfy({ model[$0] == other.model[$0] })
-        else { return false }
-        doubts.merge(other.doubts) {
-            Doubt(
-                fewer: max($0.fewer, $1.fewer), more: max($0.more, $1.more), seconds: max($0.seconds, $1.seconds),
-                wasBusy: $0.wasBusy || $1.wasBusy)
-        }
-        return true
-    }
-
     /// Goes on with a reading of the model that explains the answer. If there is none, it returns the model's own.
     private mutating func follow(_ call: Model.Call, _ answer: Model.Answer, isAlone: Bool) -> Model.Answer? {
         let readings: [(model: Model, answer: Model.Answer)] = readings(of: names(of: call)).map { reading in
@@ -243,7 +184,7 @@ package struct Judge {
     private func isLateBlock(until end: Double) -> Bool { end > model.now && lateBlocks.contains(end) }
 
     /// The model itself, and then with the least and the most that each key may have used.
-    private func readings(of names: [Model.Name]) -> [Model] {
+    func readings(of names: [Model.Name]) -> [Model] {
         var exact: Model = model
         (exact.extraUsage, exact.sparedKeys) = ({ _, _ in 0 }, [])
         return names.reduce([exact]) { readings, name in
@@ -281,7 +222,7 @@ package struct Judge {
         return doubt
     }
 
-    private func names(of call: Model.Call) -> [Model.Name] { Set(model.names(of: call)).sorted() }
+    func names(of call: Model.Call) -> [Model.Name] { Set(model.names(of: call)).sorted() }
 
     mutating func advance(to time: Double) {
         guard time > model.now else { return }
@@ -304,7 +245,7 @@ package struct Judge {
         model.advance(to: time)
     }
 
-    private mutating func addDoubts(after call: Model.Call, before: Model) {
+    mutating func addDoubts(after call: Model.Call, before: Model) {
         for name in doubts.keys {
             let (old, new) = (before[name].bucket, model[name].bucket)
             if new.used > old.used, old.used > 0 { recent.append((name, new.used - old.used, model.now)) }
@@ -343,7 +284,8 @@ package struct Judge {
 }
 
 extension Model.Answer {
-    fileprivate var rank: Int { status != .ok ? 2 : isReplayed ? 1 : 0 }
+    /// After a success, no call with its id is refused.
+    fileprivate func rank(hasID: Bool) -> Int { status != .ok ? (hasID ? -1 : 2) : isReplayed ? 1 : 0 }
 
     /// Whether all is equal that does not depend on a rate's fractions.
     fileprivate func agrees(with expected: Model.Answer, within seconds: Double, blockLateBy late: Double) -> Bool {

@@ -41,8 +41,8 @@ extension SystemTests {
                 try hold(callers[...]) { try restore(cluster) }
                 for caller in callers { caller.stop() }
                 try #require(eventually(within: 60) { callers.allSatisfy(\.hasStopped) })
-                // June's bill waits for the longest turn.
-                try clock.set(error: clock.error + 3_660)
+                // June's bill is final in the middle of July, however short a time the cluster has run.
+                try clock.set(error: clock.error + 16 * 86_400)
                 try compare(callers.map(\.books), with: cluster)
             }
         }
@@ -75,7 +75,11 @@ extension SystemTests {
 
         private func compare(_ books: [BilledCaller.Books], with cluster: ClusterHarness) throws {
             #expect(books.flatMap(\.surprises) == [])
-            #expect(try eventually(within: 60, every: 1) { try export(cluster, "--previous").allSatisfy(\.final) })
+            let isFinal: Bool = try eventually(within: 60, every: 1) {
+                _ = try? run("clock", "sync", at: cluster)
+                return try export(cluster, "--previous").allSatisfy(\.final)
+            }
+            #expect(isFinal)
             let (june, current) = (try export(cluster, "--previous"), try export(cluster))
             #expect(Set(june.map(\.end) + current.map(\.start)) == ["2027-07-01T00:00:00Z"])
             #expect(

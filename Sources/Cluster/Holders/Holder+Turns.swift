@@ -10,6 +10,8 @@ extension Holder {
     struct Turn {
         var number: UInt64
         var due: ClockTime
+        /// Then a stop lets it come, and its rate does not take it back.
+        var isShort: Bool
         /// What the log hears if it is given up. Repeats may wait at other nodes, and the log outlives the owners.
         var givenUp: GivenUpTurn
         /// What its quotas have counted, unless `givenUp` has that. It may belong to an allowance.
@@ -50,15 +52,16 @@ extension Holder {
         of waiting: Waiting, in call: OpenCalls.Call?, taken: (admission: AdmissionID, bucket: BucketID)?,
         now: ClockTime
     ) {
-        let due: ClockTime = decided[decided.count - 1].decision.turn
-        guard due > now, !role.isClient, waiting.sink >= 0, knowsCalls,
+        let wait: Int64 = decided[decided.count - 1].decision.dueIn
+        guard wait > 0, case let turn = decided[decided.count - 1].decision.turn, turn > now || call != nil,
+            call?.waiting.request.purpose ?? .take == .take, !role.isClient, waiting.sink >= 0, knowsCalls,
             case let request = call?.steps.permits[0].request ?? waiting.request, !request.bucket.isShadow,
             let key = identity(of: request.bucket, key: request.keyBytes)?.id
         else { return }
         turns.lastNumber += 1
         decided[decided.count - 1].decision.turnNumber = turns.lastNumber
-        var turn = Turn(
-            number: turns.lastNumber, due: due,
+        var noted = Turn(
+            number: turns.lastNumber, due: turn > now ? turn : now + wait, isShort: turn <= now,
             givenUp: GivenUpTurn(call?.id?.key, of: key, due: call?.firstResult ?? 0))
         // A repeat has taken nothing.
         if let (admission, bucket) = taken {
@@ -67,14 +70,14 @@ extension Holder {
             let rate = Reserved(id: admission.value, life: 0, caller: 0, cost: request.cost, parts: [part])
             let counted: AccountResult? = call?.steps.permits[0].account
             let quotas: AccountReturn? = call?.id == nil ? nil : counted.flatMap { $0.view.returning($0.tokens) }
-            turn.givenUp.tokens = GivenUpTurn.Tokens(rate: rate, quotas: quotas)
-            if call?.id == nil { turn.counted = counted }
+            noted.givenUp.tokens = GivenUpTurn.Tokens(rate: rate, quotas: quotas)
+            if call?.id == nil { noted.counted = counted }
         }
         if turns.list.count >= turns.sweepsAtCount {
             turns.list = turns.list.filter { $0.due > now || $0.endsAt != nil }.suffix(SharedAllowances.maximumTurns)
             turns.sweepsAtCount = 2 * turns.list.count
         }
-        turns.list.append(turn)
+        turns.list.append(noted)
     }
 
     /// Gives up all turns after `last`, also those of later requests. The front ends must know that already.
@@ -85,8 +88,11 @@ extension Holder {
         guard !numbers.isEmpty else { return }
         let abandoned: Set<UInt64> = Set(numbers)
         for i in turns.list.indices where abandoned.contains(turns.list[i].number) {
-            let latest: ClockTime = turns.list[i].due + -Decision.shortWait
-            turns.list[i].endsAt = turns.list[i].givenUp.key == nil ? now : min(now + Turns.repeatTime, latest)
+            // Its rate must hear of it before it is due, if there is time for that.
+            let (kept, latest): (ClockTime, ClockTime) = (
+                now + Turns.repeatTime, turns.list[i].due + -Decision.shortWait
+            )
+            turns.list[i].endsAt = turns.list[i].givenUp.key == nil ? now : latest > now ? min(kept, latest) : kept
         }
         turns.reviewsAt = now
     }
@@ -97,7 +103,7 @@ extension Holder {
         let last: ClockTime? = turns.last
         func hasEnded(_ turn: Turn) -> Bool {
             guard let last else { return turn.endsAt ?? .distantFuture <= now }
-            return turn.endsAt != nil || turn.due > max(last, now)
+            return turn.endsAt != nil || !turn.isShort && turn.due > max(last, now)
         }
         let ended: [Turn] = turns.list.filter(hasEnded)
         turns.list.removeAll { last != nil || hasEnded($0) }

@@ -195,7 +195,11 @@ extension NodeRuntime {
             case .end, .giveUp:
                 guard case .ended(let ended?) = outcomes[i] else { break }
                 holder.expectRest(of: ended, store: store, now: now)
-                if callers.isEmpty, batch.proposer.node == configuration.node { holder.repeatRefunds(of: ended) }
+                // The repeat of a call that was given up may come to any node, and must find its turn free.
+                let mayBeRepeated: Bool =
+                    if case .giveUp(let turn) = batch.operations[i] { turn.key != nil } else { false }
+                guard callers.isEmpty, mayBeRepeated || batch.proposer.node == configuration.node else { break }
+                holder.repeatRefunds(of: ended, now: now)
             case .plain(let commands): applied(commands, now: now)
             default: break
             }

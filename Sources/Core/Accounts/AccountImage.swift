@@ -17,6 +17,7 @@ package struct AccountImage: Sendable {
     fileprivate var books: KeyBooks
     fileprivate var ids: RememberedCalls
     fileprivate var turns: SharedTurns
+    fileprivate var closing: WindowClosing
 
     /// About the size of its encoding, and rather more.
     package var expectedBytes: Int {
@@ -80,6 +81,8 @@ package struct AccountImage: Sendable {
         books.encode(into: &writer, at: clock)
         ids.encode(into: &writer, at: clock)
         turns.encode(into: &writer, at: clock, ids: ids)
+        writer.write(closing.haltedAt)
+        writer.write(closing.heldUntil)
     }
 }
 
@@ -106,7 +109,7 @@ extension AccountTable {
         AccountImage(
             clock: clock, counters: counters, blocks: blocks, plans: plans, changes: history.all, proposers: proposers,
             reservations: reservations, clockSteps: clockSteps, era: era, knowsCalls: knowsCalls, plain: plain,
-            books: books, ids: ids, turns: turns)
+            books: books, ids: ids, turns: turns, closing: closing)
     }
 
     /// Reads what ``AccountImage/encode(into:)`` has written into an empty table.
@@ -158,6 +161,7 @@ extension AccountTable {
         try books.read(from: &reader)
         try ids.read(from: &reader)
         try turns.read(from: &reader)
+        closing = WindowClosing(haltedAt: try reader.readTime(), heldUntil: try reader.read())
     }
 
     private mutating func readClockAndReservations(from reader: inout ByteReader) throws(DecodingFailure) {

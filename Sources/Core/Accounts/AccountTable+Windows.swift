@@ -121,7 +121,8 @@ extension AccountTable {
         let window: WritableKeyPath<Bill, Bill.Window> = isLatest ? \.current : \.previous
         var credits: Int64 = credits
         if let earlier, let billed = bill?[keyPath: window] {
-            if terms?.isClosed(isLatest ? counter.end : billed.end, at: clock.time) == true { return nil }
+            let end: Int64 = isLatest ? counter.end : billed.end
+            if let terms, closing.isClosed(end, of: terms.period, at: clock) { return nil }
             let used = Amount(isLatest ? counter.used : counter.previousUsed)
             if billed.limit >= 0 {
                 credits -= max(0, (used - billed.fromCredits - billed.limit - earlier.overdraft).value)

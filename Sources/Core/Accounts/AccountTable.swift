@@ -20,6 +20,7 @@ package struct AccountTable: ~Copyable {
     var books = KeyBooks()
     var ids = RememberedCalls()
     var turns = SharedTurns()
+    var closing = WindowClosing()
     package internal(set) var reservations = ReservationTable<Reserved>()
     /// The last times that an operator has set the clock, and the number of all, modulo 256.
     var clockSteps: [ClockStep] = []
@@ -83,11 +84,12 @@ package struct AccountTable: ~Copyable {
 
     /// Applies a batch, and returns the outcome of each operation; nil if the batch does not count.
     package mutating func apply(_ batch: AccountBatch, at index: LogIndex, drift: DriftBound) -> [AccountOutcome]? {
-        let before: Int64 = clock.time
+        let before: ClusterClock = clock
         if knowsCalls { clock.advance(by: batch.clock) } else { clock.follow(batch.clock) }
+        if knowsCalls { closing.follow(from: before, to: clock) }
         _ = reservations.takeExpired(at: clock.steady)
         // About 250,000 values a second, and more than new keys can add.
-        sweep(4 * batch.operations.count + Int(min(1 << 18, (clock.time - before) >> 12)))
+        sweep(4 * batch.operations.count + Int(min(1 << 18, (clock.time - before.time) >> 12)))
         // A snapshot of format 11 would lack what a batch of format 12 does.
         guard batch.deadline.map({ knowsCalls && clock.steady <= $0 }) ?? true, accept(batch, at: index) else {
             return nil

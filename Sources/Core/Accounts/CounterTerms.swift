@@ -79,12 +79,6 @@ struct CounterTerms {
         return begin
     }
 
-    /// Whether a window with this end takes back only the rest of reservations. Otherwise no bill would ever be final.
-    /// Until then, its calls may wait for their turn and be given up. But its export ends with the next window.
-    func isClosed(_ end: Int64, at time: Int64) -> Bool {
-        time - end >= min(Rule.maximumDelay + 60_000_000_000, (period?.length ?? 0) / 2)
-    }
-
     /// The tokens of a counter's window, with what was granted to it; nil if its usage is only counted.
     func limit(of counter: Counter) -> Int64? {
         guard let tokens else { return nil }

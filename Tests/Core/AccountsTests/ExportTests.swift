@@ -102,17 +102,31 @@ struct ExportTests {
         var ledger = Ledger(api)
         ledger.wait(31 * day - second)
         let answer = ledger.take(30)
+        ledger.wait(hour)
         var part = Reserved.Part(account: ledger.account("k"), rule: 0, cost: 10)
         (part.limits, part.time) = (ledger.limits(), answer.time)
         _ = ledger.apply(.reserve(Reserved(id: 1, life: hour, caller: 0, cost: 10, parts: [part]), call: 0))
-        // The reservation ages by steady time.
-        ledger.wall += hour
         ledger.wait(62 * second)
         var lines = ledger.usage(.previous)
         _ = ledger.apply(.end(reservation: 1, actual: 4))
         ledger.putBack(20, of: answer)
         lines += ledger.usage(.previous)
         #expect(lines.map(\.used) == [30, 24] && lines.map(\.isFinal) == [false, true])
+    }
+
+    @Test func noWindowBecomesFinalInAnOutageAndNoneOpensAgain() throws {
+        var ledger = Ledger(api)
+        ledger.wait(31 * day - second)
+        let answer = ledger.take(30)
+        var lines: [WindowUsage] = []
+        for running in [0, hour, 62 * second, 0] {
+            if running == 0 { ledger.wall += 3 * hour } else { ledger.wait(running) }
+            _ = ledger.apply(.readClock)
+            try ledger.restart()
+            ledger.putBack(1, of: answer)
+            lines += ledger.usage(.previous)
+        }
+        #expect(lines.map(\.used) == [29, 28, 28, 28] && lines.map(\.isFinal) == [false, false, true, true])
     }
 
     @Test(arguments: [(earlier: 0, later: 0), (7, 0), (0, 2), (7, 2), (0, 9)] as [(Int64, Int64)])

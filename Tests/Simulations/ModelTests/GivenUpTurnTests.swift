@@ -193,6 +193,19 @@ struct GivenUpTurnTests {
         #expect(used == [2, 1] && run.disagreement == nil)
     }
 
+    @Test(arguments: [false, true]) func aShortWaitIsNotBilledIfItsCallerDisconnects(hasID: Bool) throws {
+        var rule = Model.Rule("r", rate: Model.Rate(4, per: 1, burst: 1), quotas: monthly(10))
+        rule.delay = 5
+        run.call(.put(rule))
+        let call = Model.Call.acquire([Model.Permit("r", "k")])
+        for asked in [call, hasID ? .once(id: "a", call) : call] { _ = run.answers(to: asked, at: 0) }
+        let decision = try #require(run.turns.last).decision
+        run.cluster.act(0) { runtime, now in runtime.abandon(turns: [decision.turnNumber], now: now) }
+        run.cluster.run(for: hasID ? 3_100_000_000 : 100_000_000)
+        let state = run.answers(to: .key(rule: "r", key: "k", .look), at: 1)[0].state
+        #expect(decision.dueIn < Decision.shortWait && state?.quotas[0].used == 1)
+    }
+
     @Test func aPromptRepeatKeepsThePlaceOfACallerThatHasDisconnected() throws {
         _ = queue(monthly(10), hasID: true)
         let turn = try #require(run.turns.last).decision.turnNumber
@@ -241,6 +254,14 @@ struct GivenUpTurnTests {
         _ = run.answers(to: .acquire([Model.Permit("r", "k")]), at: 0, times: 6)
         _ = run.answers(to: .key(rule: "r", key: "k", .grant(1)), at: 0)
         #expect(try turns(at: [0]) == [3])
+    }
+
+    @Test func aGroupGetsBackWhatItsQuotaRefusesAlthoughItsLastOnesWait() {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 8), quotas: monthly(6))
+        rule.delay = 600
+        run.call(.put(rule))
+        run.perform(.call(.acquire([Model.Permit("r", "k")]), times: 20))
+        #expect(run.look()?.rateRemaining == 2 && run.disagreement == nil)
     }
 
     @Test(arguments: [false, true]) func aRestartOfAllNodesLeavesTheRateAndTheQuotaUnused(hasID: Bool) {

@@ -1,6 +1,8 @@
 import LimiterModel
-import ModelRuns
 import Testing
+
+@testable import ModelRuns
+@testable import Simulator
 
 /// Usage drains at the rate in force, and a plan that a key does not have never affects it.
 struct PlanRateTests {
@@ -11,6 +13,28 @@ struct PlanRateTests {
         run.change(.plan("pro"))
         run.perform(.wait(seconds: 6))
         #expect(run.take(1).status == .ok && run.disagreement == nil)
+    }
+
+    @Test func aRefusedPermitComesBackAlthoughAnotherPlanHasComeInBetween() {
+        let run = ModelRun(Model.Rule("r", rate: daily(100), plans: ["a": Model.Plan(rate: daily(40))]))
+        run.call(.put(Model.Rule("s", rate: daily(1))))
+        let left: [Int?] = (0..<6).map { i in
+            let key = "k\(i)"
+            _ = run.answers(to: .acquire([Model.Permit("s", key)]), at: 2)
+            let calls: [Model.Call] = [
+                .acquire([Model.Permit("r", key, cost: 5), Model.Permit("s", key)]),
+                .acquire([Model.Permit("r", key, plan: "a")]),
+            ]
+            let directory = run.cluster.nodes[0].process!.directory!
+            for (node, call) in calls.enumerated() {
+                run.cluster.begin([try! run.request(for: call, in: directory)], from: node, at: node)
+                run.cluster.run(for: 200_000)
+            }
+            run.cluster.run(for: 100_000_000)
+            run.cluster.scriptAnswers!.decided = [:]
+            return run.answers(to: .key(rule: "r", key: key, .look), at: 2)[0].state?.rateRemaining
+        }
+        #expect(left == Array(repeating: 99, count: 6))
     }
 
     @Test func aSlowerRateActsBesideAnUnusedPlan() {

@@ -1,6 +1,6 @@
 package import Accounts
 import Basics
-import LimiterCore
+package import LimiterCore
 
 // The log ends a reservation, and a message brings its rest back to the key's owner. While a cluster stops, the log
 // outlives the owners. So a refund that may not have arrived is repeated, also by the node's next process
@@ -20,13 +20,14 @@ extension Holder {
         send(Refund(part, of: rate, used: used, as: reservation), in: rate.range, for: call, now: now)
     }
 
-    /// Takes a reservation that this node has ended without hearing of it in time, as a replay of its log shows.
-    package mutating func repeatRefunds(of ended: EndedReservation) {
+    /// Takes the end of a reservation or a turn, whose owner may not have heard of it.
+    package mutating func repeatRefunds(of ended: EndedReservation, now: ClockTime) {
         for part in ended.reserved.parts {
             guard let rate = part.rate else { continue }
             repeatLater(
                 Refund(part, of: rate, used: min(ended.actual, part.cost), as: ended.reserved.id), in: rate.range)
         }
+        if lateRefunds.count == ended.reserved.parts.count { sendLateRefunds(now: now) }
     }
 
     mutating func repeatLater(_ refund: Refund, in range: RangeID) {

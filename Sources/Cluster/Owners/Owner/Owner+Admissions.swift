@@ -13,6 +13,7 @@ extension Owner {
         noteAdmitted(count, waiter.group, of: waiter.bucket, shown: end, in: range, now: now)
         nameAdmissions(Int(count), of: waiter, axis: axis)
         tenures[range].noteTurns(count, of: waiter, upTo: end, in: bucket, axis: axis)
+        tenures[range].notePermits(count, of: waiter.group, upTo: end, in: bucket, axis: axis)
     }
 
     /// Counts the admitted requests of a group, and records them for the decision log. `shown` is the `tat` that their

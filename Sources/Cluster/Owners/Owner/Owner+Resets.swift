@@ -18,6 +18,7 @@ extension Tenure {
         inheritedSpans[bucket.id] = nil
         reserved.forget(bucket.id)
         turns.update(bucket.id) { $0.removeAll() }
+        permitSpans.forget(bucket.id)
         inherited[bucket.id] = nil
         unwatch(bucket.id)
         let legacy: [BucketID] = ([named.id] + named.predecessors.map(\.id)).filter { log.bounds.bound($0) > axis }

@@ -89,8 +89,11 @@ extension Owner {
         if !hasKeptRate, let id = item.key?.id {
             follow(state.accounts.storedPlan(of: id), of: id, in: range, state: state, now: now)
         }
-        let settled: [SettledSpan] =
-            item.settlement.map { tenures[range].takeBackEarlier($0.spans, of: named, axis: axis) } ?? []
+        var settled: [SettledSpan] = item.settlement?.spans ?? []
+        if !settled.isEmpty {
+            settled = tenures[range].takeBackEarlier(settled, of: named, axis: axis)
+            settled = tenures[range].takeBackPermits(settled, of: named, axis: axis)
+        }
         let isChange = item.waiting.contains { $0.time > 0 || $0.purpose == .reset }
         let intent: Tenure.Intent = isChange ? .change : item.want > 0 ? .borrow : .look
         let opening = open(named, in: range, to: intent, state: state, axis: axis)
@@ -246,6 +249,7 @@ extension Owner {
             count { $0.admitted += 1 }
             trace(waiter.group.time, waiter.group, of: waiter.bucket, shown: shown, in: range, at: now)
             nameAdmissions(1, of: waiter, axis: axis)
+            tenures[range].notePermits(1, of: waiter.group, upTo: end, in: bucket, axis: axis)
             // The spans may not be adjacent, so each gets its own verdict.
             var verdict: Verdict = waiter.takeFirst(endingAt: end, axis: axis)
             verdict.refusalTat = shown

@@ -75,6 +75,7 @@ extension Tenure {
         }
         reserveTurns(of: bucket.id, axis: axis)
         reserved.convert(of: bucket.id, from: tags[old.tag], to: tag, axis: axis)
+        permitSpans.convert(of: bucket.id, from: tags[old.tag], to: tag, hasLent: old.hasLent, axis: axis)
         conversions.append((bucket.id, tag))
         awaitLoans(loans, of: bucket.id, axis: axis)
         new.tag = tags.add(tag)

@@ -54,6 +54,7 @@ extension Tenure {
         receipts.expire(at: axis)
         reserved.expire(at: axis)
         turns.expire(at: axis)
+        permitSpans.expire(at: axis)
         expireReportedUsage(axis: axis)
         if axis >= inheritsAt { inherited = [:] }
         if !inheritedSpans.isEmpty { inheritedSpans = inheritedSpans.filter { $0.value.contains { $0.end > axis } } }
@@ -167,12 +168,15 @@ extension OwnedBucket {
             return
         }
         // Requests that wait use their tokens later. Only their holder can give those up.
-        guard tat > start, group.purpose == .charge || tat <= terms.emptyTat(at: axis) else { return }
+        let empty: AxisTime = terms.emptyTat(at: axis)
+        let end: AxisTime =
+            group.purpose == .charge || tat <= empty ? tat : start + (empty - start) / group.time * group.time
+        guard end > start else { return }
         if start == record.spentEnd {
-            record.spentEnd = tat
-        } else if tat - start >= record.spentEnd - max(record.spentStart, axis) {
+            record.spentEnd = end
+        } else if end - start >= record.spentEnd - max(record.spentStart, axis) {
             // Keep the longer of the two spans.
-            (record.spentStart, record.spentEnd) = (start, tat)
+            (record.spentStart, record.spentEnd) = (start, end)
         }
     }
 }

@@ -98,6 +98,7 @@ struct Tenure: ~Copyable {
     var reported = KeyedTable<ReportedUsage>(capacity: .max)
     /// When a span was last handed out that the release waits for.
     var gatheredAt: AxisTime = .never
+    var permitSpans = PermitSpans()
     /// When ``activities`` are reviewed next.
     var nextReview = AxisTime.never
     /// When the leader last asked for the range.

@@ -78,7 +78,7 @@ extension AccountTable {
         (line.fromCredits, line.limit) = (billed.fromCredits, billed.limit < 0 ? nil : billed.limit)
         line.plan = policy.index(of: billed.plan).flatMap { policy.tiers[$0].name } ?? books.planNames[billed.plan]
         line.isFinal =
-            window.terms.isClosed(billed.end, at: clock.time)
+            closing.isClosed(billed.end, of: period, at: clock)
             && !reservations.hasAny(of: account) {
                 $0.parts.contains { $0.counters.contains(window.terms.id) && $0.time < billed.end }
             }

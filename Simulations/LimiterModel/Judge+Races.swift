@@ -1,0 +1,128 @@
+// What calls at the same time, and calls without an answer, may have done.
+
+extension Judge {
+    /// What a call without an answer has counted. Its node may put that back after the calls beside it were decided.
+    struct LateReturn: Hashable {
+        var name: Model.Name
+        var counter: Model.Period.Counter
+        var opened: Double
+        var tokens: Int
+        var credits: Int
+    }
+
+    /// The judges for one more call of a race; none if its answer is wrong here.
+    func after(_ call: Histories.Concurrent, at time: Double) -> [Judge] {
+        guard let answer = call.answer else { return afterUnanswered(call.call) }
+        var judge: Judge = self
+        guard judge.check(call.call, [answer], isAlone: false, at: time) == nil else { return [] }
+        guard answer.status == .refused else { return [judge] }
+        // A refusal does not wait until the log has its block.
+        return [judge, judge.afterLostRace(call.call)] + (call.metFault ? afterUnanswered(call.call) : [])
+    }
+
+    /// Notes that a fault has met a call, whose tokens its rates may have lost.
+    mutating func mayLoseTokens(of call: Model.Call) {
+        let permits: [Model.Permit] =
+            switch call.plain {
+            case .acquire(let permits, _): permits
+            case .reserve(_, let permit, _), .charge(let permit): [permit]
+            case .commit(let id, _): model.reservations[id].map { [$0.permit] } ?? []
+            case .throttle(let key, _, let cost): [Model.Permit("", key, cost: abs(cost))]
+            case .put, .delete, .key, .count, .usage, .once: []
+            }
+        for permit in permits { doubts[permit.name, default: Doubt()].more += Double(permit.cost) }
+    }
+
+    /// The judges for all that a call without an answer may have done: nothing, some of its steps, or all.
+    private func afterUnanswered(_ call: Model.Call) -> [Judge] {
+        readings(of: names(of: call)).flatMap { reading in
+            var done: Judge = self
+            done.model = reading
+            _ = done.model.apply(call, at: model.now)
+            done.addDoubts(after: call, before: model)
+            var (uncounted, returned) = (done, done)
+            for (name, key) in done.model.keys {
+                (uncounted.model[name].windows, uncounted.model[name].blockedUntil) = (
+                    model[name].windows, model[name].blockedUntil
+                )
+                (uncounted.model[name].credits, uncounted.model[name].ids) = (model[name].credits, model[name].ids)
+                // With an id they stay for its repeat, unless its turn is given up.
+                guard call == call.plain || done.model.turns(of: name) != model.turns(of: name) else { continue }
+                (returned.model[name].credits, returned.model[name].ids) = (model[name].credits, model[name].ids)
+                // Tokens that were counted too late go back, and leave their window open.
+                for (counter, window) in key.windows {
+                    let old: Model.Window? = model[name].windows[counter]
+                    var empty: Model.Window = window
+                    (empty.used, empty.fromCredits) = (0, 0)
+                    let before: Model.Window? = counter.slides || old?.opened == window.opened ? old : empty
+                    returned.model[name].windows[counter] = before
+                    guard case let tokens = window.used - (before?.used ?? 0), tokens > 0 else { continue }
+                    done.lateReturns.insert(
+                        LateReturn(
+                            name: name, counter: counter, opened: window.opened, tokens: tokens,
+                            credits: window.fromCredits - (before?.fromCredits ?? 0)))
+                }
+            }
+            return [self]
+                + [done, uncounted, returned].map { judge in
+                    var judge: Judge = judge
+                    for name in names(of: call) {
+                        judge.doubts[name, default: Doubt()].fewer += max(
+                            0, done.model[name].bucket.used - model[name].bucket.used)
+                    }
+                    return judge
+                }
+        }
+    }
+
+    /// The judges for the end of a race: the tokens of its unanswered calls have stayed, or have come back since.
+    func afterLateReturns() -> [Judge] {
+        var kept: Judge = self
+        kept.lateReturns = []
+        var returned: Judge = kept
+        for late in lateReturns {
+            returned.model[late.name].windows[late.counter]?
+                .giveBack(late.tokens, credits: late.credits, toWindowOpened: late.opened)
+            returned.model[late.name].credits += late.credits
+        }
+        return lateReturns.isEmpty ? [kept] : [kept, returned]
+    }
+
+    /// The judge for a call that has taken its rates, and then lost a race for a quota. Its plans are in force.
+    private func afterLostRace(_ call: Model.Call) -> Judge {
+        var judge: Judge = self
+        for permit in call.permits {
+            guard let limits = model.limits(of: permit.name, plan: permit.plan),
+                !limits.quotas.isEmpty || call.permits.count > 1
+            else { continue }
+            judge.model[permit.name].bucket.follow(limits)
+        }
+        judge.addDoubts(after: call, before: model)
+        return judge
+    }
+
+    /// Takes in another judge if that differs only in its doubts. Returns whether it did.
+    mutating func merge(_ other: Judge) -> Bool {
+        guard model.reservations.mapValues(\.callers) == other.model.reservations.mapValues(\.callers),
+            lateReturns == other.lateReturns,
+            Set(model.keys.keys).union(other.model.keys.keys).allSatisfy({ model[$0] == other.model[$0] })
+        else { return false }
+        doubts.merge(other.doubts) {
+            Doubt(
+                fewer: max($0.fewer, $1.fewer), more: max($0.more, $1.more), seconds: max($0.seconds, $1.seconds),
+                wasBusy: $0.wasBusy || $1.wasBusy)
+        }
+        return true
+    }
+}
+
+extension Model.Call {
+    /// What it takes of rates and quotas at once.
+    fileprivate var permits: [Model.Permit] {
+        switch plain {
+        case .acquire(let permits, _): permits
+        case .reserve(_, let permit, _): [permit]
+        default: []
+        }
+    }
+}

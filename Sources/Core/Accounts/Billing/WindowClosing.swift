@@ -1,0 +1,27 @@
+import LimiterCore
+
+/// Says when a window takes back only the rest of reservations. Otherwise no bill would ever be final.
+struct WindowClosing: Sendable {
+    /// The cluster's time before its last outage.
+    var haltedAt: Int64 = 0
+    /// The steady time until which that outage keeps windows open.
+    var heldUntil: Int64 = 0
+
+    /// How long the cluster runs after a window's end before it closes, in nanoseconds. Meanwhile its calls may wait
+    /// for their turn and be given up, and nodes bring their ``LeftoverBatches``.
+    private static let delay: Int64 = Rule.maximumDelay + ClusterClock.tolerance
+
+    /// Takes a step of the clock. Steady time stands still in an outage, and loses a little to drift.
+    mutating func follow(from old: ClusterClock, to new: ClusterClock) {
+        let passed: Int64 = new.steady - old.steady
+        guard new.time - old.time - passed > ClusterClock.tolerance + passed / 100 else { return }
+        if old.steady >= heldUntil { haltedAt = old.time }
+        heldUntil = new.steady + WindowClosing.delay
+    }
+
+    /// A window must close in time for its export, which ends with the next window.
+    func isClosed(_ end: Int64, of period: Period?, at clock: ClusterClock) -> Bool {
+        let reached: Int64 = clock.steady < heldUntil ? min(haltedAt, clock.time) : clock.time
+        return reached - end >= WindowClosing.delay || clock.time - end >= (period?.length ?? 0) / 2
+    }
+}
