@@ -49,9 +49,10 @@ package struct Histories {
     package mutating func check(_ call: Model.Call, _ answers: [Model.Answer], from node: Int? = nil, at time: Double)
         -> String?
     {
-        let reasons: [String?] = judges.indices.map { judges[$0].check(call, answers, from: node, at: time) }
+        var tried: [Judge] = judges.flatMap { $0.variants(for: call) }
+        let reasons: [String?] = tried.indices.map { tried[$0].check(call, answers, from: node, at: time) }
         guard reasons.contains(nil) else { return reasons[0] }
-        judges = zip(judges, reasons).filter { $1 == nil }.map(\.0).merged
+        judges = zip(tried, reasons).filter { $1 == nil }.map(\.0).merged
         return nil
     }
 
@@ -65,7 +66,12 @@ package struct Histories {
         var reached: [[Judge]] = [judges]
         for seen in 1..<1 << calls.count {
             let last: [Int] = calls.indices.filter { seen & 1 << $0 != 0 }
-            reached.append(last.flatMap { i in reached[seen ^ 1 << i].flatMap { $0.after(calls[i], at: time) } }.merged)
+            reached.append(
+                last.flatMap { i in
+                    reached[seen ^ 1 << i].flatMap { $0.variants(for: calls[i].call) }.flatMap {
+                        $0.after(calls[i], at: time)
+                    }
+                }.merged)
         }
         guard let all = reached.last, !all.isEmpty else {
             let answers: [String] = calls.map { $0.answer?.description ?? "no verdict" }

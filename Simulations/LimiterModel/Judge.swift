@@ -19,6 +19,8 @@ package struct Judge {
 
     var model = Model()
     var lateReturns: Set<LateReturn> = []
+    /// Whether the next call goes on with the second count that explains its answer.
+    private var takesOtherCount: Bool = false
     var doubts: [Model.Name: Doubt] = [:]
     /// The fastest rate that each reservation's key has had since.
     private var fastest: [Int: Double] = [:]
@@ -103,10 +105,19 @@ package struct Judge {
         crashedAt = time
     }
 
+    /// The judges for a call. A shadow rule does not say whether its rate has let the quotas count.
+    func variants(for call: Model.Call) -> [Judge] {
+        guard names(of: call).contains(where: { model.rules[$0.rule]?.isShadow == true }) else { return [self] }
+        var other: Judge = self
+        other.takesOtherCount = true
+        return [self, other]
+    }
+
     /// Judges the answers to equal calls that were made at once. Returns what is wrong, or nil.
     package mutating func check(
         _ call: Model.Call, _ answers: [Model.Answer], isAlone: Bool = true, from node: Int? = nil, at time: Double
     ) -> String? {
+        defer { takesOtherCount = false }
         advance(to: time)
         for name in names(of: call) { doubts[name] = doubt(of: name) }
         let isBusy: Bool = names(of: call).contains(where: isBusy)
@@ -167,7 +178,11 @@ package struct Judge {
         let shortest: Double = isAlone ? waits.min()! - 2 * precision : -1
         // A look counts allowances as used. They hold fewer tokens than a busy key has just had calls.
         let lent: Int = lastCalls.count { names(of: call).contains($0.name) && isBusy($0.name) }
-        guard let first = fitting.first, (left.min()! - lent...left.max()!).contains(answer.state?.rateRemaining ?? 0),
+        let other = fitting.first { reading in
+            takesOtherCount && names(of: call).contains { reading.model[$0].windows != fitting[0].model[$0].windows }
+        }
+        guard let first = other ?? fitting.first,
+            (left.min()! - lent...left.max()!).contains(answer.state?.rateRemaining ?? 0),
             answer.status != .refused || answer == .bareRefusal
                 || (shortest...waits.max()! + 2 * precision + late).contains(answer.retryAfter)
         else { return readings[0].answer }

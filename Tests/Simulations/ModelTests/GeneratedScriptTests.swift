@@ -1,10 +1,11 @@
 import LimiterCore
-import LimiterModel
 import ModelRuns
 import RuleFiles
 import Simulator
 import TestSupport
 import Testing
+
+@testable import LimiterModel
 
 struct GeneratedScriptTests {
     @Test(arguments: Tier.sample(1...500 as ClosedRange<UInt64>, first: 5))
@@ -25,6 +26,15 @@ struct GeneratedScriptTests {
         let call = Call(reserving: [.init(bucket: bucket, key: key, cost: 1)], id: 1, life: 60_000_000_000)
         let decision = run.cluster.answers(to: [call], at: 0)[0].decision
         #expect(decision.isAllowed && decision.isIsolated)
+    }
+
+    @Test func aCallWithoutAVerdictCountsNowhereAlthoughOnePermitWouldPassAlone() {
+        var lenient = Model.Rule("r", quotas: monthly(10))
+        lenient.otherFields = ["onIsolation: allow"]
+        let run = ModelRun(lenient, Model.Rule("s", quotas: monthly(10)))
+        let call = Model.Call.acquire([Model.Permit("r", "k"), Model.Permit("s", "k")])
+        run.perform(.race([call], ScriptStep.Fault(kind: .pause, node: 0, microseconds: 500)))
+        #expect(["r", "s"].map { run.call(.key(rule: $0, key: "k", .look)).state?.quotas[0].used } == [0, 0])
     }
 
     @Test func aShadowRuleCountsTheFirstOfTheCallsThatPass() {

@@ -249,11 +249,9 @@ extension Holder {
                 take(
                     AccountResult(view: view, spent: before, tokens: tokens, isRefused: !isAdmitted), for: waiting,
                     now: now)
-            } else if isAdmitted, tokens > 0, waiting.request.purpose == .take,
-                waiting.request.bucket.onIsolation == .deny,
-                waiting.id == nil
+            } else if isAdmitted, tokens > 0, waiting.request.purpose == .take, waiting.id == nil, !waiting.passesAlone
             {
-                // Its caller was told that nobody could decide. A reservation in the log is ended as a whole.
+                // Its caller was not let through. A reservation in the log is ended as a whole.
                 if waiting.step?.call?.reservation == nil || !knowsCalls { accounts.unused.append((view, tokens)) }
             }
         }
@@ -287,6 +285,9 @@ extension RequestedBucket {
 }
 
 extension Holder.Waiting {
+    /// Whether its call passes, although the log has not answered it in time.
+    fileprivate var passesAlone: Bool { step?.call?.steps.refusing.isEmpty ?? (request.bucket.onIsolation == .allow) }
+
     /// Whether the log can decide both as one group.
     fileprivate func isLike(_ other: Holder.Waiting) -> Bool {
         let (a, b) = (request, other.request)
