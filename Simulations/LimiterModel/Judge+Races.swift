@@ -35,7 +35,7 @@ extension Judge {
 
     /// The judges for all that a call without an answer may have done: nothing, some of its steps, or all.
     private func afterUnanswered(_ call: Model.Call) -> [Judge] {
-        readings(of: names(of: call)).flatMap { reading in
+        readings(of: names(of: call), through: model).flatMap { reading in
             var done: Judge = self
             done.model = reading
             _ = done.model.apply(call, at: model.now)

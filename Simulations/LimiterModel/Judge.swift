@@ -166,7 +166,11 @@ package struct Judge {
 
     /// Goes on with a reading of the model that explains the answer. If there is none, it returns the model's own.
     private mutating func follow(_ call: Model.Call, _ answer: Model.Answer, isAlone: Bool) -> Model.Answer? {
-        let readings: [(model: Model, answer: Model.Answer)] = readings(of: names(of: call)).map { reading in
+        // A change of a key may put a faster rate in force, and shows the key a moment later.
+        var changed: Model = model
+        if case .key = call.plain { _ = changed.apply(call, at: model.now) }
+        let readings: [(model: Model, answer: Model.Answer)] = readings(of: names(of: call), through: changed).map {
+            reading in
             var model: Model = reading
             let answer: Model.Answer = model.apply(call, at: model.now)
             return (model, answer)
@@ -198,20 +202,24 @@ package struct Judge {
 
     private func isLateBlock(until end: Double) -> Bool { end > model.now && lateBlocks.contains(end) }
 
-    /// The model itself, and then with the least and the most that each key may have used.
-    func readings(of names: [Model.Name]) -> [Model] {
+    /// The model itself, and then with the least and the most that each key may have used. The keys may
+    /// have drained at the rates of `changed` too.
+    func readings(of names: [Model.Name], through changed: Model) -> [Model] {
         var exact: Model = model
         (exact.extraUsage, exact.sparedKeys) = ({ _, _ in 0 }, [])
         return names.reduce([exact]) { readings, name in
             let doubt: Doubt = doubt(of: name)
             let precision: Double = precision
-            let drained: Double = model[name].bucket.used > 0 ? model[name].bucket.perSecond * precision : 0
+            let fastest: Double = max(model[name].bucket.perSecond, changed[name].bucket.perSecond)
+            let time: Double = model[name].bucket.used > 0 ? precision : 0
+            let drained: Double = model[name].bucket.perSecond * time
             var choices: [(tokens: Double, seconds: Double, isSpared: Bool)] = [
-                (0, 0, false), (-doubt.fewer - drained, -precision, false), (doubt.more + drained, precision, false),
+                (0, 0, false), (-doubt.fewer - fastest * time, -precision, false),
+                (doubt.more + drained, precision, false),
             ]
             // Under a slower rate, usage that looks like the cost of a crash counts as time.
             let old: Double = model[name].bucket.perSecond
-            let forgiven: Double = model.now < crashedAt + Judge.crashDoubt ? doubt.seconds * old : 0
+            let forgiven: Double = model.now < crashedAt + Judge.crashDoubt ? doubt.seconds * fastest : 0
             // What a fault may have cost blocks nobody, even if it has cost nothing.
             if doubt.seconds > 0 { choices += [(0, 0, true), (doubt.more + drained, precision + doubt.seconds, true)] }
             return choices.flatMap { choice in
@@ -219,7 +227,7 @@ package struct Judge {
                     var new: Model = reading
                     new.extraUsage = { other, rate in
                         guard other == name else { return reading.extraUsage(other, rate) }
-                        let less: Double = choice.seconds < 0 && rate.perSecond < old ? forgiven : 0
+                        let less: Double = choice.seconds < 0 && rate.perSecond < fastest ? forgiven : 0
                         // Later, it counts as tokens.
                         let worth: Double = choice.isSpared ? max(old, rate.perSecond) : rate.perSecond
                         return choice.tokens + choice.seconds * worth - less

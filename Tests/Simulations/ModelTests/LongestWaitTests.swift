@@ -13,6 +13,16 @@ struct LongestWaitTests {
         for _ in 0..<2 { #expect(run.answers(to: one, at: 0)[0].retryAfter > 2 * day) }
     }
 
+    @Test func aWaitThatTheRuleAllowsLengthensNoBlock() {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 300), quotas: monthly(100))
+        rule.delay = 600
+        let run = ModelRun(rule)
+        run.take(1)
+        run.change(.block(seconds: 30))
+        let waits = run.perform(.hurriedCall(one, node: 1, times: 22)).map(\.retryAfter)
+        #expect(waits.allSatisfy { (25...30).contains($0) })
+    }
+
     @Test func anEmptyBucketHidesNoOtherPermit() {
         let run = ModelRun(Model.Rule("r", rate: daily(1)), Model.Rule("s", quotas: quota(1, in: 30 * day)))
         let both: Model.Call = .acquire([Model.Permit("r", "k", cost: 1), Model.Permit("s", "k", cost: 1)])

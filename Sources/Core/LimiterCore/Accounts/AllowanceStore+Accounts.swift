@@ -82,6 +82,8 @@ extension AllowanceStore {
             guard let full = withTable(for: account.id, { $0.accounts.byAccount[account.id]?.rateFullAt }),
                 let wait = rate.wait(for: cost, resetAfter: max(0, full - now))
             else { return nil }
+            // Whether the rate would refuse depends on how long the request may wait, which only its holder knows.
+            if decision.retryAfter >= 0, wait > decision.retryAfter, wait <= rate.maximumWait { return nil }
             decision.wait(atLeast: wait)
         case .short(let view, let spent):
             guard view.answer.allowsRefusals, let rate = view.rate(for: account), rate.maximumWait == 0,
