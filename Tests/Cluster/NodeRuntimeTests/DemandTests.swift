@@ -42,7 +42,7 @@ import Testing
         ),
     ]
 
-    @Test(arguments: Tier.sample(kinds, first: 2))
+    @Test(.slow, arguments: Tier.sample(kinds, first: 2))
     func everythingAnIdealBucketWouldAdmit(_ kind: Kind) throws {
         let rule = try Rule(
             name: "r", limit: limit(kind.tokens, per: kind.period, burst: kind.burst), exact: kind.exact)

@@ -95,7 +95,7 @@ import Testing
         Kind(name: "sixty clients", tokens: 2_000, burst: 500, clients: 60, perSecond: 50, seconds: 2),
     ]
 
-    @Test(arguments: Tier.sample(kinds))
+    @Test(.slow, arguments: Tier.sample(kinds))
     func clientsUseWhatAnIdealBucketWouldAdmit(_ kind: Kind) throws {
         let rule = try Rule(name: "r", limit: limit(kind.tokens, per: kind.period, burst: kind.burst))
         let cluster = cluster(seed: 5, clients: kind.clients, [rule])
@@ -116,7 +116,7 @@ import Testing
     }
 
     /// Far below its limit, which is the usual case, a client decides nearly everything itself.
-    @Test func belowTheLimitClientsDecideAlone() throws {
+    @Test(.slow) func belowTheLimitClientsDecideAlone() throws {
         let rule = try Rule(name: "r", limit: limit(10_000, burst: 10_000))
         let cluster = cluster(seed: 3, clients: 4, [rule])
         for i in 0..<4 { cluster.clientLoad(i, rule: "r", key: "k", perSecond: 500, until: cluster.time + 4 * second) }
@@ -250,7 +250,7 @@ import Testing
 
     /// Rules change while clients hold allowances of the old version: both versions keep their promise, and the new one
     /// counts.
-    @Test func rulesReachClients() throws {
+    @Test(.slow) func rulesReachClients() throws {
         let cluster = cluster(seed: 2, clients: 3, [try Rule(name: "r", limit: limit(1_000, burst: 1_000))])
         for i in 0..<3 { cluster.clientLoad(i, rule: "r", key: "k", perSecond: 600, until: cluster.time + 6 * second) }
         let start: Int64 = cluster.time

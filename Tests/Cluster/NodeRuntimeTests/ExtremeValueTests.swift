@@ -106,7 +106,7 @@ import Testing
         }
     }
 
-    @Test func noNumberEndsOrSilencesANode() throws {
+    @Test(.slow) func noNumberEndsOrSilencesANode() throws {
         for seed in FuzzRun("clusters with extreme numbers", usually: 1) { try attack(seed: UInt64(seed)) }
     }
 

@@ -140,7 +140,7 @@ import Testing
 
     /// An owner that is cut off from the log but not from the holders may continue to grant for a while. Together with
     /// its successor, it never admits too much.
-    @Test(arguments: Tier.sample([31, 32] as [UInt64]))
+    @Test(.slow, arguments: Tier.sample([31, 32] as [UInt64]))
     func zombieOwnerAndItsSuccessorKeepThePromiseTogether(seed: UInt64) throws {
         let cluster = cluster(seed: seed, try FailoverTests.rules()) {
             $0.conditions.rho = 20_000_000
@@ -158,7 +158,7 @@ import Testing
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
 
-    @Test func cleanDrainHandsOverExactly() throws {
+    @Test(.slow) func cleanDrainHandsOverExactly() throws {
         let cluster = cluster(seed: 41, try FailoverTests.rules())
         let victim = (cluster.leader! + 1) % 3
         let keys = watched(cluster, victim: victim, seconds: 6)
@@ -179,7 +179,7 @@ import Testing
     }
 
     /// Only a leader can assign ranges. If it stopped at once, its keys would have to wait for the next leader.
-    @Test(arguments: Tier.sample(45...48 as ClosedRange<UInt64>))
+    @Test(.slow, arguments: Tier.sample(45...48 as ClosedRange<UInt64>))
     func aLeaderSeesItsRangesInUseElsewhereBeforeItStops(seed: UInt64) throws {
         let cluster = cluster(seed: seed, try FailoverTests.rules())
         let leader = cluster.leader!
@@ -204,7 +204,7 @@ import Testing
     }
 
     /// Nothing planned pauses a key for longer than 100 ms, beyond the key's own interval.
-    @Test(arguments: Tier.sample(80...85 as ClosedRange<UInt64>), Tier.sample([true, false]))
+    @Test(.slow, arguments: Tier.sample(80...85 as ClosedRange<UInt64>), Tier.sample([true, false]))
     func aRemovedNodeGivesItsRangesAwayFirst(seed: UInt64, isLeader: Bool) throws {
         let cluster = cluster(seed: seed, try FailoverTests.rules())
         let victim = isLeader ? cluster.leader! : (cluster.leader! + 1) % 3
@@ -312,7 +312,7 @@ import Testing
     }
 
     /// After an outage in which a commit took seconds, a lost proposal is still repeated soon.
-    @Test func lostCoversAreProposedAgainSoon() throws {
+    @Test(.slow) func lostCoversAreProposedAgainSoon() throws {
         let cluster = cluster(seed: 44, try FailoverTests.rules()) {
             $0.syncTime = 110 * millisecond...150 * millisecond
         }
@@ -331,6 +331,7 @@ import Testing
     /// When its owner dies, a slow and drained key loses the tokens of the outage and one reserved stretch. That also
     /// holds if the owner comes back at once, with a clock that knows nothing of the time before.
     @Test(
+        .slow,
         arguments: Tier.sample([51, 52] as [UInt64]),
         Tier.sample([3_600 * second, 20 * millisecond, 300 * millisecond]))
     func aDrainedSlowKeyLosesLittle(seed: UInt64, restart: Int64) throws {

@@ -1,6 +1,7 @@
 import Holders
 import LimiterCore
 import Simulator
+import TestSupport
 import Testing
 
 @testable import NodeRuntime
@@ -47,7 +48,7 @@ import Testing
         #expect(cluster.act(0) { runtime, _ in runtime.lender.conversationCount } == 1)
     }
 
-    @Test("Clients that acknowledge nothing cannot make a node keep more than its limit")
+    @Test("Clients that acknowledge nothing cannot make a node keep more than its limit", .slow)
     func memory() {
         let fitting = UInt64(Lender.maximumKept / Report.maximumGroups)
         for client in 1...fitting + 1 {

@@ -80,7 +80,7 @@ struct KeyUsageTests {
         #expect(cluster.remaining("k") == 100)
     }
 
-    @Test(arguments: Tier.sample([3, 1])) func aBusyKeyWithTwoLimitsInTurnGetsTheLargerOne(nodes: Int) throws {
+    @Test(.slow, arguments: Tier.sample([3, 1])) func aBusyKeyWithTwoLimitsInTurnGetsTheLargerOne(nodes: Int) throws {
         let cluster = cluster(seed: 10, [])
         let limits = [try limit(100, per: day, burst: 100), try limit(1_100, per: day, burst: 1_100)]
         var admitted = 0

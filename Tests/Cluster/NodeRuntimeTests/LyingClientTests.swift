@@ -11,7 +11,7 @@ import Testing
     enum Lie: CaseIterable, Sendable { case largerBurst, higherRate, otherName }
 
     /// Otherwise the node would hold an allowance of years, and admit its own callers from it.
-    @Test(arguments: Tier.sample(Lie.allCases, first: 2), Tier.sample([1_000, 1] as [UInt32]))
+    @Test(.slow, arguments: Tier.sample(Lie.allCases, first: 2), Tier.sample([1_000, 1] as [UInt32]))
     func aWrongLimitLetsNobodyExceedTheRightOne(lie: Lie, requests: UInt32) throws {
         let cluster = cluster(seed: 91, [try Rule(name: "r", limit: limit(10, burst: 10))])
         let bucket = try #require(cluster.bucket(0, rule: "r", key: "k"))

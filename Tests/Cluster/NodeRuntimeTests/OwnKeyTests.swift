@@ -3,6 +3,7 @@ import Holders
 import LimiterCore
 import NodeRuntime
 import Simulator
+import TestSupport
 import Testing
 
 /// A node admits requests for its own quiet keys without a report.
@@ -32,7 +33,7 @@ import Testing
         #expect(cluster.problems().isEmpty)
     }
 
-    @Test func aReportRenewsTheBracketEveryTenSeconds() {
+    @Test(.slow) func aReportRenewsTheBracketEveryTenSeconds() {
         let (before, quietKey) = (reports, cluster.key("k", rule: "fast", ownedBy: 0))
         for _ in 0..<250 {
             _ = cluster.decide(0, rule: "fast", key: quietKey)

@@ -30,7 +30,7 @@ import Testing
     }
 
     @Test(
-        "Critical requests get all they ask for, although normal ones ask for three times the limit",
+        "Critical requests get all they ask for, although normal ones ask for three times the limit", .slow,
         arguments: [1] as [UInt64])
     func criticalOnesPass(seed: UInt64) throws {
         let cluster = judged(

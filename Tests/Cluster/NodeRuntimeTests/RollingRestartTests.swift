@@ -9,7 +9,7 @@ import Testing
 /// What drained keys notice while their ranges go to other nodes and come back.
 struct RollingRestartTests {
     @Test(
-        "No key pauses for more than 100 ms beyond its interval while all nodes restart in turn",
+        "No key pauses for more than 100 ms beyond its interval while all nodes restart in turn", .slow,
         arguments: Tier.sample([(20, 20), (2, 120)] as [(Int64, Int64)]))
     func pauses(rate: Int64, burst: Int64) throws {
         let cluster = cluster(seed: UInt64(rate + burst), [try Rule(name: "r", limit: limit(rate, burst: burst))])

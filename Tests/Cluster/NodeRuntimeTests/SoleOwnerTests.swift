@@ -67,7 +67,7 @@ import Testing
         #expect(cluster.run(atMost: 8 * second) { $0.servedCounts.sorted() == [21, 21, 22] })
     }
 
-    @Test func theOthersShareTheRangesOfASoleOwnerThatDies() throws {
+    @Test(.slow) func theOthersShareTheRangesOfASoleOwnerThatDies() throws {
         let cluster = try threeNodes(seed: 4)
         let driven = (cluster.leader! + 1) % 3
         cluster.drive(driven, perSecond: 200, for: 5 * second)

@@ -2,6 +2,7 @@ import LimiterCore
 import LimiterModel
 import ModelRuns
 import Simulator
+import TestSupport
 import Testing
 
 /// Calls while their keys' ranges move.
@@ -39,7 +40,7 @@ struct CleanStopTests {
         #expect(remaining(after: calls(-1), times: 400, every: 400_000) == [400])
     }
 
-    @Test func aRefusedCallKeepsNoTokensOfItsOtherLimit() {
+    @Test(.slow) func aRefusedCallKeepsNoTokensOfItsOtherLimit() {
         _ = run.cluster.answers(to: calls(500), at: caller)
         let refused: [Call] = stride(from: 0, to: 12, by: 2).map { i in
             Call(taking: [(keys[i], 5), (keys[i + 1], 600)].map { .init(bucket: $0.bucket, key: $0.key, cost: $1) })

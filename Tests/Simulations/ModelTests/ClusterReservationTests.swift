@@ -2,6 +2,7 @@ import LimiterCore
 import LimiterModel
 import ModelRuns
 import Simulator
+import TestSupport
 import Testing
 
 /// A reservation belongs to the cluster, and brings back what has not drained.
@@ -59,7 +60,7 @@ struct ClusterReservationTests {
     }
 
     /// The log outlives the owners. The last node may go on running, without a majority.
-    @Test(arguments: [[0, 1, 2], [0, 1]], [2, 30])
+    @Test(.slow, arguments: [[0, 1, 2], [0, 1]], [2, 30])
     func itsRestComesBackAlthoughTheClusterStops(stopping: [Int], milliseconds: Int64) {
         let run = ModelRun(Model.Rule("r", rate: daily(100)))
         run.reserve(80, as: 1)

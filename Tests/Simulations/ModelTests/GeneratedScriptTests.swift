@@ -8,7 +8,7 @@ import Testing
 @testable import LimiterModel
 
 struct GeneratedScriptTests {
-    @Test(arguments: Tier.sample(1...500 as ClosedRange<UInt64>, first: 5))
+    @Test(arguments: Tier.sample(1...500 as ClosedRange<UInt64>, first: Tier.current == .quick ? 2 : 5))
     func theClusterAnswersAsTheModelDoes(seed: UInt64) {
         let report = ModelRun.report(seed: seed, steps: 50)
         #expect(report == nil, "\(report ?? "")")

@@ -2,6 +2,7 @@ import LimiterCore
 import LimiterModel
 import NodeRuntime
 import Owners
+import TestSupport
 import Testing
 
 @testable import ModelRuns
@@ -30,7 +31,7 @@ struct GivenUpTurnTests {
         }
     }
 
-    @Test(arguments: [0, 1, 2])
+    @Test(.slow, arguments: [0, 1, 2])
     func laterRequestsGetTheTurnsThatWereGivenUp(stopping: Int) throws {
         put(burst: 1)
         let (other, third) = ((stopping + 1) % 3, (stopping + 2) % 3)
@@ -55,7 +56,7 @@ struct GivenUpTurnTests {
     }
 
     /// The two nodes that do not own the key at first have the turns. `stopping` lists those that stop.
-    @Test(arguments: [([0], [4, 5]), ([1], [3, 4]), ([0, 1], [1, 2])])
+    @Test(.slow, arguments: [([0], [4, 5]), ([1], [3, 4]), ([0, 1], [1, 2])])
     func afterASlowHandoverTurnsComeBackFromTheEnd(stopping: [Int], next: [Int]) throws {
         put(burst: 1)
         let range = try #require(run.cluster.bucket(0, rule: "r", key: "k")).range

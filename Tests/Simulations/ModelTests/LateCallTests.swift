@@ -32,7 +32,7 @@ struct LateCallTests {
         #expect(state(after: free, then: pro, at: node)?.plan == "pro")
     }
 
-    @Test func aRepeatedGrantOrChargeCountsOnce() {
+    @Test(.slow) func aRepeatedGrantOrChargeCountsOnce() {
         let (grant, charge) = (
             Model.Call.key(rule: "r", key: "k", .grant(5)), Model.Call.charge(Model.Permit("r", "k", cost: 4))
         )

@@ -6,7 +6,7 @@ import Testing
 /// Requests for several permits, and reservations, during faults.
 @Suite struct GatheringTests {
     @Test(
-        "Tokens that are put back can be admitted only once more",
+        "Tokens that are put back can be admitted only once more", .slow,
         arguments: Tier.sample([Profile.calm, .clients, .clock, .all]))
     func returnedTokens(profile: Profile) throws {
         for seed in Tier.sample(1...2 as ClosedRange<UInt64>) {

@@ -14,7 +14,7 @@ struct RegressionTests {
 
     @Test func thereAreSome() { #expect(!RegressionTests.files.isEmpty) }
 
-    @Test(arguments: Tier.sample(RegressionTests.files, first: 1))
+    @Test(.slow, arguments: Tier.sample(RegressionTests.files, first: 1))
     func isFixed(file: String) throws {
         let data = try Data(contentsOf: RegressionTests.folder.appending(path: file))
         let result = try Run.run(try Schedule(json: data))

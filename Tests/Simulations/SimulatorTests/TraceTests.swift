@@ -16,7 +16,7 @@ import Testing
     /// Rounding: rates are kept as whole nanoseconds of virtual time for each token.
     static let rounding = 0.001
 
-    @Test(arguments: Tier.sample([Profile.split, .clock, .takeovers, .clients, .all]))
+    @Test(.slow, arguments: Tier.sample([Profile.split, .clock, .takeovers, .clients, .all]))
     func thePromiseHoldsInEveryWindowOfEveryKey(profile: Profile) throws {
         let check = try TraceCheck(trace(profile, seed: 2))
         #expect(check.admissions > 100)

@@ -38,7 +38,7 @@ struct WholeBurstTests {
         key.requests.contains { $0.decision?.account?.blockedUntil != nil }
     }
 
-    @Test(arguments: 0...4, [0, 6])
+    @Test(.slow, arguments: 0...4, [0, 6])
     func aRateBesideAQuotaGivesItsBurst(place: Int, reservations: Int) throws {
         let cluster = try cluster(seed: 1)
         if place == 4 {
@@ -66,7 +66,7 @@ struct WholeBurstTests {
         }
     }
 
-    @Test(arguments: Tier.sample(0..<3), [false, true])
+    @Test(.slow, arguments: Tier.sample(0..<3), [false, true])
     func aCrashLocksNobodyOut(victim: Int, atClient: Bool) throws {
         let cluster = try cluster(seed: 4)
         let (place, keys) = (atClient ? 3 : (victim + 1) % 3, (0..<12).map { _ in cluster.newKey(locking) })

@@ -27,7 +27,7 @@ import Testing
         return counts
     }
 
-    @Test("Under the old and under new rules, it refuses what a simple token bucket refuses")
+    @Test("Under the old and under new rules, it refuses what a simple token bucket refuses", .slow)
     func agreesWithATokenBucket() throws {
         let recording = try Self.load.recording()
         let changes = [RecordedLoad.rule("api", 5, burst: 10), RecordedLoad.rule("login", 1, burst: 20)]
@@ -60,7 +60,7 @@ extension ReplayTests {
         #expect(replay.rules.first { $0.name == "api" } == strict)
     }
 
-    @Test("While the leader is cut off, some callers get no answer, and later all of them do")
+    @Test("While the leader is cut off, some callers get no answer, and later all of them do", .slow)
     func aSplit() throws {
         let load = RecordedLoad(
             rules: [RecordedLoad.rule("api", 50, burst: 50)], parts: [.init(rule: "api", keys: 12, perSecond: 4)],

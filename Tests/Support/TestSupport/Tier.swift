@@ -5,7 +5,7 @@ public import Testing
 public enum Tier: String, CaseIterable, Sendable {
     /// `swift test`: only Swift, loopback and temporary folders.
     case quick
-    /// `.ci/system`: real clients, a browser, and networks that break.
+    /// `.ci/run`: real clients, a browser, networks that break, and the slow tests in virtual time.
     case system
     /// `.ci/long`: all inputs of the fuzzers, long faults, and the documented times on a release build.
     case long
@@ -29,6 +29,9 @@ public enum Tier: String, CaseIterable, Sendable {
 extension Trait where Self == ConditionTrait {
     /// The test runs in the system tier, and in the long one. `.ci/system` finds it by a suite named `SystemTests`.
     public static var system: Self { .enabled(if: Tier.current != .quick, "run .ci/system") }
+
+    /// A test in virtual time that computes for seconds. `.ci/run` runs it, and `swift test` leaves it out.
+    public static var slow: Self { .enabled(if: Tier.current != .quick, "set MILLRACE_TESTS=system") }
 
     /// The test runs only in the long tier.
     public static var long: Self { .enabled(if: Tier.isLong, "run .ci/long") }
