@@ -32,6 +32,8 @@ final class Promise: Invariant {
     @exclusivity(unchecked) private var shadows: [Name: Shadow] = [:]
     @exclusivity(unchecked) private var names: [BucketID: [Name]] = [:]
     @exclusivity(unchecked) private var waiting: Set<Name> = []
+    /// Each shadow at its first wait, and what it has counted since.
+    @exclusivity(unchecked) private var pasts: [Name: (start: Shadow, counted: [(time: Int64, span: Int64)])] = [:]
 
     /// How much tolerances are stretched, in parts in 10^9.
     private let stretch: Int64
@@ -69,9 +71,21 @@ final class Promise: Invariant {
 
     override func ownerWithdrew(_ turn: SimulatedCluster.BookedTurn) {
         for name in names[turn.bucket] ?? [] {
-            guard let at = shadows[name]!.later.firstIndex(where: { $0 == (turn.due, turn.span) }) else { continue }
-            shadows[name]!.later.remove(at: at)
+            if let at = shadows[name]!.later.firstIndex(where: { $0 == (turn.due, turn.span) }) {
+                shadows[name]!.later.remove(at: at)
+            } else if let at = pasts[name]?.counted.lastIndex(where: { $0 == (turn.due, turn.span) }) {
+                // An axis that has fallen back takes back a turn whose true time has passed. Nobody was served then.
+                pasts[name]!.counted.remove(at: at)
+                countAgain(name)
+            }
         }
+    }
+
+    private func countAgain(_ name: Name) {
+        let (start, counted) = pasts[name]!
+        (shadows[name]!.sum, shadows[name]!.minimum) = (start.sum, start.minimum)
+        (shadows[name]!.lastTime, pasts[name]!.counted) = (start.lastTime, [])
+        for (time, span) in counted { add(name, span, at: time) }
     }
 
     override func ownerAdmitted(
@@ -114,6 +128,7 @@ final class Promise: Invariant {
         }
         takeDue(id, upTo: now)
         if time > now {
+            if pasts[id] == nil { pasts[id] = (shadows[id]!, []) }
             shadows[id]!.longestWait = max(shadows[id]!.longestWait, time - now)
             let place = shadows[id]!.later.firstIndex { $0.time <= time } ?? shadows[id]!.later.count
             shadows[id]!.later.insert((time, span), at: place)
@@ -138,6 +153,7 @@ final class Promise: Invariant {
         shadow.lastTime = time
         shadow.sum += span
         shadows[id] = shadow
+        if shadow.longestWait > 0 { pasts[id]!.counted.append((time, span)) }
         // Waits are timed by different clocks (proof, "Waiting"). 2 ns: rounding of the two stretched times.
         let drift = Int64(2 * Int128(shadow.longestWait) * Int128(rho) / 1_000_000_000)
         let excess = shadow.sum - stretched - shadow.minimum - shadow.tolerance - drift - 2
