@@ -80,7 +80,7 @@ import Testing
         }
     }
 
-    @Test("If there are too many keys, it goes on with half of them, and has all requests of those")
+    @Test("If there are too many keys, it goes on with half of them, and has all requests of those", .slow)
     func maximumKeys() throws {
         var recorder = recorder()
         let allowed = Decision(outcome: .allowed, limit: 10)

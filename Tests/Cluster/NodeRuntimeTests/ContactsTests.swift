@@ -3,6 +3,7 @@ import ClusterState
 import LimiterCore
 import Raft
 import Simulator
+import TestSupport
 import Testing
 
 @testable import NodeRuntime
@@ -15,7 +16,7 @@ struct ContactsTests {
 
     private func numbers(_ contacts: [Contact]) -> [UInt32] { contacts.map(\.node.rawValue).sorted() }
 
-    @Test("A node that cannot leave yet stays connected, and gets ranges again when the change is taken back")
+    @Test("A node that cannot leave yet stays connected, and gets ranges again when the change is taken back", .slow)
     func unfinishedRemoval() {
         let cluster = cluster(seed: 13, [])
         // Without node 3, the nodes that stay have no majority. So the change cannot be completed.

@@ -56,7 +56,7 @@ import Testing
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
 
-    @Test func aFloodWithLongWaitsIsRefusedOnTheCallersThread() throws {
+    @Test(.slow) func aFloodWithLongWaitsIsRefusedOnTheCallersThread() throws {
         let cluster = cluster(seed: 3, clients: 1, [try rule("r", 100, per: day)])
         let end = cluster.time + 4 * second
         cluster.clientLoad(0, rule: "r", key: "k", perSecond: 500, cost: 1, until: end)
@@ -198,7 +198,7 @@ import Testing
     }
 
     /// If a client's node dies, the client connects to another one and keeps its allowances.
-    @Test func aClientGoesToAnotherNode() throws {
+    @Test(.slow) func aClientGoesToAnotherNode() throws {
         let cluster = cluster(seed: 9, clients: 3, [try Rule(name: "r", limit: limit(1_000, burst: 1_000))])
         for i in 0..<3 { cluster.clientLoad(i, rule: "r", key: "k", perSecond: 200, until: cluster.time + 6 * second) }
         cluster.run(for: second)

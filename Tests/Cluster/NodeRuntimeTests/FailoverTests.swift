@@ -68,7 +68,7 @@ import Testing
     }
 
     /// If only the process dies, its machine refuses connections. Then nobody waits for the detection time.
-    @Test(arguments: Tier.sample(101...110 as ClosedRange<UInt64>), Tier.sample([true, false]))
+    @Test(.slow, arguments: Tier.sample(101...110 as ClosedRange<UInt64>), Tier.sample([true, false]))
     func anEndedProcessIsReplacedAtOnce(seed: UInt64, isLeader: Bool) throws {
         let cluster = cluster(seed: seed, try FailoverTests.rules())
         let victim = isLeader ? cluster.leader! : (cluster.leader! + 1) % 3

@@ -14,7 +14,7 @@ import Testing
         return cluster
     }
 
-    @Test func anIdleClusterRestsAndKeepsItsLeaderAndOwners() throws {
+    @Test(.slow) func anIdleClusterRestsAndKeepsItsLeaderAndOwners() throws {
         let cluster = try restingCluster(seed: 1)
         let events = cluster.events.count
         #expect(!cluster.run(atMost: 30 * second) { $0.resting != $0.living })

@@ -33,7 +33,7 @@ struct SecondPromiseTests {
         #expect(cluster.remaining("k") == 9_996)
     }
 
-    @Test(arguments: [false, true])
+    @Test(.slow, arguments: [false, true])
     func aCrashCostsABusyKeyAtMostTwoSecondsOfItsSpending(isExact: Bool) throws {
         let cluster = cluster(seed: 3, [try rule("r", 10_000, per: month, exact: isExact)])
         let owner = cluster.owner(rule: "r", key: "k")
@@ -71,7 +71,7 @@ struct SecondPromiseTests {
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
 
-    @Test(arguments: Tier.sample([(3, [0, 1, 2]), (3, [0]), (1, [0]), (3, [1]), (3, [2])], first: 3))
+    @Test(.slow, arguments: Tier.sample([(3, [0, 1, 2]), (3, [0]), (1, [0]), (3, [1]), (3, [2])], first: 3))
     func aCleanStopCostsNothing(nodes: Int, stopping: [Int]) throws {
         let rules = [try rule("r", 10_000, per: month), try rule("hourly", 3_600, per: 3_600 * second)]
         let cluster = cluster(seed: 6, nodes: nodes, rules)

@@ -106,7 +106,7 @@ import Testing
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
 
-    @Test("Requests for two limits that one of them refuses use nothing of the other", arguments: [1, 8])
+    @Test("Requests for two limits that one of them refuses use nothing of the other", .slow, arguments: [1, 8])
     func refusedPermits(together: Int) throws {
         let year = 31_536_000 * second
         let cluster = NodeRuntimeTests.cluster(
@@ -174,7 +174,7 @@ import Testing
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
 
-    @Test("Requests between reservations do not keep their rests apart", arguments: [1, 3], 0..<3)
+    @Test("Requests between reservations do not keep their rests apart", .slow, arguments: [1, 3], 0..<3)
     func restsGrowTogether(count: Int, node: Int) throws {
         let cluster = try cluster(seed: 14, 1_000, per: 86_400 * second)
         for i in 0..<count {

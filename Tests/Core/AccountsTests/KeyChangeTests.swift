@@ -1,5 +1,6 @@
 import Basics
 import LimiterCore
+import TestSupport
 import Testing
 
 @testable import Accounts
@@ -69,7 +70,7 @@ struct KeyChangeTests {
         #expect(ledger.ask(10).admitted == 10)
     }
 
-    @Test func theHistoryIsBounded() {
+    @Test(.slow) func theHistoryIsBounded() {
         var ledger = Ledger(rule(quota(10), plans: plans))
         let many = (0..<100).map { KeyRequest.Item(key: [UInt8($0)], action: .plan("pro")) }
         _ = ledger.apply(.change(KeyRequest(rule: "api", items: many), by: .unknown))

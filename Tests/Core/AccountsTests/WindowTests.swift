@@ -1,5 +1,6 @@
 import Basics
 import LimiterCore
+import TestSupport
 import Testing
 
 @testable import Accounts
@@ -173,7 +174,7 @@ struct WindowTests {
         #expect(ledger.ask(window: window).admitted == 0)
     }
 
-    @Test func aReplicaFromASnapshotDecidesTheSame() throws {
+    @Test(.slow) func aReplicaFromASnapshotDecidesTheSame() throws {
         let rules = rule(
             quota(20, .aligned(3 * second)), quota(60, .duration(20 * second)),
             plans: [try Plan(name: "pro", quotas: [quota(40, .calendar(.minute))])], blockFor: 2 * second)

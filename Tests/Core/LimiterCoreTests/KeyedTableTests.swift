@@ -50,7 +50,7 @@ struct KeyedTableTests {
     }
 
     @Test(
-        "every insertion, change, removal and sweep agrees with a dictionary", arguments: Layout.allCases,
+        "every insertion, change, removal and sweep agrees with a dictionary", .slow, arguments: Layout.allCases,
         Tier.sample(0..<6 as Range<UInt64>, first: 2))
     func twin(layout: Layout, seed: UInt64) {
         var random = SplitMix64(seed: seed)

@@ -24,6 +24,7 @@ struct BorrowedTokenTests {
     }
 
     @Test(
+        .slow,
         arguments: [(daily(100), []), (nil, monthly(100)), (daily(100), monthly(100))] as [(Model.Rate?, [Model.Quota])]
     )
     func loansThatWereSpentShortenNoWait(rate: Model.Rate?, quotas: [Model.Quota]) {
@@ -95,7 +96,7 @@ struct BorrowedTokenTests {
         return (run, rule)
     }
 
-    @Test(arguments: [(0, nil), (1, nil), (2, nil), (0, 0), (0, 1), (0, 2), (1, 1), (2, 1)] as [(Int, Int?)])
+    @Test(.slow, arguments: [(0, nil), (1, nil), (2, nil), (0, 0), (0, 1), (0, 2), (1, 1), (2, 1)] as [(Int, Int?)])
     func aSlowerRateCountsOnlyWhatShortAllowancesHaveSpent(way: Int, lastCaller: Int?) throws {
         let ((run, slow), lastCost) = (runWithShortLoans(), lastCaller == nil ? 0 : 50)
         // Part of an allowance expires.
@@ -130,7 +131,7 @@ struct BorrowedTokenTests {
     }
 
     /// A call spends 50 tokens of an allowance: before the release, while nobody serves the key, or after that.
-    @Test(arguments: 0..<3, 1..<3)
+    @Test(.slow, arguments: 0..<3, 1..<3)
     func aHandoverPassesOnWhatShortAllowancesHaveSpent(phase: Int, distance: Int) throws {
         let (run, _) = runWithShortLoans()
         let old = try #require(owner(in: run))
@@ -154,7 +155,7 @@ struct BorrowedTokenTests {
         #expect((190...200).contains(try remainingOfSlowPlan(in: run, at: 0)))
     }
 
-    @Test(arguments: [0, 60])
+    @Test(.slow, arguments: [0, 60])
     func tokensGoBackOnlyToThePeriodThatLentThem(callsMeanwhile: Int) {
         let rule = Model.Rule("r", quotas: monthly(500))
         let run = ModelRun(rule)

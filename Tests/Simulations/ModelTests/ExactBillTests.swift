@@ -38,7 +38,7 @@ struct ExactBillTests {
         }
     }
 
-    @Test(arguments: Tier.sample(1...200 as ClosedRange<UInt64>))
+    @Test(.slow, arguments: Tier.sample(1...200 as ClosedRange<UInt64>))
     func theExportEqualsTheSuccesses(seed: UInt64) {
         let run = ModelRun(seed: seed, start: 1_803_859_200 - 14)
         let cluster = run.cluster

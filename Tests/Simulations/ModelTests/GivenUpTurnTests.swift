@@ -120,7 +120,7 @@ struct GivenUpTurnTests {
         #expect(try turns(at: [1]) == [2])
     }
 
-    @Test(arguments: [[0], [1, 0], [0, 1, 1]])
+    @Test(.slow, arguments: [[0], [1, 0], [0, 1, 1]])
     func aCallWithAnIdIsUndoneOnceNoCallerWaits(nodes: [Int]) throws {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 100), quotas: monthly(10))
         rule.delay = 3_600
@@ -150,7 +150,7 @@ struct GivenUpTurnTests {
 
     private func usage() -> [Int] { run.look()?.quotas.flatMap { [$0.previousUsed, $0.used] } ?? [] }
 
-    @Test(arguments: [false, true]) func onlyAFinalWindowKeepsATurnAndARepeatIsOnNoOther(hasID: Bool) throws {
+    @Test(.slow, arguments: [false, true]) func onlyAFinalWindowKeepsATurnAndARepeatIsOnNoOther(hasID: Bool) throws {
         let call = queue([Model.Quota(10, per: .calendar(.minute))] + monthly(10), hasID: hasID)
         run.perform(.wait(seconds: 95 - run.now.truncatingRemainder(dividingBy: 60)))
         for node in [0, 1] {
@@ -170,7 +170,8 @@ struct GivenUpTurnTests {
         #expect(usage() == [1, 0] && run.disagreement == nil)
     }
 
-    @Test(arguments: [false, true], [0, 1, 2]) func theLastNodeToStopGivesUpLater(hasID: Bool, last: Int) throws {
+    @Test(.slow, arguments: [false, true], [0, 1, 2]) func theLastNodeToStopGivesUpLater(hasID: Bool, last: Int) throws
+    {
         _ = queue(monthly(10), hasID: hasID, at: last)
         run.perform(.shutDown(last: last))
         #expect(usage() == [0, 1] && run.disagreement == nil)

@@ -11,7 +11,7 @@ struct OutageTests {
     private let second: Int64 = 1_000_000_000
 
     /// All nodes crash at some step between an assignment and the moment at which they have stored its epoch.
-    @Test(arguments: Move.allCases, Tier.sample([false, true]))
+    @Test(.slow, arguments: Move.allCases, Tier.sample([false, true]))
     func anOutageRefillsRangesThatAreMoving(move: Move, reboots: Bool) throws {
         let delays: [Int] = [0, 300, 1_000, 2_000, 4_000, 8_000, 12_000]
         for (seed, microseconds) in delays.enumerated() where Tier.isLong || seed == 5 {

@@ -2,6 +2,7 @@ import LimiterCore
 import RuleFiles
 import RunReports
 import Simulator
+import TestSupport
 import Testing
 
 /// The table and the story at the end of a run.
@@ -68,7 +69,7 @@ import Testing
         #expect(try row("rate: 1/150ms", "+ -", answersTake: 60 * ms).wronglyRefused == 0)
     }
 
-    @Test func requestsThatAFaultHoldsUpAreJudgedAsTheyCame() throws {
+    @Test(.slow) func requestsThatAFaultHoldsUpAreJudgedAsTheyCame() throws {
         let schedule: Schedule = try schedule("{name: r, rate: 10/s, burst: 1}")
         let limit = try schedule.workload.rules[0].rule().limit
         let requests: [SeenRequest] = (0..<4).map { i in
@@ -82,7 +83,7 @@ import Testing
         #expect(story.contains("Callers of r see 3 wrong refusals and 3 late answers."), "\(story)")
     }
 
-    @Test func aCleanStopIsNotBlamedForWhatACrashHasLost() throws {
+    @Test(.slow) func aCleanStopIsNotBlamedForWhatACrashHasLost() throws {
         var schedule: Schedule = try schedule("{name: r, rate: 1/1h}")
         schedule.faults = [(1_000, Fault.Kind.crash), (1_800, .stop)].map {
             Fault(at: $0 * ms, kind: $1, target: .leader, duration: 1_000 * ms)
@@ -96,7 +97,7 @@ import Testing
             "\(story.text)")
     }
 
-    @Test func aTurnThatAStopGivesUpIsNoAdmission() throws {
+    @Test(.slow) func aTurnThatAStopGivesUpIsNoAdmission() throws {
         var schedule: Schedule = try schedule("{name: r, rate: 1/s, burst: 1, onLimit: {delay: 4s}}")
         schedule.faults = [Fault(at: 2_000 * ms, kind: .stopEverybody, target: .leader, duration: 1 * ms)]
         let result = try Run.run(schedule, keepsRequests: true)
@@ -105,7 +106,7 @@ import Testing
         #expect(try RuleOutcomes(of: result.requests, in: schedule).rows[0].overLimit == 0)
     }
 
-    @Test func onlyRulesThatAskForItGoOverTheirLimits() throws {
+    @Test(.slow) func onlyRulesThatAskForItGoOverTheirLimits() throws {
         var schedule: Schedule = try schedule(
             """
             {name: strict, quota: 2/day, plans: {pro: {rate: 100/s, quota: 4/day}}}, {name: jobs, concurrency: 2},

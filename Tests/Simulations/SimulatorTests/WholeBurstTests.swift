@@ -54,7 +54,7 @@ struct WholeBurstTests {
         }
     }
 
-    @Test(arguments: Tier.sample([[3], [0, 1, 2, 3], [0], [0, 1, 2]], first: 2))
+    @Test(.slow, arguments: Tier.sample([[3], [0, 1, 2, 3], [0], [0, 1, 2]], first: 2))
     func onlyACallerOverItsRateIsLockedOut(places: [Int]) throws {
         let cluster = try cluster(seed: 3)
         for _ in 0..<(Tier.isLong ? 6 : 2) {

@@ -124,7 +124,7 @@ extension ReplayTests {
         #expect(throws: ReplayError.self) { try Replay(recording, KeyNames(numbersOf: recording), changes: [change]) }
     }
 
-    @Test("Keys begin with their recorded windows, plans, grants and blocks, also under other rules")
+    @Test("Keys begin with their recorded windows, plans, grants and blocks, also under other rules", .slow)
     func quotas() throws {
         let rules = """
             {"name":"api","quota":["10/day","100/month"],"plans":{"pro":{"rate":"20/1h","quota":"1000/month"}}},\

@@ -30,7 +30,7 @@ extension Trait where Self == ConditionTrait {
     /// The test runs in the system tier, and in the long one. `.ci/system` finds it by a suite named `SystemTests`.
     public static var system: Self { .enabled(if: Tier.current != .quick, "run .ci/system") }
 
-    /// A test in virtual time that computes for seconds. `.ci/run` runs it, and `swift test` leaves it out.
+    /// A test in virtual time that computes for over a second. `.ci/run` runs it, and `swift test` leaves it out.
     public static var slow: Self { .enabled(if: Tier.current != .quick, "set MILLRACE_TESTS=system") }
 
     /// The test runs only in the long tier.
