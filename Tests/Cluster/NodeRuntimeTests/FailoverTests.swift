@@ -18,15 +18,21 @@ import Testing
     @Test func survivorsStayReadyUnlessTheyHaveNoMajority() throws {
         let cluster = cluster(seed: 1, try Self.rules())
         for i in cluster.living { cluster.act(i) { runtime, _ in runtime.wasReady = true } }
-        func reasonsAfterALoss() -> Set<String> {
-            cluster.crash(cluster.leader!, parts: 0)
-            return (0..<200).reduce(into: []) { reasons, _ in
-                cluster.run(for: 10 * millisecond)
-                reasons.formUnion(cluster.living.compactMap { cluster.act($0) { $0.notReadyReason(now: $1) } })
+        cluster.crash(cluster.leader!, parts: 0)
+        var (reasons, lacksLeader) = (Set<String>(), false)
+        for _ in 0..<1_000 {
+            cluster.run(for: millisecond)
+            for i in cluster.living {
+                cluster.act(i) { runtime, now in
+                    if let reason = runtime.notReadyReason(now: now) { reasons.insert(reason) }
+                    if runtime.leader == nil { lacksLeader = true }
+                }
             }
         }
-        #expect(reasonsAfterALoss() == [])
-        #expect(reasonsAfterALoss().contains { $0.hasPrefix("no leader is known") })
+        #expect(reasons == [] && lacksLeader)
+        cluster.crash(try #require(cluster.leader), parts: 0)
+        cluster.run(for: 2 * second)
+        #expect(cluster.act(cluster.living[0]) { $0.notReadyReason(now: $1) }?.hasPrefix("no leader is known") == true)
     }
 
     /// Puts load on a fast and a slow key that the victim owns, and on one that it does not own.

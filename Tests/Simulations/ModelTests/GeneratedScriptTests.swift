@@ -33,8 +33,13 @@ struct GeneratedScriptTests {
         lenient.otherFields = ["onIsolation: allow"]
         let run = ModelRun(lenient, Model.Rule("s", quotas: monthly(10)))
         let call = Model.Call.acquire([Model.Permit("r", "k"), Model.Permit("s", "k")])
-        run.perform(.race([call], ScriptStep.Fault(kind: .pause, node: 0, microseconds: 500)))
-        #expect(["r", "s"].map { run.call(.key(rule: $0, key: "k", .look)).state?.quotas[0].used } == [0, 0])
+        let other = Model.Call.acquire([Model.Permit("s", "other")])
+        for (node, microseconds) in [(0, 1_500), (1, 500), (1, 1_500), (2, 1_000)] {
+            let calls = Array(repeating: other, count: node) + [call]
+            run.perform(.race(calls, ScriptStep.Fault(kind: .pause, node: node, microseconds: microseconds)))
+            let used = ["r", "s"].map { run.call(.key(rule: $0, key: "k", .look)).state?.quotas[0].used }
+            #expect(used[0] == used[1])
+        }
     }
 
     @Test func aShadowRuleCountsTheFirstOfTheCallsThatPass() {
