@@ -1,11 +1,13 @@
 import LimiterCore
-import ModelRuns
+import LimiterModel
+import NodeRuntime
+import Raft
 import RuleFiles
-import Simulator
 import TestSupport
 import Testing
 
-@testable import LimiterModel
+@testable import ModelRuns
+@testable import Simulator
 
 struct GeneratedScriptTests {
     @Test(arguments: Tier.sample(1...500 as ClosedRange<UInt64>, first: Tier.current == .quick ? 2 : 5))
@@ -28,18 +30,26 @@ struct GeneratedScriptTests {
         #expect(decision.isAllowed && decision.isIsolated)
     }
 
-    @Test func aCallWithoutAVerdictCountsNowhereAlthoughOnePermitWouldPassAlone() {
+    @Test func aCallWithoutAVerdictCountsNowhereAlthoughOnePermitWouldPassAlone() throws {
         var lenient = Model.Rule("r", quotas: monthly(10))
         lenient.otherFields = ["onIsolation: allow"]
         let run = ModelRun(lenient, Model.Rule("s", quotas: monthly(10)))
         let call = Model.Call.acquire([Model.Permit("r", "k"), Model.Permit("s", "k")])
-        let other = Model.Call.acquire([Model.Permit("s", "other")])
-        for (node, microseconds) in [(0, 1_500), (1, 500), (1, 1_500), (2, 1_000)] {
-            let calls = Array(repeating: other, count: node) + [call]
-            run.perform(.race(calls, ScriptStep.Fault(kind: .pause, node: node, microseconds: microseconds)))
-            let used = ["r", "s"].map { run.call(.key(rule: $0, key: "k", .look)).state?.quotas[0].used }
-            #expect(used[0] == used[1])
-        }
+        let (cluster, leader) = (run.cluster, try #require(run.cluster.leader))
+        let node = (leader + 1) % 3
+        // After that, the node reads the accounts without the log.
+        _ = run.answers(to: call, at: node)
+        cluster.run(for: 30_000_000)
+        let last = cluster.view(leader).raft.lastIndex
+        cluster.begin([try run.request(for: call, in: cluster.nodes[node].process!.directory!)], from: 0, at: node)
+        for _ in 0..<500 where cluster.view(leader).raft.lastIndex == last { cluster.run(for: 20_000) }
+        // The log has the count, and the node hears of that too late.
+        cluster.nodes[node].isCutFromLog = true
+        cluster.run(for: 1_200_000_000)
+        #expect(cluster.scriptAnswers!.decided.removeValue(forKey: 0)?.decision.outcome == .unavailable)
+        cluster.nodes[node].isCutFromLog = false
+        cluster.run(for: 1_000_000_000)
+        #expect(["r", "s"].map { run.call(.key(rule: $0, key: "k", .look)).state?.quotas[0].used } == [1, 1])
     }
 
     @Test func aShadowRuleCountsTheFirstOfTheCallsThatPass() {
