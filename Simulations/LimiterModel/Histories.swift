@@ -33,10 +33,6 @@ package struct Histories {
         judges.contains { $0.closesWindowOfTurn(during: times) }
     }
 
-    package mutating func mayLoseTokens(of call: Model.Call) {
-        for i in judges.indices { judges[i].mayLoseTokens(of: call) }
-    }
-
     package mutating func gaveUpTurn(of permit: Model.Permit, id: String?, asked: Double, at time: Double) {
         for i in judges.indices { judges[i].gaveUpTurn(of: permit, id: id, asked: asked, at: time) }
     }

@@ -41,17 +41,11 @@ extension ModelRun {
     func shutDown(last: Int) {
         waitUntilNoWindowCloses()
         catchUp()
-        let waiting: [Turn] = turns.filter { $0.node == last }
         for node in [(last + 1) % 3, (last + 2) % 3, last] {
             stop([node])
             waitUntilStopped([node])
         }
         start([0, 1, 2], afterCrash: false)
-        // A rate takes no turn back that has passed meanwhile.
-        let passed: ClockTime = cluster.nodes[last].clock(at: cluster.time)
-        for turn in waiting where turn.decision.turn < passed && turn.process?.hasGivenUp(turn.decision) == true {
-            judge.mayLoseTokens(of: .acquire([turn.permit]))
-        }
     }
 
     func hangUp(at node: Int) {

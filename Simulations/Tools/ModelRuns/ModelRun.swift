@@ -21,15 +21,16 @@ package final class ModelRun {
 
     static let second: Int64 = 1_000_000_000
 
-    /// `start` is in seconds since 1970; by default, the seed chooses a time in 2027.
-    package init(seed: UInt64, start: Int64? = nil, hasRaces: Bool = false) {
+    /// `start` is in seconds since 1970; by default, the seed chooses a time in 2027. The nodes allow for a drift of
+    /// `rho` parts per billion.
+    package init(seed: UInt64, start: Int64? = nil, hasRaces: Bool = false, rho: Int64 = 1) {
         // A call may wait for as long as a fault lasts.
         judge = Histories(precision: hasRaces ? 1.5 : 0.1)
         self.start = (start ?? 1_798_761_600 + Int64(seed &* 7_368_787 % 31_536_000)) * ModelRun.second
         var options = SimulatedCluster.Options()
         // A month of drift would hide most of a slow rate's mistakes.
         (options.conditions.wallStart, options.conditions.wallSkew) = (self.start, 0)
-        (options.conditions.drift, options.conditions.rho) = (0, 1)
+        (options.conditions.drift, options.conditions.rho) = (0, rho)
         cluster = SimulatedCluster(seed: seed, options: options)
         cluster.form()
         cluster.scriptAnswers = ScriptAnswers()

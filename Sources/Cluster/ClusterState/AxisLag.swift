@@ -7,7 +7,7 @@ package struct AxisLag: Hashable, Sendable {
     package let time: Int64
 
     /// No axis is longer.
-    private static let longest: Int64 = 1 << 61
+    package static let longest: Int64 = 1 << 61
 
     /// Nil if no axis can fall back by `time`.
     package init?(since: UInt64, time: Int64) {

@@ -20,20 +20,13 @@ package struct Handover: Hashable, Sendable {
 
     /// The place of a request that waits for its turn.
     package struct Turn: Hashable, Sendable {
-        package enum State: UInt8, Sendable {
-            case onTime
-            /// The axis may have fallen back, so it may come before its due time. No request may get a gap below it.
-            case early
-            /// It is given up, but an early one is behind it.
-            case abandoned
-        }
-
-        package var state: State = .onTime
         package var key: BucketID
         package var id: UInt64
         package var start: AxisTime
         package var end: AxisTime
         package var due: AxisTime
+        /// How much earlier it may come, because axes have fallen back while it waited. 0 only in its own tenure.
+        package var lag: Int64 = 0
 
         package init(key: BucketID, id: UInt64, start: AxisTime, end: AxisTime, due: AxisTime) {
             (self.key, self.id, self.start, self.end, self.due) = (key, id, start, end, due)

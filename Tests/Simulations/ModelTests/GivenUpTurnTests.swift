@@ -10,7 +10,7 @@ import Testing
 
 /// Requests that wait for their turn at a node that stops, or whose callers disconnect.
 struct GivenUpTurnTests {
-    private let run = ModelRun(seed: 1, start: february20)
+    private let run = ModelRun(seed: 1, start: february20, rho: DriftBound.standard.partsPerBillion)
 
     /// One token in 100 seconds.
     private func put(burst: Int, per seconds: Int = 100) {
@@ -56,8 +56,8 @@ struct GivenUpTurnTests {
     }
 
     /// The two nodes that do not own the key at first have the turns. `stopping` lists those that stop.
-    @Test(.slow, arguments: [([0], [4, 5]), ([1], [3, 4]), ([0, 1], [1, 2])])
-    func afterASlowHandoverTurnsComeBackFromTheEnd(stopping: [Int], next: [Int]) throws {
+    @Test(.slow, arguments: [([0], [1, 4]), ([1], [3, 4]), ([0, 1], [1, 2])])
+    func afterASlowHandoverAGapKeepsItsLastTurn(stopping: [Int], next: [Int]) throws {
         put(burst: 1)
         let range = try #require(run.cluster.bucket(0, rule: "r", key: "k")).range
         let owner = try #require(run.cluster.owner(of: range))
@@ -176,6 +176,21 @@ struct GivenUpTurnTests {
         run.perform(.shutDown(last: last))
         #expect(usage() == [0, 1] && run.disagreement == nil)
         #expect(try turns(at: [1]) == [6])
+    }
+
+    @Test(.slow, arguments: [0, 1, 2]) func aTurnThatPassesWhileAllAreDownComesBack(last: Int) throws {
+        put(burst: 1)
+        try turns(at: [last])
+        run.perform(.wait(seconds: 80))
+        try turns(at: [last])
+        for node in [(last + 1) % 3, (last + 2) % 3, last] {
+            run.stop([node])
+            run.waitUntilStopped([node])
+        }
+        run.cluster.run(for: 30_000_000_000)
+        run.start([0, 1, 2], afterCrash: false)
+        #expect(run.look()?.rateRemaining == 1)
+        #expect(try turns(at: [0, 0]) == [0, 1])
     }
 
     @Test(arguments: [false, true]) func aCallerThatDisconnectsLeavesItsTurn(hasID: Bool) throws {

@@ -26,7 +26,7 @@ extension ByteWriter {
             writer.write(turn.key)
             writer.write(turn.id)
             for time in [turn.start, turn.end, turn.due] { writer.write(time.ns) }
-            writer.write(turn.state.rawValue)
+            writer.write(turn.lag)
         }
     }
 }
@@ -54,15 +54,15 @@ extension ByteReader {
             (reader: inout ByteReader) throws(DecodingFailure) -> Handover.Usage in
             Handover.Usage(key: try reader.readBucketID(), tat: try reader.readPoint())
         }
-        handover.turns = try readEach(limit: Handover.maximumReservations, bytesEach: 49) {
+        handover.turns = try readEach(limit: Handover.maximumReservations, bytesEach: 56) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Handover.Turn in
             var turn = Handover.Turn(
                 key: try reader.readBucketID(), id: try reader.read(), start: try reader.readPoint(),
                 end: try reader.readPoint(), due: try reader.readPoint())
-            guard let state = Handover.Turn.State(rawValue: try reader.read()) else {
-                throw DecodingFailure("an unknown state of a turn in a release, before offset \(reader.consumed)")
+            turn.lag = try reader.read()
+            guard (0...AxisLag.longest).contains(turn.lag) else {
+                throw DecodingFailure("an impossible lag of a turn in a release, before offset \(reader.consumed)")
             }
-            turn.state = state
             return turn
         }
         return handover

@@ -33,12 +33,14 @@ extension Tenure {
             if holdsTokens { first.append(pieces) } else { others.append(pieces) }
         }
         handover.hasAllPieces = axis >= inheritsAt
+        var named: [BucketID] = []
         for pieces in first + (handover.hasAllPieces ? others : []) {
             let fits: Bool = handover.pieces.count + pieces.count <= Handover.maximumPieces
             if fits { handover.pieces += pieces } else { handover.hasAllPieces = false }
-            if fits, let key = pieces.first?.key { handover.turns += turns[key] }
+            if fits, let key = pieces.first?.key { named.append(key) }
         }
-        handover.turns = Array(handover.turns.prefix(Handover.maximumReservations - handover.reservations.count))
+        let room: Int = Handover.maximumReservations - handover.reservations.count
+        handover.turns = turns.handover(of: named, limit: room, axis: axis)
         handover.usage = Array(knownUsage(axis: axis).prefix(Handover.maximumPieces - handover.pieces.count))
         return handover
     }
@@ -109,6 +111,7 @@ extension Tenure {
     /// Their holders settle nothing with a later tenure.
     mutating func settleInherited(for time: Int64, of bucket: inout OwnedBucket, axis: AxisTime) {
         guard axis >= inheritedUntil, spentTime(of: bucket, axis: axis) < time else { return }
+        reserveTurns(of: bucket.id, axis: axis) { $0.lag > 0 }
         for span in inheritedSpans.removeValue(forKey: bucket.id) ?? [] {
             takeBack(SettledSpan(start: span.start, end: span.end, used: span.length), to: &bucket, axis: axis)
         }

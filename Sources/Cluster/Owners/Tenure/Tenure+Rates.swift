@@ -73,7 +73,7 @@ extension Tenure {
             // What a crash has cost drains first.
             (new.spentStart, new.spentEnd) = (lent.start - (new.spentEnd - axis), lent.start)
         }
-        reserveTurns(of: bucket.id, axis: axis)
+        reserveTurns(of: bucket.id, axis: axis) { _ in true }
         reserved.convert(of: bucket.id, from: tags[old.tag], to: tag, axis: axis)
         permitSpans.convert(of: bucket.id, from: tags[old.tag], to: tag, hasLent: old.hasLent, axis: axis)
         conversions.append((bucket.id, tag))

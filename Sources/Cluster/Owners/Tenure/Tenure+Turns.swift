@@ -10,17 +10,19 @@ struct Turns {
     /// By the key's identity, in ascending order.
     private var lists: [BucketID: [Handover.Turn]] = [:]
     private var count: Int = 0
+    /// Until then, a request may wait whose note found no room.
+    private var incompleteUntil: AxisTime = .never
 
     /// Further turns of a range stay used if they are given up.
     private static let maximumCount: Int = Handover.maximumReservations
 
-    /// How far an axis may fall back in a handover after which they are still on time, in nanoseconds.
-    fileprivate static let longestLag: Int64 = 50_000_000
-
     subscript(key: BucketID) -> [Handover.Turn] { count == 0 ? [] : lists[key] ?? [] }
 
     mutating func add(_ turn: Handover.Turn) {
-        guard count < Turns.maximumCount else { return }
+        guard count < Turns.maximumCount else {
+            incompleteUntil = max(incompleteUntil, turn.due)
+            return
+        }
         let before: Int? = lists[turn.key]?.lastIndex { $0.start <= turn.start }
         lists[turn.key, default: []].insert(turn, at: before.map { $0 + 1 } ?? 0)
         count += 1
@@ -33,8 +35,17 @@ struct Turns {
         return body(&list)
     }
 
+    /// An inherited turn stays until it has drained. The node that gave it up may have been down when it was due.
     mutating func expire(at axis: AxisTime) {
-        for key in Array(lists.keys) { update(key) { $0.removeAll { $0.due <= axis } } }
+        for key in Array(lists.keys) { update(key) { $0.removeAll { ($0.lag > 0 ? $0.end : $0.due) <= axis } } }
+    }
+
+    /// The turns of some keys for a release. If any is missing, nobody can tell what waits behind a gap.
+    func handover(of keys: [BucketID], limit: Int, axis: AxisTime) -> [Handover.Turn] {
+        var all: [Handover.Turn] = keys.flatMap { self[$0] }
+        guard all.count > limit || axis < incompleteUntil else { return all }
+        for i in all.indices { all[i].lag = AxisLag.longest }
+        return Array(all.prefix(limit))
     }
 }
 
@@ -53,43 +64,17 @@ extension Tenure {
         }
     }
 
-    /// Waits go on while an axis falls back. A later request in a gap below them would come that much too close.
+    /// Waits go on while an axis falls back.
     mutating func inherit(turns inherited: [Handover.Turn], lag: AxisLag?) {
-        let (isOnTime, axis): (Bool, AxisTime) = (lag?.time ?? .max <= Turns.longestLag, axis(at: since))
-        var behind: Handover.Turn?
-        var kept: [Handover.Turn] = []
-        for var turn in inherited.reversed() {
-            guard let tat = storedBucket(turn.key)?.tat, turn.end <= tat else { continue }
-            if !isOnTime, turn.state == .onTime { turn.state = .early }
-            if turn.state != .onTime {
-                // A request without a note might wait behind it.
-                let next: AxisTime = behind?.key == turn.key ? behind!.start : tat
-                let free: Int64 =
-                    returned.time(of: turn.key, upTo: next, at: axis)
-                    - returned.time(of: turn.key, upTo: turn.end, at: axis)
-                guard next - turn.end == free else { continue }
-            }
-            kept.append(turn)
-            behind = turn
+        for var turn in inherited where turn.end <= storedBucket(turn.key)?.tat ?? .never {
+            turn.lag = min(turn.lag + max(1, lag?.time ?? AxisLag.longest), AxisLag.longest)
+            turns.add(turn)
         }
-        for turn in kept.reversed() { turns.add(turn) }
     }
 
-    /// Takes back a turn that has not come, and returns its time. Nil if it knows no such turn.
+    /// Takes back a turn that nobody has used, and returns its time. Nil if it knows no such turn.
     mutating func giveUpTurn(_ id: UInt64, of bucket: inout OwnedBucket, axis: AxisTime) -> Int64? {
-        guard let at = turns[bucket.id].lastIndex(where: { $0.id == id && $0.due > axis && $0.state != .abandoned })
-        else { return nil }
-        let time: Int64 = turns[bucket.id][at].end - turns[bucket.id][at].start
-        turns.update(bucket.id) { $0[at].state = .abandoned }
-        while let last = turns[bucket.id].lastIndex(where: { $0.state != .onTime }),
-            turns[bucket.id][last].state == .abandoned
-        {
-            free(turnAt: last, of: &bucket, axis: axis)
-        }
-        return time
-    }
-
-    private mutating func free(turnAt at: Int, of bucket: inout OwnedBucket, axis: AxisTime) {
+        guard let at = turns[bucket.id].lastIndex(where: { $0.id == id && $0.end > axis }) else { return nil }
         let turn: Handover.Turn = turns.update(bucket.id) { $0.remove(at: at) }
         let gaps: [AxisSpan] = turns.update(bucket.id) { Tenure.moveDown(&$0, from: at, into: turn, axis: axis) }
         bucket.record.mayFall = true
@@ -104,13 +89,16 @@ extension Tenure {
             ].filter { $0.start < $0.end }
         }
         noteSpent(turn.start - turn.end, of: bucket.id, bucket.record, axis: axis)
+        return turn.end - turn.start
     }
 
-    /// A change of the rate counts a key's turns as spent. From then on, they come back as reservations do.
-    mutating func reserveTurns(of id: BucketID, axis: AxisTime) {
-        for turn in turns.update(id, { $0.takeAll() }) {
+    /// Takes out turns that now count as spent. From then on, they come back as reservations do.
+    mutating func reserveTurns(of id: BucketID, axis: AxisTime, where isSpent: (Handover.Turn) -> Bool) {
+        let spent: [Handover.Turn] = turns[id].filter(isSpent)
+        turns.update(id) { $0.removeAll(where: isSpent) }
+        for turn in spent where turn.end > axis {
             let usage: Int64 = turn.end - axis - returned.time(of: id, upTo: turn.start, at: axis)
-            reserved.add(turn.id, time: turn.end - turn.start, of: id, usage: usage, axis: axis)
+            reserved.add(turn.id, time: turn.end - max(turn.start, axis), of: id, usage: usage, axis: axis)
         }
     }
 
@@ -134,20 +122,38 @@ extension Tenure {
     mutating func takeGap(
         for group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, log: borrowing RangeState, axis: AxisTime
     ) -> AxisTime? {
-        guard group.mayWaitForTurn, !returned.isEmpty, let last = turns[bucket.id].last?.start else { return nil }
+        guard group.mayWaitForTurn, !returned.isEmpty, !turns[bucket.id].isEmpty else { return nil }
         let allowed: AxisTime = allowedEnd(
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
-        let first: AxisTime = turns[bucket.id].last { $0.state != .onTime }?.end ?? turns[bucket.id][0].start
-        let gap: ReturnedSpans.Part? = returned.parts(of: bucket.id, at: axis).first {
-            first <= $0.end && $0.end <= last && $0.end - max($0.free, axis) >= group.time
-        }
-        guard let gap, shownTat(of: bucket, axis: axis) + group.time <= allowed,
-            case let end = max(gap.free, axis) + group.time,
-            end <= min(allowed, coveredEnd(of: bucket, log: log, axis: axis)),
-            let start = returned.take(group.time, of: bucket.id, upTo: end, at: axis)
+        guard shownTat(of: bucket, axis: axis) + group.time <= allowed,
+            let span = firstGap(for: group.time, of: bucket, axis: axis),
+            span.end <= min(allowed, coveredEnd(of: bucket, log: log, axis: axis))
         else { return nil }
+        returned.take(span, of: bucket.id, at: axis)
         noteSpent(group.time, of: bucket.id, bucket.record, axis: axis)
-        lentUntil = max(lentUntil, end - bucket.terms.tolerance, axis + Loans.longestLife)
-        return start + group.time
+        lentUntil = max(lentUntil, span.end - bucket.terms.tolerance, axis + Loans.longestLife)
+        return span.end
+    }
+
+    /// The first free span between a key's turns that leaves enough room for those behind it to come early.
+    func firstGap(for time: Int64, of bucket: OwnedBucket, axis: AxisTime) -> AxisSpan? {
+        var behind: ArraySlice<Handover.Turn> = turns[bucket.id][...]
+        let (first, tolerance): (AxisTime, Int64) = (behind[0].start, bucket.terms.tolerance)
+        let lag: Int64 = behind.reduce(0) { $1.due > axis ? max($0, $1.lag) : $0 }
+        // Short waits have no notes.
+        let unnotedUntil: AxisTime = self.axis(at: since) + Decision.shortWait + lag
+        for gap in returned.parts(of: bucket.id, at: axis) where gap.end >= first {
+            let span = AxisSpan(start: max(gap.free, axis), end: max(gap.free, axis) + time)
+            let (room, due): (Int64, AxisTime) = (gap.end - span.end, max(span.end - tolerance, axis))
+            behind = behind.drop { $0.start < gap.end }
+            guard !behind.isEmpty, room >= 0 else { continue }
+            func hasRoom(_ turn: Handover.Turn) -> Bool {
+                let (moved, later): (Int64, Int64) = (turn.due + tolerance - turn.end, max(0, turn.due - span.start))
+                return turn.due <= due
+                    || turn.lag <= room + moved + Amount(later).share(parameters.rho, of: 1_000_000_000)
+            }
+            if lag <= room || due >= unnotedUntil && behind.allSatisfy(hasRoom) { return span }
+        }
+        return nil
     }
 }
