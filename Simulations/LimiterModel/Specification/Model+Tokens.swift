@@ -43,6 +43,7 @@ extension Model {
             if waits.reachesRate, enforced.allSatisfy(\.reachesRate) { self[name].bucket.follow(waits.limits) }
             var windows: [Period.Counter: Double] = [:]
             let credits: Int = self[name].credits
+            let found: Window? = waits.limits.longestQuota.map { window(of: name, $0.period, tokens: $0.tokens) }
             // Until its turn has come, a request that may wait can be undone like a reservation.
             let turn: (id: Int, life: Double)? =
                 waits.delay > 0 ? (min(0, reservations.keys.min() ?? 0) - 1, waits.delay + 60) : nil
@@ -62,8 +63,8 @@ extension Model {
                 }
                 reservations[id] = Reservation(
                     permit: waits.permit, takenAt: now, deadline: now + life, windows: windows,
-                    credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter, callers: [now],
-                    finalAt: finalAt)
+                    credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter, found: found,
+                    callers: [now], finalAt: finalAt)
             }
             // Only a caller that is over its own limit is blocked, and further requests do not extend the block.
             let isOver: Bool = waits.quota > 0 || waits.rate > 0 && !sparedKeys.contains(name)
@@ -156,6 +157,12 @@ extension Model {
             else { continue }
             reservations[number]!.callers.remove(at: at)
             guard turn.callers.count == 1 else { return nil }
+            if let found = turn.found, let quota = limits(of: permit.name, plan: turn.permit.plan)?.longestQuota,
+                let window = self[permit.name].windows[turn.paidIn!], window.opened == found.opened,
+                quota.period.counter == turn.paidIn
+            {
+                reservations[number]!.credits = window.credits(undoing: turn.permit.cost, after: found, quota.tokens)
+            }
             var keptIn: Set<Period.Counter> = []
             for (counter, finalAt) in turn.finalAt {
                 let exists: Bool = turn.windows[counter].flatMap { self[permit.name].windows[counter]?.has($0) } == true

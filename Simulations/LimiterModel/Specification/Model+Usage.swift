@@ -98,6 +98,16 @@ extension Model {
             if time == previousOpened { previousUsed -= tokens }
         }
 
+        /// The credits that come back if a call is undone, which found it as `before`. The call's tokens make up for
+        /// what was overdrawn since, and then for what credits have paid.
+        func credits(undoing cost: Int, after before: Window, _ tokens: Int) -> Int {
+            let overdrawn: Int = used - fromCredits - limit(tokens) - before.overdraft(tokens)
+            let paid: Int = fromCredits - (before.room(tokens) > 0 ? before.fromCredits : 0)
+            return max(0, min(cost - max(0, overdrawn), paid))
+        }
+
+        private func overdraft(_ tokens: Int) -> Int { max(0, used - fromCredits - limit(tokens)) }
+
         /// What was reserved before does not come back to it.
         mutating func set(used tokens: Int, at now: Double) {
             (used, fromCredits, opened) = (tokens, max(0, fromCredits - max(0, used - tokens)), now)

@@ -32,6 +32,8 @@ package struct Model {
         /// The credits that it has taken, and the period whose quota was used up.
         var credits: Int
         var paidIn: Period.Counter?
+        /// That period's window before it was counted.
+        var found: Window?
         /// For a turn: its idempotency key, and when each of the calls that wait for it was made.
         var id: String?
         var callers: [Double]

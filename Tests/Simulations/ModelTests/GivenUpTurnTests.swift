@@ -223,6 +223,15 @@ struct GivenUpTurnTests {
         #expect(decision.dueIn < Decision.shortWait && state?.quotas[0].used == 1)
     }
 
+    @Test(arguments: [false, true]) func creditsThatPaidForALaterCallComeBackWithATurn(hasID: Bool) {
+        _ = queue(monthly(2), hasID: hasID)
+        run.call(.key(rule: "r", key: "k", .credit(5)))
+        run.perform(.call(.acquire([Model.Permit("r", "k")]), node: 1))
+        #expect(run.look()?.credits == 4)
+        run.perform(.hangUp(node: 0))
+        #expect(run.look()?.credits == 5 && usage() == [0, 2] && run.disagreement == nil)
+    }
+
     @Test func aPromptRepeatKeepsThePlaceOfACallerThatHasDisconnected() throws {
         _ = queue(monthly(10), hasID: true)
         let turn = try #require(run.turns.last).decision.turnNumber
