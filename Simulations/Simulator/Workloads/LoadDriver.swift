@@ -30,8 +30,10 @@ final class LoadDriver {
                         ask(load, entity, node, cluster)
                     }
                 case .bursts(let every, let count):
+                    guard load.sharesBursts != true || node == 0 else { continue }
+                    let nodes: Int = load.sharesBursts == true ? cluster.nodes.count : 1
                     again(entity, in: every / 2...every * 3 / 2, cluster) { [self] cluster in
-                        for _ in 0..<count { ask(load, entity, node, cluster) }
+                        for i in 0..<count { ask(load, entity + i % nodes, node + i % nodes, cluster) }
                     }
                 }
             }

@@ -89,6 +89,8 @@ package struct Workload: Codable, Equatable, Sendable {
         package var keyName: String?
         /// How long a caller keeps a slot, in nanoseconds.
         package var work: Int64?
+        /// Whether the nodes share each burst. Otherwise each node has bursts of its own.
+        package var sharesBursts: Bool?
 
         package init(
             _ rule: String, keys: Int = 1, perSecond: Double, cost: ClosedRange<Int64> = 1...1,

@@ -22,7 +22,6 @@ extension Fault {
             let side: [Int] = (0..<schedule.nodes).filter { amount >> Int64($0) & 1 == 1 }
             let others: [Int] = (0..<schedule.nodes).filter { !side.contains($0) }
             return "the network separates \(Figures.nodes(side)) from \(Figures.nodes(others)) for \(time)"
-        case .oneWay where Int(amount) % schedule.nodes == node: return "a link is cut that carries no messages"
         case .oneWay: return "nothing from \(who) reaches node \(Int(amount) % schedule.nodes + 1) for \(time)"
         case .cutFromLog: return "\(who) gets all messages but those of Raft, for \(time)"
         case .slowLinks: return "messages to and from \(who) take \(delay) longer, for \(time)"

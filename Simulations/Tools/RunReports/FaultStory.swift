@@ -50,7 +50,9 @@ package struct FaultStory: Sendable {
         switch line.event {
         case "fault":
             guard var fault = line.int("number").map({ schedule.faults[Int($0)] }) else { return }
-            let who: String = "node \(node + 1)" + (node == leader ? " (the leader)" : "")
+            if fault.kind == .oneWay, Int(fault.amount) % schedule.nodes == node { return }
+            let role: String = node == leader ? " (the leader)" : down.contains(node) ? " (already down)" : ""
+            let who: String = "node \(node + 1)\(role)"
             // When the time for faults is up, everything is repaired. Only a sleeping process cannot be woken.
             if fault.kind != .pause, fault.kind != .suspend {
                 fault.duration = min(fault.duration, max(1, schedule.faultTime - fault.at))

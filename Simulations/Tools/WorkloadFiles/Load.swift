@@ -4,7 +4,8 @@ package struct Load: Sendable, Equatable {
     package enum Pattern: Sendable, Equatable {
         /// `perSecond` requests a second, evenly.
         case steady
-        /// In addition to `perSecond` steady requests, `of` requests at once every `every` nanoseconds.
+        /// In addition to `perSecond` steady requests, `of` requests at once over all nodes, about every `every`
+        /// nanoseconds.
         case bursts(every: Int64, of: Int64)
         /// The same as ``steady``, but nearly all requests for one key arrive at one node. Different keys have
         /// different nodes.

@@ -108,8 +108,7 @@ struct WorkloadReader {
     private mutating func load(_ node: Document, path: String) -> Load? {
         guard let fields = reader.fields(of: node, path: path, known: WorkloadReader.loadFields) else { return nil }
         let rule = rule(fields["rule"], of: node, path: path)
-        let keys =
-            fields["keys"].map { reader.integer($0, path: path, name: "keys", range: 1...Workload.maximumKeys) } ?? 1
+        let keys: Int64? = fields["keys"].map { self.keys($0, path: path) } ?? 1
         let pattern = fields["pattern"].map { self.pattern($0, path: path) } ?? .steady
         let perSecond = perSecond(fields["perSecond"], of: node, pattern: pattern, path: path)
         let cost = cost(fields["cost"], path: path)
@@ -133,6 +132,15 @@ struct WorkloadReader {
         if let node = fields["cost"] { check(cost: node, of: load, by: known, path: path) }
         load.work = work(fields["work"], of: node, rule: known, path: path)
         return load
+    }
+
+    private mutating func keys(_ node: Document, path: String) -> Int64? {
+        guard reader.text(node)?.first?.isLetter == true else {
+            return reader.integer(node, path: path, name: "keys", range: 1...Workload.maximumKeys)
+        }
+        reader.report(
+            node.position, "\(path): field 'keys': found \(node.summary); expected a number: 'key' takes a name")
+        return nil
     }
 
     private mutating func key(_ node: Document, of load: Load, path: String) -> String? {

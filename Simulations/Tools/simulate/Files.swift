@@ -122,6 +122,7 @@ extension Simulator.Workload {
             if load.perSecond > 0 { loads.append(entry(perNode, .steady)) }
             if case .bursts(let every, let count) = load.pattern {
                 loads.append(entry(0, .bursts(every: every, of: Int(count))))
+                loads[loads.count - 1].sharesBursts = arrivals > 1
             }
         }
         // A trial gets the same load as the rule that it tries.

@@ -152,7 +152,10 @@ struct ReplayTrafficCommand: AsyncParsableCommand {
 enum RecordingFile {
     static func read(_ path: String) throws -> Recording {
         guard let file = FileHandle(forReadingAtPath: path) else {
-            throw stop("\(path) cannot be read: name a recording", code: 78)
+            let exists: Bool = FileManager.default.fileExists(atPath: path)
+            throw stop(
+                "\(path) \(exists ? "cannot be read" : "does not exist"): name a file that `millrace record` has finished",
+                code: 78)
         }
         defer { try? file.close() }
         var reader = RecordingReader(file: path)

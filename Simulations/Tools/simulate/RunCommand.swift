@@ -16,7 +16,7 @@ struct Choice: ParsableArguments {
     @Option(help: "The number of nodes, 3 or 5. By default, the seed chooses.")
     var nodes: Int?
 
-    @Option(help: "How long faults happen, in simulated seconds, 1 to 3600. By default, the workload file's, or 6.")
+    @Option(help: "How long faults happen, in simulated seconds, 1 to 3600. By default 6, or a workload file's 20.")
     var seconds: Int?
 
     @Option(

@@ -24,7 +24,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("0.5/s", "whole tokens"), ("10/", "whole tokens"), ("/s", "whole tokens"), ("-1/s", "whole tokens"),
+        ("0.5/s", "write 1/2s"), ("10/", "whole tokens"), ("/s", "whole tokens"), ("-1/s", "whole tokens"),
         ("010/s", "whole tokens"), ("10k/s", "whole tokens"), ("10/s/s", "whole tokens"), ("0/s", "1 to 1000000000000"),
         ("1/0s", "from 1ms to 366d"), ("1/367d", "from 1ms to 366d"), ("99999999999999999999/s", "whole tokens"),
         ("10/month", "write quota: 10/month"), ("10/M", "write quota: 10/month"), ("5 a year", "write quota: 5/year"),

@@ -50,6 +50,35 @@ import Testing
         #expect([row.overLimit, row.wronglyRefused] == [over, wrong])
     }
 
+    @Test func aRequestThatWasHeldUpMayHaveCountedInALaterInterval() throws {
+        let requests: [SeenRequest] = [(0, 1_500), (100, 100), (200, 200)].map { (asked: Int64, heard: Int64) in
+            var request = SeenRequest(rule: "r", key: "k", cost: 1, asked: asked * ms)
+            request.hear(Decision(outcome: .allowed, limit: 2), at: heard * ms)
+            return request
+        }
+        let schedule: Schedule = try schedule("{name: r, quota: {tokens: 2, per: 1s, sliding: true}}")
+        #expect(try RuleOutcomes(of: requests, in: schedule).rows[0].overLimit == 0)
+    }
+
+    @Test func eachRequestOfAKeyCountsUnderItsOwnPlan() throws {
+        var schedule: Schedule = try schedule("{name: r, rate: 2/s, plans: {pro: {rate: 40/s}}}")
+        schedule.workload.loads.append(Workload.Load("r", perSecond: 4))
+        for i in 0..<2 { schedule.workload.loads[i].keyName = "ann" }
+        let requests: [SeenRequest] = try Run.run(schedule, keepsRequests: true).requests
+        let row = try RuleOutcomes(of: requests, in: schedule).rows[0]
+        #expect(row.overLimit == 0 && row.refused > 0)
+        #expect(row.plans[0].admitted == requests.count { $0.plan == "pro" && $0.outcome == .admitted })
+        #expect(row.plans[0].admitted > 0 && row.plans[0].admitted < row.admitted)
+    }
+
+    @Test func theNodesShareEachBurst() throws {
+        var schedule: Schedule = try schedule("{name: r, quota: 1000/day}")
+        schedule.workload.loads = [Workload.Load("r", perSecond: 0, pattern: .bursts(every: 1_000 * ms, of: 10))]
+        schedule.workload.loads[0].sharesBursts = true
+        let bursts = Dictionary(grouping: try Run.run(schedule, keepsRequests: true).requests, by: \.asked)
+        #expect(Set(bursts.values.map(\.count)) == [10] && (8...20).contains(bursts.count))
+    }
+
     @Test func aRuleWithoutRequestsDoesNotLookUnharmed() throws {
         #expect(try RuleOutcomes(of: [], in: schedule("{name: r, rate: 1/s}")).text.contains("r had no requests"))
     }

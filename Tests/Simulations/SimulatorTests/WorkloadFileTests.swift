@@ -136,6 +136,7 @@ import WorkloadFiles
     @Test(arguments: [
         ("perSecond: 12/min", "6:28: load[0]: field 'perSecond': found '12/min'; expected a number such as 300 or 0.2"),
         ("perSecond: \"9\"", "6:28: load[0]: field 'perSecond': found the text \"9\" (numbers stand without quotes)"),
+        ("keys: ann, perSecond: 1", "6:23: load[0]: field 'keys': found 'ann'; expected a number: 'key' takes a name"),
         ("perSecond: 1, at: some", "6:35: load[0]: field 'at': found 'some'; expected all, one"),
         ("perSecond: 1, pattern: stead", "6:40: load[0]: field 'pattern': found 'stead': did you mean 'steady'?"),
         (

@@ -11,6 +11,8 @@ struct IdealKey {
     /// The tokens that its bucket lacks, and when.
     private var used: Double = 0
     private var usedAt: Int64 = 0
+    /// The rate of the last request, which may have named another plan.
+    private var lastRate: BucketTerms?
     private var windows: WindowCounts
     private var blockedUntil: Int64
     /// Those that it has not counted yet.
@@ -62,8 +64,9 @@ struct IdealKey {
     private mutating func bucketHasTokens(for request: SeenRequest) -> Bool {
         guard let rate = request.rate else { return true }
         let time: Int64 = request.outcome == .refused ? request.asked : request.heard
-        used = max(0, used - rate.terms.worth(of: max(0, time - usedAt)) / (1 + rho))
-        usedAt = max(usedAt, time)
+        let passed: Int64 = max(0, time - usedAt)
+        used = max(0, used - min(rate.terms.worth(of: passed), lastRate?.worth(of: passed) ?? .infinity) / (1 + rho))
+        (usedAt, lastRate) = (max(usedAt, time), rate.terms)
         let notRefilled: Double = rate.terms.worth(of: usedAt - time)
         return request.cost <= rate.burst && used + notRefilled + Double(request.cost) <= capacity(of: rate)
     }

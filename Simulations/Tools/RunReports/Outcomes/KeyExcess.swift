@@ -5,8 +5,11 @@ import Simulator
 struct KeyExcess {
     /// How much clocks may differ in rate, as a fraction.
     private let rho: Double
-    /// For each bucket that the key has had: when it is full again, and the latest time of any admission so far.
-    private var buckets: [BucketID: (tat: Double, latest: Int64)] = [:]
+    /// The fastest of the key's rates, and the largest of its bursts. It may change plans at any time.
+    private let fastest: BucketTerms?
+    private let burst: Double
+    /// When its bucket is full again, and the latest time of any admission so far.
+    private var bucket: (tat: Double, latest: Int64)?
     private let usedAtStart: OtherUsage.Tokens?
     private var windows: WindowCounts
     /// When the callers that have slots will finish.
@@ -16,7 +19,9 @@ struct KeyExcess {
     private static let longestDoubt: Int64 = 100_000_000
 
     /// Charges do not count, since allowances from before them stay valid.
-    init(_ conditions: Schedule.Conditions, beside other: OtherUsage) {
+    init(rates: [BucketTerms], _ conditions: Schedule.Conditions, beside other: OtherUsage) {
+        fastest = rates.max { $0.worth(of: 1) < $1.worth(of: 1) }
+        burst = rates.map { $0.worth(of: $0.tolerance) }.max() ?? 0
         usedAtStart = other.ofRate
         rho = Double(conditions.rho) / 1e9
         windows = WindowCounts(wallStart: conditions.wallStart, doubt: .countAsFree, beside: other)
@@ -35,15 +40,16 @@ struct KeyExcess {
     }
 
     private mutating func takeFromBucket(_ request: SeenRequest) -> Bool {
-        guard let rate = request.rate, let due = request.due, due.upperBound - due.lowerBound < KeyExcess.longestDoubt
+        guard let rate = request.rate, let fastest, let due = request.due,
+            due.upperBound - due.lowerBound < KeyExcess.longestDoubt
         else { return true }
-        func span(of tokens: Int64) -> Double { Double(tokens) / rate.terms.worth(of: 1) / (1 + rho) }
-        let start: OtherUsage.Tokens = buckets.isEmpty ? usedAtStart ?? (0, 0) : (0, 0)
-        var bucket = buckets[rate.id] ?? (tat: Double(start.time) + span(of: start.tokens), latest: 0)
-        bucket = (max(bucket.tat, Double(due.lowerBound)) + span(of: request.cost), max(bucket.latest, due.upperBound))
-        let tolerance = Double(rate.terms.tolerance) + rho * Double(rate.maximumWait)
-        guard bucket.tat - Double(bucket.latest) <= tolerance else { return false }
-        buckets[rate.id] = bucket
+        func span(of tokens: Int64) -> Double { Double(tokens) / fastest.worth(of: 1) / (1 + rho) }
+        let start: OtherUsage.Tokens = usedAtStart ?? (0, 0)
+        var next = bucket ?? (tat: Double(start.time) + span(of: start.tokens), latest: 0)
+        next = (max(next.tat, Double(due.lowerBound)) + span(of: request.cost), max(next.latest, due.upperBound))
+        let tolerance: Double = burst / fastest.worth(of: 1) + rho * Double(rate.maximumWait)
+        guard next.tat - Double(next.latest) <= tolerance else { return false }
+        bucket = next
         return true
     }
 }

@@ -14,8 +14,20 @@ package struct RuleOutcomes: Sendable {
         package var wronglyRefused: Int = 0
         /// The longest time in which a key's callers got no right answer, in nanoseconds.
         package var longestPause: Int64 = 0
-        /// The part of the keys that have a plan, for each of the rule's plans.
+        /// The part of the requests that have a plan, for each of the rule's plans.
         package var plans: [Row] = []
+
+        fileprivate init(name: String) { self.name = name }
+
+        /// Counts requests of one key.
+        fileprivate init(_ requests: [SeenRequest], _ found: [Trouble?]) {
+            let shadowed: Int = requests.count { $0.outcome == .shadowed }
+            (name, admitted) = ("", shadowed + requests.count { $0.outcome == .admitted })
+            (refused, unanswered) = (requests.count { $0.outcome == .refused }, found.count { $0 == .unanswered })
+            overLimit = shadowed + found.count { $0 == .overLimit }
+            wronglyRefused = found.count { $0 == .wronglyRefused }
+            longestPause = RuleOutcomes.longestPause(of: requests, found)
+        }
 
         fileprivate var isEmpty: Bool { admitted + refused + unanswered == 0 }
 
@@ -59,10 +71,13 @@ package struct RuleOutcomes: Sendable {
                 for (name, places) in Dictionary(grouping: own, by: { requests[$0].key }) {
                     let requests: [SeenRequest] = places.map { requests[$0] }
                     let other: OtherUsage = others[OtherUsage.Name(rule: rule.name, key: name)] ?? OtherUsage()
-                    let key: Row = count(requests, of: (rule, policy), conditions, beside: other)
-                    let plan: String? = (requests.first { $0.outcome != .unanswered } ?? requests[0]).plan
-                    row.add(key)
-                    if let i = row.plans.firstIndex(where: { $0.name == plan }) { row.plans[i].add(key) }
+                    let found: [Trouble?] = judge(requests, of: (rule, policy), conditions, beside: other)
+                    row.add(Row(requests, found))
+                    let plans: [String?] = RuleOutcomes.plans(of: requests)
+                    for i in row.plans.indices {
+                        let part: [Int] = requests.indices.filter { plans[$0] == row.plans[i].name }
+                        row.plans[i].add(Row(part.map { requests[$0] }, part.map { found[$0] }))
+                    }
                 }
                 rows.append(row)
             }
@@ -74,15 +89,22 @@ package struct RuleOutcomes: Sendable {
 
     package mutating func removeRowsWithoutRequests() { rows.removeAll(where: \.isEmpty) }
 
-    /// Judges the requests of one key.
-    private mutating func count(
+    /// The plan of each of a key's requests. One without an answer does not know of a plan that is stored.
+    private static func plans(of requests: [SeenRequest]) -> [String?] {
+        let decided: [String?] = requests.filter { $0.outcome != .unanswered }.map(\.plan)
+        let known: Set<String?> = Set(decided)
+        return requests.map { known.isEmpty || known.contains($0.plan) ? $0.plan : decided[0] }
+    }
+
+    /// Says what has gone wrong with each request of one key.
+    private mutating func judge(
         _ requests: [SeenRequest], of limits: (rule: Rule, policy: AccountPolicy), _ conditions: Schedule.Conditions,
         beside other: OtherUsage
-    ) -> Row {
+    ) -> [Trouble?] {
         func quotas(_ i: Int) -> [Quota] { limits.policy.tiers.first { $0.name == requests[i].plan }?.quotas ?? [] }
         var found: [Trouble?] = requests.map { $0.outcome == .unanswered ? .unanswered : nil }
 
-        var excess = KeyExcess(conditions, beside: other)
+        var excess = KeyExcess(rates: requests.compactMap { $0.rate?.terms }, conditions, beside: other)
         let earliest: [Int64] = requests.map { $0.due?.lowerBound ?? $0.heard }
         for i in requests.indices.sorted(by: { earliest[$0] < earliest[$1] }) where requests[i].outcome == .admitted {
             if excess.isOver(requests[i], rule: limits.rule, quotas: quotas(i)) { found[i] = .overLimit }
@@ -102,13 +124,7 @@ package struct RuleOutcomes: Sendable {
                 troubles.append((request.asked, .late, request.callers))
             }
         }
-        let shadowed: Int = requests.count { $0.outcome == .shadowed }
-        return Row(
-            name: requests[0].key, admitted: shadowed + requests.count { $0.outcome == .admitted },
-            refused: requests.count { $0.outcome == .refused }, unanswered: found.count { $0 == .unanswered },
-            overLimit: shadowed + found.count { $0 == .overLimit },
-            wronglyRefused: found.count { $0 == .wronglyRefused },
-            longestPause: RuleOutcomes.longestPause(of: requests, found))
+        return found
     }
 
     /// A pause begins with a request. It ends with the next right answer, or with the last failure if nobody is waiting

@@ -55,7 +55,9 @@ struct WindowCounts {
         let length: Int64 = quota.period.length
         let late: Int64 = quota.tokens > SlidingUsage.parts ? length / SlidingUsage.parts : 0
         return slides[quota.period.counter, default: []].lazy.filter {
-            doubt == .countAsUsed ? $0.heard + length + late > request.asked : $0.asked + length > request.heard
+            doubt == .countAsUsed
+                ? $0.heard + length + late > request.asked
+                : $0.heard <= request.heard && min($0.asked, request.asked) + length > request.heard
         }.reduce(Amount.zero) { $0 + $1.cost }.value
     }
 

@@ -55,8 +55,9 @@ extension RuleReader {
         let expected: String
         switch text(node).flatMap(RateText.parse) {
         case nil:
-            expected =
-                "whole tokens and a period, such as 10/s, 100/min, 5/15m or 1000/day" + RuleReader.quotaHint(node)
+            let hint: String =
+                text(node)?.hasPrefix("0.") == true ? "; for 0.5/s, write 1/2s" : RuleReader.quotaHint(node)
+            expected = "whole tokens and a period, such as 10/s, 100/min, 5/15m or 1000/day" + hint
         case let rate? where !(1...RuleFile.maximumTokens).contains(rate.tokens):
             expected = "1 to \(RuleFile.maximumTokens) tokens"
         case let rate? where !RuleReader.periods.contains(rate.period):

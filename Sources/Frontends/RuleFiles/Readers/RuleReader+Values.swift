@@ -45,6 +45,10 @@ extension RuleReader {
                 "\(path): field '\(entry.key)' belongs to a quota: write quota: {tokens: 10000, per: month, "
                     + "\(entry.key): \(Document.excerpt(entry.value.scalar ?? "…"))}")
         }
+        if known == ["rules"], entry.key == "load" {
+            return report(
+                entry.position, "\(path): field 'load' belongs to a workload: copy 'rules' into a file of its own")
+        }
         report(
             entry.position,
             "\(path): unknown field '\(Document.excerpt(entry.key))'\(hint(entry.key, among: known)); allowed: "
