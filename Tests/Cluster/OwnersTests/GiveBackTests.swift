@@ -93,10 +93,10 @@ import Testing
         let owner = try TestOwner(tokens: 1, burst: 100)
         owner.reportsSpent = true
         let allowance = try #require(owner.report(holder: 1, want: 6 * owner.token).allowance)
-        for _ in 0...Owner.maximumPendingReturns { giveBack(1, to: owner) }
-        #expect(owner.servePendingReturns() == Owner.maximumPendingReturns)
-        owner.now = owner.now + Owner.pendingReturnTimeout
-        #expect(owner.servePendingReturns() == 0)
+        for _ in 0...Owner.maximumPostponed { giveBack(1, to: owner) }
+        #expect(owner.servePostponed() == Owner.maximumPostponed)
+        owner.now = owner.now + Owner.longestPostponement
+        #expect(owner.servePostponed() == 0)
         #expect(owner.ask(holder: 2, count: 200) == 100 - allowance.length / owner.token)
     }
 }

@@ -24,6 +24,19 @@ struct InheritanceTests {
         #expect(bench.take(1) == 0)
     }
 
+    /// The request is due after one second, or after a tenth of one. Its five tokens drain from then on.
+    @Test(arguments: [(0.0, 0), (0.9, 0), (0, 2), (0.9, 2)] as [(Double, Double)])
+    func timeThatComesBackBelowAWaitingRequestDoesNotExpire(asked: Double, refunded: Double) {
+        let bench = OwnerBench(seconds: 1, burst: 10)
+        bench.take(6) { $0.reservation = 1 }
+        bench.wait(seconds: asked)
+        #expect(bench.take(5) { $0.maximumWait = 2_000_000_000 } == 1)
+        bench.wait(seconds: refunded)
+        bench.refund(6)
+        bench.wait(seconds: max(1, asked + refunded) + 3 - asked - refunded)
+        #expect(bench.used == 2)
+    }
+
     @Test func tokensOfARequestThatWaitsDoNotComeBackBeforeItIsDue() {
         let bench = OwnerBench(seconds: 1, burst: 10)
         for _ in 0..<2 { bench.take(10) { $0.maximumWait = 10_000_000_000 } }

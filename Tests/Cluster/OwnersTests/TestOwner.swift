@@ -77,9 +77,9 @@ final class TestOwner {
     }
 
     /// Serves the requests that give back and have waited. Returns how many still wait.
-    func servePendingReturns() -> Int {
-        owner.servePendingReturns(state: state, now: now)
-        return owner.pendingReturns.count
+    func servePostponed() -> Int {
+        owner.servePostponed(state: state, now: now)
+        return owner.postponed.count
     }
 
     var axis: AxisTime { owner.axis(of: bucket.range, at: now)! }

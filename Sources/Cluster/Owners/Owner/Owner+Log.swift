@@ -17,7 +17,7 @@ extension Owner {
             convertOutdated(state: state, now: now)
             repeatLostProposals(state: state, now: now)
             giveUpWaiters(now: now)
-            servePendingReturns(state: state, now: now)
+            servePostponed(state: state, now: now)
             flushDeferred(now: now)
         }
         if dirtyRanges != 0, mayPropose(isTick: isTick) { proposeCovers(state: state, now: now) }

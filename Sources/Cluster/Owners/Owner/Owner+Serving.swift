@@ -143,10 +143,7 @@ extension Owner {
         }
         if waiter.group.purpose == .giveBack {
             let given = (Amount(waiter.group.time) * Int64(waiter.group.count)).value
-            if now - waiter.since < Owner.pendingReturnTimeout, pendingReturns.count < Owner.maximumPendingReturns,
-                tenures[range].awaitsSpending(given, of: bucket, axis: axis)
-            {
-                pendingReturns.append((range, waiter))
+            if tenures[range].awaitsSpending(given, of: bucket, axis: axis), postpone(waiter, in: range, now: now) {
                 return false
             }
             let taken = tenures[range].takeBack(min(given, bucket.terms.tolerance), to: &bucket, axis: axis)
@@ -162,6 +159,11 @@ extension Owner {
         // A full bucket stores no more tokens, so it must not keep any from a request.
         let spare = max(0, bucket.terms.room(for: waiter.group.priority) - waiter.group.time)
         let closed = min(closed + waiter.group.closed, spare)
+        if tenures[range].awaitsPermits(waiter.group, of: bucket, closed: closed, axis: axis),
+            postpone(waiter, in: range, now: now)
+        {
+            return false
+        }
         var waiter: Tenure.Waiter = waiter
         if waiter.group.mayRefund, !tenures[range].mayGather(waiter.group, axis: axis) { waiter.group.gathers = false }
         var rest = reuse(waiter, in: range, &bucket, closed: closed, state: state, now: now)
@@ -350,9 +352,18 @@ extension Owner {
         spareWaiters = waiting
     }
 
-    /// Serves the requests to give tokens back that were waiting for holders to report those tokens as spent.
-    mutating func servePendingReturns(state: borrowing ReplicatedState, now: ClockTime) {
-        for (range, waiter) in pendingReturns.takeAll() {
+    /// Lets requests wait for the holders' next reports. Returns false if they must be decided now.
+    private mutating func postpone(_ waiter: Tenure.Waiter, in range: RangeID, now: ClockTime) -> Bool {
+        guard now - waiter.since < Owner.longestPostponement, postponed.count < Owner.maximumPostponed else {
+            return false
+        }
+        postponed.append((range, waiter))
+        return true
+    }
+
+    /// Serves the requests that were waiting for the holders' next reports.
+    mutating func servePostponed(state: borrowing ReplicatedState, now: ClockTime) {
+        for (range, waiter) in postponed.takeAll() {
             if isServing(range) {
                 decideAgain(waiter, in: range, state: state, now: now)
             } else {

@@ -41,8 +41,9 @@ public struct Owner: ~Copyable {
     var spareRemoved: [Tenure.Removed] = []
     /// When records were last swept.
     var sweptAt = ClockTime(ns: 0)
-    /// Requests that give back more than is known to be spent. They wait for the holders' next reports.
-    var pendingReturns: [(range: RangeID, waiter: Tenure.Waiter)] = []
+    /// Requests that wait for the holders' next reports: they give back more than is known to be spent, or lack tokens
+    /// that permits hold.
+    var postponed: [(range: RangeID, waiter: Tenure.Waiter)] = []
     /// When the current stall began: proposals have been in flight since then, and none has been applied.
     var stalledSince: ClockTime?
     /// The maximum number of bounds in one command; smaller only in simulations.
@@ -128,10 +129,10 @@ public struct Owner: ~Copyable {
     public static let maximumConversations = 1_024
     /// The maximum number of groups of requests that wait for the log.
     public static let maximumWaiting = 65_536
-    /// The maximum number of groups in ``pendingReturns``. Further ones get back what is known to be spent.
-    static let maximumPendingReturns = 1_024
+    /// The maximum number of groups in ``postponed``. Further ones are decided at once.
+    static let maximumPostponed = 1_024
     /// How long they wait, in nanoseconds. Holders report what they have spent within two ticks and a round trip.
-    static let pendingReturnTimeout: Int64 = 50_000_000
+    static let longestPostponement: Int64 = 50_000_000
     /// The maximum number of verdicts kept for a holder that does not acknowledge them.
     public static let maximumUnseen = VerdictBatch.maximumVerdicts
     /// The minimum time between two repeats of answers or verdicts to one holder, in nanoseconds. Holders repeat a

@@ -70,6 +70,7 @@ extension Tenure {
             let start: AxisTime = loans.span.end - time
             fileSpent(of: &bucket, axis: axis)
             returned.add(ReturnedSpans.Part(start: start, free: start, end: loans.span.end), to: &bucket, at: axis)
+            closeGaps(of: &bucket, axis: axis)
             (buckets[buckets.find(id)!], loans.span.end) = (bucket.record, start)
         }
         earlierLoans[id] = loans

@@ -14,6 +14,8 @@ struct PermitSpans {
         var until: AxisTime
         /// Set by a conversion: the axis time from which they would have drained at the rate in force.
         var drainsSince: AxisTime?
+        /// How much of it calls may hold that are not decided yet, and until when.
+        var undecided: (time: Int64, until: AxisTime)
     }
 
     fileprivate var byKey: [BucketID: [Held]] = [:]
@@ -23,13 +25,20 @@ struct PermitSpans {
     private static let maximumRates: Int = 4
     /// Longer than a call takes, in nanoseconds.
     private static let life: Int64 = 2_000_000_000
+    /// How long a call usually takes, at most.
+    private static let callTime: Int64 = 25_000_000
 
     fileprivate mutating func add(_ span: AxisSpan, of key: BucketID, at rate: LimitTag, axis: AxisTime) {
         guard byKey.count < PermitSpans.maximumKeys || byKey[key] != nil else { return }
-        var held = Held(span: span, rate: rate, until: axis + PermitSpans.life)
+        var held = Held(
+            span: span, rate: rate, until: axis + PermitSpans.life,
+            undecided: (span.length, axis + PermitSpans.callTime))
         var list: [Held] = byKey.removeValue(forKey: key) ?? []
-        if list.last?.drainsSince == nil, let known = list.popLast()?.span {
-            held.span = AxisSpan(start: min(known.start, span.start), end: max(known.end, span.end))
+        if list.last?.drainsSince == nil, let known = list.popLast() {
+            held.span = AxisSpan(start: min(known.span.start, span.start), end: max(known.span.end, span.end))
+            if axis < known.undecided.until {
+                held.undecided.time = min(held.span.length, known.undecided.time + span.length)
+            }
         }
         if list.count == PermitSpans.maximumRates { list.removeFirst() }
         list.append(held)
@@ -68,6 +77,17 @@ extension Tenure {
         permitSpans.add(span, of: bucket.id, at: LimitTag(rule: 0, terms: bucket.terms), axis: axis)
     }
 
+    /// Whether a group would be refused for tokens that other calls hold, and may be about to return.
+    func awaitsPermits(_ group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, axis: AxisTime) -> Bool {
+        guard !permitSpans.byKey.isEmpty, group.purpose == .take, !group.gathers,
+            let held = permitSpans.byKey[bucket.id]?.last, axis < held.undecided.until, held.drainsSince == nil
+        else { return false }
+        let allowed: AxisTime = allowedEnd(
+            of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
+        let room: Int64 = allowed - max(shownTat(of: bucket, axis: axis), axis)
+        return room / group.time < Int64(group.count) && room + held.undecided.time >= group.time
+    }
+
     /// Takes back what is left of permits' spans from before a conversion. Returns the spans that are none of those.
     mutating func takeBackPermits(_ spans: [SettledSpan], of named: NamedBucket, axis: AxisTime) -> [SettledSpan] {
         guard !permitSpans.byKey.isEmpty, let id = recordID(of: named),
@@ -85,7 +105,7 @@ extension Tenure {
         }
         let due: Int64 = rate.convert(unused, to: tags[bucket.record.tag]) - (axis - since)
         guard due > 0 else { return others }
-        reserved.advance(of: id, by: free(min(due, ownSpentTime(of: bucket, axis: axis)), of: &bucket, axis: axis))
+        _ = freeOwn(due, of: &bucket, axis: axis)
         buckets[buckets.find(id)!] = bucket.record
         return others
     }

@@ -19,6 +19,7 @@ extension Tenure {
             let part = ReturnedSpans.Part(start: span.start, free: span.start + span.used, end: span.end)
             returned.add(part, to: &bucket, at: axis)
         }
+        closeGaps(of: &bucket, axis: axis)
         if !bucket.record.hasLent { keepSpent(of: bucket.id, in: &bucket.record, axis: axis) }
         guard lent > 0 else { return }
         // What the axis passes of an allowance never comes back.
@@ -53,7 +54,7 @@ extension Tenure {
         returned.expire(at: axis)
         receipts.expire(at: axis)
         reserved.expire(at: axis)
-        turns.expire(at: axis)
+        spendPassedTurns(axis: axis)
         permitSpans.expire(at: axis)
         expireReportedUsage(axis: axis)
         if axis >= inheritsAt { inherited = [:] }
@@ -64,8 +65,12 @@ extension Tenure {
     /// owner takes back only time that it knows is spent and that the axis has not passed.
     mutating func takeBack(_ time: Int64, to bucket: inout OwnedBucket, axis: AxisTime) -> Int64 {
         bucket.record.lendingPause = Tenure.lendingPause
-        bucket.record.mayFall = true
         settleInherited(for: time, of: &bucket, axis: axis)
+        return freeOwn(time, of: &bucket, axis: axis)
+    }
+
+    /// Frees spent time of this tenure, and returns how much. Open reservations drain that much sooner.
+    mutating func freeOwn(_ time: Int64, of bucket: inout OwnedBucket, axis: AxisTime) -> Int64 {
         let freed: Int64 = free(min(time, ownSpentTime(of: bucket, axis: axis)), of: &bucket, axis: axis)
         reserved.advance(of: bucket.id, by: freed)
         return freed
@@ -82,6 +87,7 @@ extension Tenure {
             returned.add(ReturnedSpans.Part(start: start, free: start, end: end), to: &bucket, at: axis)
         }
         freed += returned.free(time - freed, of: &bucket, at: axis)
+        closeGaps(of: &bucket, axis: axis)
         noteSpent(-freed, of: bucket.id, bucket.record, axis: axis)
         return freed
     }

@@ -1,9 +1,9 @@
-import Basics
 import ClusterState
 import Holders
 import LimiterCore
 
-// A node that stops gives up the turns of the requests that wait at it (docs/internals/proof.md, "Waiting").
+// The span of a request that waits may move down until it is due, and come back if it is given up
+// (docs/internals/proof.md, "Waiting").
 
 /// The places of a tenure's requests that wait for their turn.
 struct Turns {
@@ -15,6 +15,9 @@ struct Turns {
 
     /// Further turns of a range stay used if they are given up.
     private static let maximumCount: Int = Handover.maximumReservations
+
+    /// Short waits leave room for those that can be given up.
+    var hasRoomForShortWait: Bool { count < Turns.maximumCount / 2 }
 
     subscript(key: BucketID) -> [Handover.Turn] { count == 0 ? [] : lists[key] ?? [] }
 
@@ -35,9 +38,11 @@ struct Turns {
         return body(&list)
     }
 
-    /// An inherited turn stays until it has drained. The node that gave it up may have been down when it was due.
-    mutating func expire(at axis: AxisTime) {
-        for key in Array(lists.keys) { update(key) { $0.removeAll { ($0.lag > 0 ? $0.end : $0.due) <= axis } } }
+    /// Takes out the turns that have come. An inherited one stays until it has drained: the node that gave it up may
+    /// have been down when it was due.
+    mutating func takePassed(at axis: AxisTime) -> [Handover.Turn] {
+        func hasPassed(_ turn: Handover.Turn) -> Bool { (turn.lag > 0 ? turn.end : turn.due) <= axis }
+        return lists.keys.sorted().flatMap { key in update(key) { $0.takeAll(where: hasPassed) } }
     }
 
     /// The turns of some keys for a release. If any is missing, nobody can tell what waits behind a gap.
@@ -58,9 +63,26 @@ extension Tenure {
         for k in 0..<count {
             let end: AxisTime = end - (count - 1 - k) * waiter.group.time
             let due: AxisTime = end - bucket.terms.tolerance
-            guard due - axis > Decision.shortWait else { continue }
+            guard
+                due - axis > Decision.shortWait
+                    || due > axis && turns.hasRoomForShortWait && mayGetTimeBack(bucket, axis: axis)
+            else { continue }
             let id: AdmissionID = waiter.admission(Int(k), axis: axis)
             turns.add(Handover.Turn(key: bucket.id, id: id.value, start: end - waiter.group.time, end: end, due: due))
+        }
+    }
+
+    private func mayGetTimeBack(_ bucket: OwnedBucket, axis: AxisTime) -> Bool {
+        bucket.record.mayFall || lentTime(of: bucket.id, axis: axis) > 0
+    }
+
+    /// Counts the turns that have come as spent. Otherwise time that comes back below them would expire there.
+    mutating func spendPassedTurns(axis: AxisTime) {
+        for turn in turns.takePassed(at: axis) where turn.end > axis {
+            guard var bucket = storedBucket(turn.key), mayGetTimeBack(bucket, axis: axis) else { continue }
+            takeBack(
+                SettledSpan(start: turn.start, end: turn.end, used: turn.end - turn.start), to: &bucket, axis: axis)
+            buckets[buckets.find(turn.key)!] = bucket.record
         }
     }
 
@@ -76,84 +98,37 @@ extension Tenure {
     mutating func giveUpTurn(_ id: UInt64, of bucket: inout OwnedBucket, axis: AxisTime) -> Int64? {
         guard let at = turns[bucket.id].lastIndex(where: { $0.id == id && $0.end > axis }) else { return nil }
         let turn: Handover.Turn = turns.update(bucket.id) { $0.remove(at: at) }
-        let gaps: [AxisSpan] = turns.update(bucket.id) { Tenure.moveDown(&$0, from: at, into: turn, axis: axis) }
         bucket.record.mayFall = true
-        for gap in gaps where gap.length > 0 {
-            returned.add(ReturnedSpans.Part(start: gap.start, free: gap.start, end: gap.end), to: &bucket, at: axis)
-        }
-        // These places will belong to others, so they must not come to count as spent.
-        inheritedSpans[bucket.id] = inheritedSpans[bucket.id]?.flatMap { span in
-            [
-                AxisSpan(start: span.start, end: min(span.end, turn.start)),
-                AxisSpan(start: max(span.start, gaps.last!.end), end: span.end),
-            ].filter { $0.start < $0.end }
-        }
+        fileSpent(of: &bucket, axis: axis)
+        returned.add(ReturnedSpans.Part(start: turn.start, free: turn.start, end: turn.end), to: &bucket, at: axis)
+        disinherit(AxisSpan(start: turn.start, end: turn.end), of: bucket.id)
+        closeGaps(of: &bucket, axis: axis)
         noteSpent(turn.start - turn.end, of: bucket.id, bucket.record, axis: axis)
         return turn.end - turn.start
     }
 
+    /// These places will belong to others, so they must not come to count as spent.
+    mutating func disinherit(_ places: AxisSpan, of id: BucketID) {
+        inheritedSpans[id] = inheritedSpans[id]?.flatMap { span in
+            [
+                AxisSpan(start: span.start, end: min(span.end, places.start)),
+                AxisSpan(start: max(span.start, places.end), end: span.end),
+            ].filter { $0.start < $0.end }
+        }
+    }
+
     /// Takes out turns that now count as spent. From then on, they come back as reservations do.
     mutating func reserveTurns(of id: BucketID, axis: AxisTime, where isSpent: (Handover.Turn) -> Bool) {
-        let spent: [Handover.Turn] = turns[id].filter(isSpent)
-        turns.update(id) { $0.removeAll(where: isSpent) }
-        for turn in spent where turn.end > axis {
+        for turn in turns.update(id, { $0.takeAll(where: isSpent) }) where turn.end > axis {
             let usage: Int64 = turn.end - axis - returned.time(of: id, upTo: turn.start, at: axis)
             reserved.add(turn.id, time: turn.end - max(turn.start, axis), of: id, usage: usage, axis: axis)
         }
     }
+}
 
-    /// Moves the turns behind a free place down, but none before its due time. Returns the gaps that are left.
-    private static func moveDown(
-        _ turns: inout [Handover.Turn], from first: Int, into free: Handover.Turn, axis: AxisTime
-    ) -> [AxisSpan] {
-        var (gaps, gap): ([AxisSpan], AxisSpan) = ([], AxisSpan(start: free.start, end: free.end))
-        for i in first..<turns.count {
-            let (old, start): (Handover.Turn, AxisTime) = (turns[i], max(gap.start, turns[i].due, axis))
-            guard old.start == gap.end, start < old.start else { break }
-            if start > gap.start { gaps.append(AxisSpan(start: gap.start, end: start)) }
-            (turns[i].start, turns[i].end) = (start, start + (old.end - old.start))
-            gap = AxisSpan(start: turns[i].end, end: old.end)
-        }
-        return gaps + [gap]
-    }
-
-    /// Gives the first request of a group the earliest gap between turns that is long enough. Returns where its span
-    /// ends; nil if there is none, or if the key has used too much for the request's wait.
-    mutating func takeGap(
-        for group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, log: borrowing RangeState, axis: AxisTime
-    ) -> AxisTime? {
-        guard group.mayWaitForTurn, !returned.isEmpty, !turns[bucket.id].isEmpty else { return nil }
-        let allowed: AxisTime = allowedEnd(
-            of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
-        guard shownTat(of: bucket, axis: axis) + group.time <= allowed,
-            let span = firstGap(for: group.time, of: bucket, axis: axis),
-            span.end <= min(allowed, coveredEnd(of: bucket, log: log, axis: axis))
-        else { return nil }
-        returned.take(span, of: bucket.id, at: axis)
-        noteSpent(group.time, of: bucket.id, bucket.record, axis: axis)
-        lentUntil = max(lentUntil, span.end - bucket.terms.tolerance, axis + Loans.longestLife)
-        return span.end
-    }
-
-    /// The first free span between a key's turns that leaves enough room for those behind it to come early.
-    func firstGap(for time: Int64, of bucket: OwnedBucket, axis: AxisTime) -> AxisSpan? {
-        var behind: ArraySlice<Handover.Turn> = turns[bucket.id][...]
-        let (first, tolerance): (AxisTime, Int64) = (behind[0].start, bucket.terms.tolerance)
-        let lag: Int64 = behind.reduce(0) { $1.due > axis ? max($0, $1.lag) : $0 }
-        // Short waits have no notes.
-        let unnotedUntil: AxisTime = self.axis(at: since) + Decision.shortWait + lag
-        for gap in returned.parts(of: bucket.id, at: axis) where gap.end >= first {
-            let span = AxisSpan(start: max(gap.free, axis), end: max(gap.free, axis) + time)
-            let (room, due): (Int64, AxisTime) = (gap.end - span.end, max(span.end - tolerance, axis))
-            behind = behind.drop { $0.start < gap.end }
-            guard !behind.isEmpty, room >= 0 else { continue }
-            func hasRoom(_ turn: Handover.Turn) -> Bool {
-                let (moved, later): (Int64, Int64) = (turn.due + tolerance - turn.end, max(0, turn.due - span.start))
-                return turn.due <= due
-                    || turn.lag <= room + moved + Amount(later).share(parameters.rho, of: 1_000_000_000)
-            }
-            if lag <= room || due >= unnotedUntil && behind.allSatisfy(hasRoom) { return span }
-        }
-        return nil
+extension [Handover.Turn] {
+    fileprivate mutating func takeAll(where isTaken: (Handover.Turn) -> Bool) -> [Handover.Turn] {
+        defer { removeAll(where: isTaken) }
+        return filter(isTaken)
     }
 }
