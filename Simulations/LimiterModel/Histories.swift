@@ -45,7 +45,7 @@ package struct Histories {
     package mutating func check(_ call: Model.Call, _ answers: [Model.Answer], from node: Int? = nil, at time: Double)
         -> String?
     {
-        var tried: [Judge] = judges.flatMap { $0.variants(for: call) }
+        var tried: [Judge] = judges.flatMap { $0.variants(for: call, times: answers.count) }
         let reasons: [String?] = tried.indices.map { tried[$0].check(call, answers, from: node, at: time) }
         guard reasons.contains(nil) else { return reasons[0] }
         judges = zip(tried, reasons).filter { $1 == nil }.map(\.0).merged

@@ -15,9 +15,18 @@ extension Judge {
         guard let answer = call.answer else { return afterUnanswered(call.call) }
         var judge: Judge = self
         guard judge.check(call.call, [answer], isAlone: false, at: time) == nil else { return [] }
-        guard answer.status == .refused else { return [judge] }
+        guard answer.status == .refused else { return [judge] + (call.metFault ? [withLostPlans(in: judge)] : []) }
         // A refusal does not wait until the log has its block.
         return [judge, judge.afterLostRace(call.call)] + (call.metFault ? afterUnanswered(call.call) : [])
+    }
+
+    /// An owner answers before the log has the rate that a call has put in force. A crash in between loses that.
+    private func withLostPlans(in next: Judge) -> Judge {
+        var judge: Judge = next
+        for (name, key) in model.keys where key.bucket.used > 0 {
+            if key.bucket.perSecond < next.model[name].bucket.perSecond { judge.model[name].bucket = key.bucket }
+        }
+        return judge
     }
 
     /// Notes that a fault has met a call, whose tokens its rates may have lost.
@@ -63,8 +72,14 @@ extension Judge {
                             credits: window.fromCredits - (before?.fromCredits ?? 0)))
                 }
             }
+            // A shadow rule counts before the log keeps the id.
+            var unnamed: Judge = uncounted
+            for name in names(of: call) where model.rules[name.rule]?.isShadow == true {
+                unnamed.model[name] = done.model[name]
+                unnamed.model[name].ids = model[name].ids
+            }
             return [self]
-                + [done, uncounted, returned].map { judge in
+                + [done, uncounted, returned, unnamed].map { judge in
                     var judge: Judge = judge
                     for name in names(of: call) {
                         judge.doubts[name, default: Doubt()].fewer += max(

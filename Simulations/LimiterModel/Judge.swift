@@ -19,8 +19,10 @@ package struct Judge {
 
     var model = Model()
     var lateReturns: Set<LateReturn> = []
-    /// Whether the next call goes on with the second count that explains its answer.
-    private var takesOtherCount: Bool = false
+    /// From which of the next call's answers on it takes the second count that explains them.
+    private var otherCountFrom: Int = .max
+    /// Whether the next call's refusal leaves each key's rate in force.
+    private var keepsRates: Bool = false
     var doubts: [Model.Name: Doubt] = [:]
     /// The fastest rate that each reservation's key has had since.
     private var fastest: [Int: Double] = [:]
@@ -105,19 +107,28 @@ package struct Judge {
         crashedAt = time
     }
 
-    /// The judges for a call. A shadow rule does not say whether its rate has let the quotas count.
-    func variants(for call: Model.Call) -> [Judge] {
-        guard names(of: call).contains(where: { model.rules[$0.rule]?.isShadow == true }) else { return [self] }
-        var other: Judge = self
-        other.takesOtherCount = true
-        return [self, other]
+    /// The judges for equal calls. A shadow rule does not say how often its rate has let the quotas count. Nor does a
+    /// refusal of several permits say whether the node knew already that one of them lacks tokens, and asked no rate.
+    func variants(for call: Model.Call, times: Int = 1) -> [Judge] {
+        let isShadow: Bool = names(of: call).contains { model.rules[$0.rule]?.isShadow == true }
+        var all: [Judge] = (isShadow ? [.max] + Array(0..<times) : [.max]).map { first in
+            var judge: Judge = self
+            judge.otherCountFrom = first
+            return judge
+        }
+        guard names(of: call).count > 1, names(of: call).contains(where: isRecent) else { return all }
+        all.append(self)
+        all[all.count - 1].keepsRates = true
+        return all
     }
+
+    private func isRecent(_ name: Model.Name) -> Bool { lastCalls.contains { $0.name == name } }
 
     /// Judges the answers to equal calls that were made at once. Returns what is wrong, or nil.
     package mutating func check(
         _ call: Model.Call, _ answers: [Model.Answer], isAlone: Bool = true, from node: Int? = nil, at time: Double
     ) -> String? {
-        defer { takesOtherCount = false }
+        defer { (otherCountFrom, keepsRates) = (.max, false) }
         advance(to: time)
         for name in names(of: call) { doubts[name] = doubt(of: name) }
         let isBusy: Bool = names(of: call).contains(where: isBusy)
@@ -141,16 +152,25 @@ package struct Judge {
                 answer.blocked = permits.map { blocked.contains($0.name) }
             }
             let before: Model = model
-            guard let expected = follow(call, answer, isAlone: isAlone && answers.count == 1 && !isLent) else {
+            // Tokens that other nodes have borrowed may be missing until they are back, but block nobody.
+            let mayLackLoans: Bool =
+                isLent && answer.status == .refused && !answer.blocked.contains(true)
+                && (0...Judge.shortLife).contains(answer.retryAfter)
+            let isAlone: Bool = isAlone && answers.count == 1 && !isLent
+            guard let expected = follow(call, answer, isAlone: isAlone, takesOtherCount: number >= otherCountFrom)
+            else {
+                if keepsRates, answer.status == .refused {
+                    for name in names(of: call) { model[name].bucket = before[name].bucket }
+                }
+                // Such a refusal does not count either.
+                var exact: Model = before
+                if mayLackLoans, exact.apply(call, at: model.now).retryAfter > Judge.shortLife {
+                    for name in names(of: call) { model[name].windows = before[name].windows }
+                }
                 addDoubts(after: call, before: before)
                 continue
             }
-            // Tokens that other nodes have borrowed may be missing until they are back, but block nobody.
-            if isLent, answer.status == .refused, expected.status != .neverPasses, !answer.blocked.contains(true),
-                (0...Judge.shortLife).contains(answer.retryAfter)
-            {
-                continue
-            }
+            if mayLackLoans, expected.status != .neverPasses { continue }
             let which: String = answers.count > 1 ? "answer \(number + 1) of \(answers.count)" : "the answer"
             return "at @\(Int(time)), \(which) is: \(answer)\nthe model says: \(expected)"
         }
@@ -165,7 +185,9 @@ package struct Judge {
     }
 
     /// Goes on with a reading of the model that explains the answer. If there is none, it returns the model's own.
-    private mutating func follow(_ call: Model.Call, _ answer: Model.Answer, isAlone: Bool) -> Model.Answer? {
+    private mutating func follow(_ call: Model.Call, _ answer: Model.Answer, isAlone: Bool, takesOtherCount: Bool)
+        -> Model.Answer?
+    {
         // A change of a key may put a faster rate in force, and shows the key a moment later.
         var changed: Model = model
         if case .key = call.plain { _ = changed.apply(call, at: model.now) }

@@ -19,6 +19,7 @@ extension SimulatedCluster {
             }
             delay += nodes[i].extraDelay + nodes[j].extraDelay
             if nodes[i].lag > 0, draws.chance(permille: 300, .lateness, 1_000 + link) { delay += nodes[i].lag }
+            lastArrival = max(lastArrival, time + delay)
             push(.message(Delivery(message, from: NodeID(UInt32(i + 1)), to: j)), at: time + delay)
         }
     }

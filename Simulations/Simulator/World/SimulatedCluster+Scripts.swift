@@ -61,6 +61,9 @@ extension SimulatedCluster {
         precondition(hasAnswer, "seed \(seed): a call has had no answer for ten seconds")
     }
 
+    /// Runs until no message is on its way, so that none is delayed by a ``skip(_:)``.
+    package func deliverMessages() { _ = run(atMost: 10_000_000) { $0.lastArrival < $0.time } }
+
     /// Lets time pass on all clocks of the nodes, without events.
     package func skip(_ duration: Int64) {
         for node in nodes {

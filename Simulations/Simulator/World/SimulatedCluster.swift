@@ -151,6 +151,9 @@ package final class SimulatedCluster {
         for i in 0..<options.nodes { start(i) }
     }
 
+    /// When the last message that was sent arrives.
+    var lastArrival: Int64 = 0
+
     /// The maximum number of events in flight, and of events at a single instant. A few hundred is typical.
     package static let maximumEvents = 200_000
 

@@ -131,6 +131,7 @@ package final class ModelRun {
     }
 
     func wait(_ seconds: Double) {
+        if seconds > 1 { cluster.deliverMessages() }
         skipped += Int64(seconds * 1e9)
         cluster.skip(Int64(seconds * 1e9))
         cluster.run(for: 7 * ModelRun.second / 100)
