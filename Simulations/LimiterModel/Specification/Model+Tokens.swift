@@ -64,6 +64,7 @@ extension Model {
                 reservations[id] = Reservation(
                     permit: waits.permit, takenAt: now, deadline: now + life, windows: windows,
                     credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter, found: found,
+                    plan: waits.limits.plan,
                     callers: [now], finalAt: finalAt)
             }
             // Only a caller that is over its own limit is blocked, and further requests do not extend the block.
@@ -157,11 +158,13 @@ extension Model {
             else { continue }
             reservations[number]!.callers.remove(at: at)
             guard turn.callers.count == 1 else { return nil }
-            if let found = turn.found, let quota = limits(of: permit.name, plan: turn.permit.plan)?.longestQuota,
-                let window = self[permit.name].windows[turn.paidIn!], window.opened == found.opened,
+            let key: Key = self[permit.name]
+            if let found = turn.found, let window = key.windows[turn.paidIn!], window.opened == found.opened,
+                let quota = rules[permit.rule]?.limits(of: permit.key, plan: turn.plan, terms: key.terms).longestQuota,
                 quota.period.counter == turn.paidIn
             {
-                reservations[number]!.credits = window.credits(undoing: turn.permit.cost, after: found, quota.tokens)
+                reservations[number]!.credits = window.credits(
+                    undoing: turn, after: found, quota.tokens, hasCredits: key.credits > 0)
             }
             var keptIn: Set<Period.Counter> = []
             for (counter, finalAt) in turn.finalAt {

@@ -98,12 +98,13 @@ extension Model {
             if time == previousOpened { previousUsed -= tokens }
         }
 
-        /// The credits that come back if a call is undone, which found it as `before`. The call's tokens make up for
-        /// what was overdrawn since, and then for what credits have paid.
-        func credits(undoing cost: Int, after before: Window, _ tokens: Int) -> Int {
-            let overdrawn: Int = used - fromCredits - limit(tokens) - before.overdraft(tokens)
+        /// The credits that come back if a call is undone, which found it as `before` under a quota of `tokens`. The
+        /// call's tokens make up for what was overdrawn since, and then for what credits have paid.
+        func credits(undoing turn: Reservation, after before: Window, _ tokens: Int, hasCredits: Bool) -> Int {
+            let overdrawn: Int = max(0, overdraft(tokens) - before.overdraft(tokens))
+            let freed: Int = (room(tokens) > 0 ? turn.credits : turn.permit.cost) - overdrawn
             let paid: Int = fromCredits - (before.room(tokens) > 0 ? before.fromCredits : 0)
-            return max(0, min(cost - max(0, overdrawn), paid))
+            return max(0, min(max(freed, hasCredits ? turn.credits : 0), paid))
         }
 
         private func overdraft(_ tokens: Int) -> Int { max(0, used - fromCredits - limit(tokens)) }

@@ -32,8 +32,9 @@ package struct Model {
         /// The credits that it has taken, and the period whose quota was used up.
         var credits: Int
         var paidIn: Period.Counter?
-        /// That period's window before it was counted.
+        /// That period's window before it was counted, and the plan that has decided.
         var found: Window?
+        var plan: String?
         /// For a turn: its idempotency key, and when each of the calls that wait for it was made.
         var id: String?
         var callers: [Double]

@@ -108,7 +108,8 @@ extension Mutant {
             "model.lock-out-forgotten",
             "A refusal says that the key is blocked, but the log does not store the block.",
             .remove(
-                "ruling.block = Block(until: clock.time + blockFor, limit: LimitNumber(request.limits))", in: ruling)),
+                "ruling.block = Block(until: clock.time + blockFor, limit: LimitNumber(request.limits), isLockOut: knowsCalls)",
+                in: ruling)),
     ]
 
     // MARK: - What a key loses

@@ -21,7 +21,7 @@ package struct AccountImage: Sendable {
 
     /// About the size of its encoding, and rather more.
     package var expectedBytes: Int {
-        68 * counters.count + 28 * blocks.count + 32 * plans.count + 48 * plain.count + books.expectedBytes + 40
+        68 * counters.count + 29 * blocks.count + 32 * plans.count + 48 * plain.count + books.expectedBytes + 40
             * ids.count
     }
 
@@ -47,6 +47,7 @@ package struct AccountImage: Sendable {
         writer.write(blocks, where: { $0.until > clock.time }) { writer, block in
             writer.write(block.until)
             writer.write(block.limit.rawValue)
+            if knowsCalls { writer.write(block.isLockOut) }
         }
         writer.write(plans, where: { _ in true }) { writer, stored in
             writer.write(stored.plan.rawValue)
@@ -135,7 +136,9 @@ extension AccountTable {
         }
         for _ in 0..<(try reader.readCount(bytesEach: 28, for: &blocks)) {
             let id: BucketID = try reader.readBucketID()
-            store(Block(until: try reader.readTime(), limit: LimitNumber(rawValue: try reader.read())), as: id)
+            var block = Block(until: try reader.readTime(), limit: LimitNumber(rawValue: try reader.read()))
+            if knowsCalls { block.isLockOut = try reader.readBool() }
+            store(block, as: id)
         }
         for _ in 0..<(try reader.readCount(bytesEach: 24, for: &plans)) {
             let (id, plan) = (try reader.readBucketID(), PlanID(rawValue: try reader.read()))

@@ -102,6 +102,7 @@ extension ByteWriter {
         guard !returned.isOfFormat11 else { return }
         write(varying: returned.earlier.overdraft)
         write(varying: returned.earlier.fromCredits)
+        write(varying: returned.paid)
         write(each: returned.counters) { $0.write($1) }
     }
 
@@ -235,7 +236,7 @@ extension ByteReader {
             time: try readTime())
         guard kind != 2 else { return returned }
         (returned.earlier.overdraft, returned.earlier.fromCredits) = (try readVarying(), try readVarying())
-        returned.counters = try readCounters()
+        (returned.paid, returned.counters) = (try readVarying(upTo: returned.tokens), try readCounters())
         guard kind == 13, !returned.isOfFormat11 else {
             throw DecodingFailure("returned tokens at offset \(consumed) spell out figures that they do not have")
         }

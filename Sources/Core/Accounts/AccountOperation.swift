@@ -42,10 +42,12 @@ public struct AccountReturn: Hashable, Sendable {
     /// The ``AccountAnswer/time`` at which they were counted.
     package var time: Int64
     package var earlier: Earlier
+    /// How many of them credits have paid for, at most.
+    var paid: Int64 = 0
     /// See ``AccountAnswer/counters``. Without any, they go to those that `limits` has by then.
     package var counters: [UInt64] = []
 
-    var isOfFormat11: Bool { counters.isEmpty && earlier == Earlier() }
+    var isOfFormat11: Bool { counters.isEmpty && earlier == Earlier() && paid == 0 }
 
     /// What their window had before them, and keeps when they return.
     package struct Earlier: Hashable, Sendable {
@@ -71,6 +73,7 @@ public struct AccountReturn: Hashable, Sendable {
             let excess: Int64 = (Amount(window.used) - known.fromCredits - window.limit).value
             if known.credits > 0 { earlier.overdraft = max(0, excess) }
             if excess < 0 { earlier.fromCredits = max(earlier.fromCredits, known.fromCredits) }
+            paid = max(paid, min(tokens, known.credits, (Amount(answer.counted) + min(0, excess)).value))
         }
     }
 }
@@ -133,7 +136,7 @@ public enum AccountOperation: Hashable, Sendable {
             request.reduceToFormat11()
             return .request(request)
         case .putBack(var returned):
-            (returned.earlier, returned.counters) = (AccountReturn.Earlier(), [])
+            (returned.earlier, returned.paid, returned.counters) = (AccountReturn.Earlier(), 0, [])
             return .putBack(returned)
         case .lockOut(let account, let rule, _): return .lockOut(account, rule: rule)
         default: return self

@@ -82,11 +82,11 @@ extension AccountTable {
             let terms: ShortList<CounterTerms> = part.limits.map { allCounters(of: part.account, by: $0) } ?? []
             for (i, id) in part.counters.enumerated() {
                 guard let id else { continue }
-                let had: Int64? = putBack(
-                    part.cost - actual, credits: i == 0 ? credits : 0, countedAt: part.time, to: id,
-                    terms.first { $0.id == id }, earlier: nil)
+                let fate: Fate = putBack(
+                    part.cost - actual, countedAt: part.time, to: id, terms.first { $0.id == id },
+                    credits: .upTo(i == 0 ? credits : 0))
                 // Other tokens that came back to the window may have freed these credits already.
-                if i == 0, let had { credits = had }
+                if i == 0, case .freed(let had) = fate { credits = had }
             }
             books.addCredits(credits, to: part.account)
         }

@@ -29,7 +29,9 @@ extension AccountTable {
             store(known.isOver(at: old) ? nil : counter, as: id)
         }
         oldBlocks.forEach { id, block in
-            store(block.until > old.time ? Block(until: block.until.moved(by: step), limit: block.limit) : nil, as: id)
+            var moved: Block = block
+            moved.until = block.until.moved(by: step)
+            store(block.until > old.time ? moved : nil, as: id)
         }
         plain.move(by: step, from: old)
         books.move(by: step, from: old)

@@ -155,7 +155,8 @@ extension AccountTable {
             !knowsCalls || windows.allSatisfy({ $0.mayEverHave(request.cost, afterPaying: ruling.paid) }),
             request.mayOpen || windows.contains(where: { $0.stored != nil })
         {
-            ruling.block = Block(until: clock.time + blockFor, limit: LimitNumber(request.limits))
+            ruling.block = Block(
+                until: clock.time + blockFor, limit: LimitNumber(request.limits), isLockOut: knowsCalls)
             ruling.answer.blockedUntil = clock.time + blockFor
             ruling.answer.life = min(answer.life, blockFor)
         }
@@ -200,8 +201,9 @@ extension AccountTable {
             let admitted = Int64(answer.admitted) * request.cost
             // Once a window is used up, counting refusals would cost a log entry each, and change no decision.
             let countsAll: Bool = options.contains(.countsRefused) && request.mayDrain && room > 0
-            // Entries of log format 11 counted a whole group.
-            let refused: Int64 = knowsCalls ? (room > admitted ? request.cost : 0) : all
+            // One that borrowed tokens may have caused does not count. Entries of log format 11 counted a whole group.
+            let isCertain: Bool = request.cost - (room - admitted) > answer.borrowed
+            let refused: Int64 = knowsCalls ? (room > admitted && isCertain ? request.cost : 0) : all
             answer.counted = countsAll ? max(min(all, admitted + refused), admitted) : admitted
         }
     }

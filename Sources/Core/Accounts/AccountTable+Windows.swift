@@ -78,8 +78,7 @@ extension AccountTable {
         return window
     }
 
-    /// Takes back the rest of an allowance, or the tokens of a call that has not passed. They make up for what
-    /// charges have overdrawn since, then for credits, and then for the quota.
+    /// Takes back the rest of an allowance, or the tokens of a call that has not passed.
     ///
     /// Returns the counters whose window has kept them, because it is final or gone. A sliding quota has no windows.
     @discardableResult
@@ -92,56 +91,77 @@ extension AccountTable {
         var keeping: [BucketID] = []
         for id in named.isEmpty ? present.map(\.id) : named {
             let terms: CounterTerms? = present.first { $0.id == id }
-            let most: Int64 = terms?.takesCredits == false ? 0 : returned.tokens
-            let credits: Int64? = putBack(
-                returned.tokens, credits: most, countedAt: returned.time, to: id, terms, earlier: returned.earlier)
-            books.addCredits(credits ?? 0, to: returned.account)
-            if credits == nil, terms?.period?.isSliding == false { keeping.append(id) }
+            let fate: Fate = putBack(returned.tokens, countedAt: returned.time, to: id, terms, credits: .of(returned))
+            if case .freed(let credits) = fate {
+                books.addCredits(credits, to: returned.account)
+                continue
+            }
+            guard let terms, terms.period?.isSliding == false else { continue }
+            keeping.append(id)
+            // Credits outlive a reset.
+            if case .gone = fate, terms.takesCredits,
+                !closing.isClosed(terms.end(ofWindowAt: returned.time), of: terms.period, at: clock)
+            {
+                books.addCredits(returned.paid, to: returned.account)
+            }
         }
         return keeping
     }
 
-    /// Takes tokens off the window in which they were counted, if that is the latest one or the one before. Returns
-    /// how many of `credits` it had; nil if it is gone. Without `terms`, the rule has lost the period.
-    /// `earlier` is nil for a reservation, which knows its credits.
+    /// What has become of tokens that came back to a window.
+    enum Fate {
+        case freed(credits: Int64)
+        case final, gone
+    }
+
+    /// The credits that returned tokens free.
+    enum Credits {
+        /// A reservation knows its own.
+        case upTo(Int64)
+        /// Those that would not have been spent without these tokens.
+        case of(AccountReturn)
+    }
+
+    /// Takes tokens off the window in which they were counted, if that is the latest one or the one before. Without
+    /// `terms`, the rule has lost the period.
     mutating func putBack(
-        _ tokens: Int64, credits: Int64, countedAt time: Int64, to id: BucketID, _ terms: CounterTerms?,
-        earlier: AccountReturn.Earlier?
-    ) -> Int64? {
-        guard var counter = counter(id, at: clock) else { return nil }
+        _ tokens: Int64, countedAt time: Int64, to id: BucketID, _ terms: CounterTerms?, credits: Credits
+    ) -> Fate {
+        guard var counter = counter(id, at: clock) else { return .gone }
         if let terms, counter.era != era { counter = datedAgain(counter, by: terms) }
         if var slide = books.slides[id] {
             if time >= counter.start { slide.usage.giveBack(tokens, takenAt: time, for: slide.length, now: clock.time) }
             books.store(slide, as: id)
-            return nil
+            return .gone
         }
         var bill: Bill? = storedBill(of: counter, id)
         let isLatest: Bool = time >= counter.start
-        guard isLatest || isPrevious(time, to: counter, bill, terms) else { return nil }
+        guard isLatest || isPrevious(time, to: counter, bill, terms) else { return .gone }
         let window: WritableKeyPath<Bill, Bill.Window> = isLatest ? \.current : \.previous
-        var credits: Int64 = credits
-        if let earlier, let billed = bill?[keyPath: window] {
-            let end: Int64 = isLatest ? counter.end : billed.end
-            if let terms, closing.isClosed(end, of: terms.period, at: clock) { return nil }
-            let used = Amount(isLatest ? counter.used : counter.previousUsed)
-            if billed.limit >= 0 {
-                credits -= max(0, (used - billed.fromCredits - billed.limit - earlier.overdraft).value)
+        var freed: Int64 = bill?[keyPath: window].fromCredits ?? 0
+        switch (credits, bill?[keyPath: window]) {
+        case (.upTo(let most), _): freed = min(freed, most)
+        case (.of(let returned), var billed?):
+            if let terms, closing.isClosed(isLatest ? counter.end : billed.end, of: terms.period, at: clock) {
+                return .final
             }
-            credits = min(credits, billed.fromCredits - earlier.fromCredits)
+            // The key may have changed plans since.
+            if isLatest, let limit = terms?.limit(of: counter) { billed.limit = limit }
+            freed = returned.credits(freedIn: billed, used: isLatest ? counter.used : counter.previousUsed, terms)
+        case (.of, nil): break
         }
         if isLatest {
             counter.used = max(0, counter.used - tokens)
         } else {
             counter.previousUsed = max(0, counter.previousUsed - tokens)
         }
-        let freed: Int64 = credits > 0 ? min(credits, bill?[keyPath: window].fromCredits ?? 0) : 0
         if freed > 0 {
             bill![keyPath: window].fromCredits -= freed
             books.bills.set(id, to: bill)
             counter.outdateBill()
         }
         store(counter, as: id)
-        return freed
+        return .freed(credits: freed)
     }
 
     private func isPrevious(_ time: Int64, to counter: Counter, _ bill: Bill?, _ terms: CounterTerms?) -> Bool {
@@ -151,5 +171,21 @@ extension AccountTable {
         guard let terms else { return false }
         let next: Int64 = terms.end(ofWindowAt: terms.end(ofWindowAt: time))
         return terms.isFixed ? next == counter.end : next > counter.start
+    }
+}
+
+extension AccountReturn {
+    /// The tokens make up for what charges have overdrawn since, then for credits, and then for the quota.
+    fileprivate func credits(freedIn window: Bill.Window, used: Int64, _ terms: CounterTerms?) -> Int64 {
+        guard terms?.takesCredits != false else { return 0 }
+        var credits: Int64 = tokens
+        if window.limit >= 0 {
+            let excess: Int64 = (Amount(used) - window.fromCredits - window.limit).value
+            // If the quota has room, later calls have paid for another reason.
+            credits = (excess < 0 ? paid : tokens) - max(0, (Amount(excess) - earlier.overdraft).value)
+        }
+        // A key with credits overdraws nothing, so its excess is from another plan.
+        if terms?.credits ?? 0 > 0 { credits = max(credits, paid) }
+        return max(0, min(credits, window.fromCredits - earlier.fromCredits))
     }
 }

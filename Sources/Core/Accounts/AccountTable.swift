@@ -183,7 +183,8 @@ package struct AccountTable: ~Copyable {
         case .readClock: break
         case .lockOut(let account, let rule, let key):
             guard let time = policies[rule]?.blockFor, blockedUntil(account, at: clock) == nil else { break }
-            store(Block(until: clock.time + time, limit: LimitNumber(.rule(rule, plan: .none))), as: account)
+            let limit = LimitNumber(.rule(rule, plan: .none))
+            store(Block(until: clock.time + time, limit: limit, isLockOut: knowsCalls), as: account)
             name(Customer(account: account, rule: rule, key: key.map { KeyBytes($0) }))
         case .change(let request, let origin): return .changed(change(request, by: origin, at: index))
         }

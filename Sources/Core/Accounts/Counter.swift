@@ -44,6 +44,8 @@ struct Counter: Hashable, Sendable, BitwiseCopyable {
 struct Block: Hashable, Sendable, BitwiseCopyable {
     var until: Int64
     var limit: LimitNumber
+    /// Whether its rule's `blockFor` has caused it, and no operator.
+    var isLockOut: Bool = false
 }
 
 /// The plan that is stored for a key.

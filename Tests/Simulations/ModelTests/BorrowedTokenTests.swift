@@ -227,11 +227,30 @@ struct BorrowedTokenTests {
         #expect(run.answers(to: .acquire([permit(85)]), at: node)[0].status == .ok)
     }
 
+    @Test(arguments: [(78, 22), (100, 122)])
+    func aRefusalCountsUnlessALoanMayHaveCausedIt(cost: Int, used: Int) {
+        let run = ModelRun(Model.Rule("r", quotas: [Model.Quota(100, per: .calendar(.month), countsRefused: true)]))
+        run.perform(.hurriedCall(.acquire([permit(1)]), node: 0, times: 22))
+        #expect(run.perform(.call(.acquire([permit(cost)]), node: 1))[0].status == .refused)
+        #expect(run.look()?.quotas[0].used == used && run.disagreement == nil)
+    }
+
     @Test func aRequestThatDoesNotFitWaitsNoLongerThanItsOwnTokensTake() {
         let run = runWithLoan()
         #expect(run.answers(to: .acquire([permit(100)]), at: 1)[0].retryAfter <= 15 * 864)
         run.cluster.run(for: 1_400_000_000)
         #expect(run.answers(to: .acquire([permit(100)]), at: 1)[0].retryAfter > 14 * 864)
+    }
+
+    @Test(arguments: 0..<3) func aPermitOfACallThatIsRefusedCostsNobodyElseTheirTokens(node: Int) {
+        let run = ModelRun(Model.Rule("r", rate: daily(10)), Model.Rule("s", rate: daily(1)))
+        run.perform(.call(.acquire([permit(1, of: "s")]), node: 0))
+        run.take(1)
+        run.perform(.wait(seconds: 5))
+        var calls = [Model.Call](repeating: .acquire([permit(0)]), count: 3)
+        (calls[node], calls[(node + 1) % 3]) = (.acquire([permit(8), permit(1, of: "s")]), .acquire([permit(9)]))
+        run.perform(.race(calls, nil))
+        #expect(run.look()?.rateRemaining == 0 && run.disagreement == nil)
     }
 
     @Test func aLoanDoesNotLengthenTheWaitForAnotherPermit() {

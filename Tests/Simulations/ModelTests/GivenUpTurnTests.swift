@@ -232,6 +232,71 @@ struct GivenUpTurnTests {
         #expect(run.look()?.credits == 5 && usage() == [0, 2] && run.disagreement == nil)
     }
 
+    /// Two calls come under the first plan and one under the second. The second call is undone under the third plan.
+    @Test(
+        arguments: [
+            ([nil, nil, "prepaid"], 5), (["prepaid", "pro", "prepaid"], 4), (["pro", "prepaid", "pro"], 4),
+        ] as [([String?], Int)])
+    func aTurnFreesTheCreditsOfThePlanThatCountedIt(plans: [String?], credits: Int) {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 600), quotas: monthly(2))
+        rule.delay = 3_600
+        rule.plans = ["pro": Model.Plan(quotas: monthly(100)), "prepaid": Model.Plan(quotas: monthly(0))]
+        run.call(.put(rule))
+        run.call(.key(rule: "r", key: "k", .credit(5)))
+        for (plan, nodes) in zip(plans, [[2, 0], [1], []]) {
+            run.call(.key(rule: "r", key: "k", .plan(plan)))
+            for node in nodes { run.perform(.call(.acquire([Model.Permit("r", "k")]), node: node)) }
+        }
+        run.perform(.hangUp(node: 0))
+        #expect(run.look()?.credits == credits && run.disagreement == nil)
+    }
+
+    @Test(arguments: [Model.Change.reset, .used(9, per: nil)]) func aTurnsCreditOutlivesItsWindow(change: Model.Change)
+    {
+        run.call(.put(Model.Rule("r", quotas: monthly(1))))
+        run.call(.key(rule: "r", key: "k", .credit(5)))
+        _ = queue(monthly(1), hasID: false)
+        run.call(.key(rule: "r", key: "k", change))
+        #expect(run.look()?.credits == 4)
+        run.perform(.hangUp(node: 0))
+        #expect(run.look()?.credits == 5 && run.disagreement == nil)
+    }
+
+    enum Blocking: CaseIterable { case lockOutBeforeTheStop, lockOutAfterIt, operatorAfterIt }
+
+    @Test(.slow, arguments: Blocking.allCases, [nil, "a"])
+    func aLockOutEndsWithTheTurnThatAStoppedNodeHadKept(blocking: Blocking, id: String?) throws {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100), quotas: monthly(2))
+        (rule.delay, rule.blockFor) = (3_600, 3_600)
+        run.call(.put(rule))
+        try turns(at: [0])
+        try turns(at: [2], id: id)
+        func take() -> Model.Answer { run.answers(to: .acquire([Model.Permit("r", "k")]), at: 0)[0] }
+        if blocking == .lockOutBeforeTheStop { #expect(take().blocked == [true]) }
+        for node in 0..<3 {
+            run.stop([node])
+            run.waitUntilStopped([node])
+        }
+        for node in [0, 1] { run.cluster.start(node) }
+        run.cluster.run(for: 2_000_000_000)
+        if blocking == .operatorAfterIt {
+            _ = run.answers(to: .key(rule: "r", key: "k", .block(seconds: 3_600)), at: 0)
+        }
+        #expect(take().blocked == [true])
+        run.start([2], afterCrash: false)
+        run.cluster.run(for: 1_000_000_000)
+        #expect(take().status == (blocking == .lockOutAfterIt ? .ok : .refused))
+    }
+
+    @Test func aChargeBehindATurnMovesIntoItsPlace() throws {
+        put(burst: 1)
+        try turns(at: [1, 0])
+        _ = run.answers(to: .charge(Model.Permit("r", "k", cost: 3)), at: 1)
+        run.cluster.act(0) { runtime, now in runtime.abandon(turns: [1], now: now) }
+        run.cluster.run(for: 100_000_000)
+        #expect(try turns(at: [1]) == [4])
+    }
+
     @Test func aPromptRepeatKeepsThePlaceOfACallerThatHasDisconnected() throws {
         _ = queue(monthly(10), hasID: true)
         let turn = try #require(run.turns.last).decision.turnNumber

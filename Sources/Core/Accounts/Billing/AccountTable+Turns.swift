@@ -12,7 +12,7 @@ extension AccountTable {
 
     /// Undoes a call if its last caller has left. Returns what its rate must get back.
     mutating func giveUp(_ turn: GivenUpTurn) -> EndedReservation? {
-        guard let key = turn.key else { return turn.tokens.map { EndedReservation(reserved: $0.rate, actual: 0) } }
+        guard let key = turn.key else { return turn.tokens.map { undo($0, of: turn) } }
         let name = SharedTurns.Name(call: identity(of: key, in: turn.account), due: turn.due)
         let first: RememberedCalls.Entry? = ids.entry(name.call, at: clock).flatMap { $0.result == turn.due ? $0 : nil }
         // Otherwise nobody knows whether a repeat was served.
@@ -23,6 +23,17 @@ extension AccountTable {
         if var entry = first {
             entry.result = RememberedCalls.Entry.givenUp
             for scope in [turn.account] + keeping { ids.set(identity(of: key, in: scope), to: entry) }
+        }
+        return undo(tokens, of: turn)
+    }
+
+    /// A node that stopped without a majority has kept the tokens until now. So they may have caused a lock-out.
+    private mutating func undo(_ tokens: GivenUpTurn.Tokens, of turn: GivenUpTurn) -> EndedReservation {
+        if turn.stoppedAt > 0, let block = blocks[turn.account], block.isLockOut,
+            let rule = tokens.rate.parts.first?.rule, let time = policies[rule]?.blockFor,
+            block.until - time > turn.stoppedAt
+        {
+            store(nil as Block?, as: turn.account)
         }
         return EndedReservation(reserved: tokens.rate, actual: 0)
     }

@@ -19,6 +19,8 @@ public struct GivenUpTurn: Hashable, Sendable {
     let due: UInt64
     /// Only the node of the first caller knows them.
     package var tokens: Tokens?
+    /// The cluster's time when its node stopped; 0 if its caller has disconnected.
+    package var stoppedAt: Int64 = 0
 
     package init(_ key: IdempotencyKey?, of account: BucketID, due: UInt64) {
         (self.key, self.account, self.due) = (key, account, due)
@@ -32,6 +34,7 @@ extension ByteWriter {
         write(turn.account)
         write(turn.due)
         write(turn.tokens)
+        write(varying: turn.stoppedAt)
     }
 
     mutating func write(_ tokens: GivenUpTurn.Tokens?) {
@@ -47,7 +50,7 @@ extension ByteReader {
     mutating func readGivenUpTurn() throws(DecodingFailure) -> GivenUpTurn {
         let key: IdempotencyKey? = try readBool() ? IdempotencyKey(from: &self) : nil
         var turn = GivenUpTurn(key, of: try readBucketID(), due: try read())
-        turn.tokens = try readTokensOfTurn()
+        (turn.tokens, turn.stoppedAt) = (try readTokensOfTurn(), try readVarying(upTo: .max))
         return turn
     }
 

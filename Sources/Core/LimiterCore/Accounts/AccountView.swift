@@ -125,12 +125,15 @@ package final class AccountView: @unchecked Sendable {
     /// How long a key without room is told to wait.
     private static let roomPause: Int64 = 10_000_000_000
 
-    package func time(until end: Int64, now: ClockTime) -> Int64 { max(0, end - answer.time - max(0, now - heardAt)) }
+    package func time(until end: Int64, now: ClockTime) -> Int64 { max(0, end - time(at: now)) }
+
+    /// The cluster's time.
+    package func time(at now: ClockTime) -> Int64 { answer.time + max(0, now - heardAt) }
 
     private func standing(of index: Int, after spent: Int64, now: ClockTime) -> LimitStanding {
         LimitStanding(
             quota: answer.windows[index], answer.particulars?[index], after: spent,
-            at: answer.time + max(0, now - heardAt))
+            at: time(at: now))
     }
 
     /// The key's credits after `spent` more tokens than the answer says.
