@@ -166,13 +166,22 @@ extension Model {
                 reservations[number]!.credits = window.credits(
                     undoing: turn, after: found, quota.tokens, hasCredits: key.credits > 0)
             }
+            // Under another plan, later calls may have paid for the room that it took in another period.
+            if let quota = limits(of: permit.name, plan: key.bucket.plan)?.longestQuota,
+                case let counter = quota.period.counter, counter != turn.paidIn, turn.credits == 0,
+                let window = key.windows[counter], window.opened == turn.windows[counter],
+                window.room(quota.tokens) == 0
+            {
+                let freed: Int = min(turn.permit.cost - window.overdraft(quota.tokens), window.fromCredits)
+                if freed > 0 { (reservations[number]!.credits, reservations[number]!.paidIn) = (freed, counter) }
+            }
             var keptIn: Set<Period.Counter> = []
             for (counter, finalAt) in turn.finalAt {
                 let exists: Bool = turn.windows[counter].flatMap { self[permit.name].windows[counter]?.has($0) } == true
                 if time >= finalAt || !exists { keptIn.insert(counter) }
                 guard time >= finalAt else { continue }
                 reservations[number]!.windows[counter] = nil
-                if counter == turn.paidIn { reservations[number]!.credits = 0 }
+                if counter == reservations[number]!.paidIn { reservations[number]!.credits = 0 }
             }
             if let id, self[permit.name].ids[id]?.since == turn.takenAt {
                 self[permit.name].ids[id]!.isGivenUp = true

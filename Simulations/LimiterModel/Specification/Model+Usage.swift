@@ -107,7 +107,7 @@ extension Model {
             return max(0, min(max(freed, hasCredits ? turn.credits : 0), paid))
         }
 
-        private func overdraft(_ tokens: Int) -> Int { max(0, used - fromCredits - limit(tokens)) }
+        func overdraft(_ tokens: Int) -> Int { max(0, used - fromCredits - limit(tokens)) }
 
         /// What was reserved before does not come back to it.
         mutating func set(used tokens: Int, at now: Double) {

@@ -146,7 +146,7 @@ extension AccountTable {
                 return .final
             }
             // The key may have changed plans since.
-            if isLatest, let limit = terms?.limit(of: counter) { billed.limit = limit }
+            if isLatest, terms?.takesCredits == true, let limit = terms?.limit(of: counter) { billed.limit = limit }
             freed = returned.credits(freedIn: billed, used: isLatest ? counter.used : counter.previousUsed, terms)
         case (.of, nil): break
         }
@@ -177,8 +177,9 @@ extension AccountTable {
 extension AccountReturn {
     /// The tokens make up for what charges have overdrawn since, then for credits, and then for the quota.
     fileprivate func credits(freedIn window: Bill.Window, used: Int64, _ terms: CounterTerms?) -> Int64 {
-        guard terms?.takesCredits != false else { return 0 }
-        var credits: Int64 = tokens
+        // In other periods than its longest, only later calls under another plan have paid.
+        let (paid, isOther): (Int64, Bool) = terms?.takesCredits == false ? (0, true) : (paid, false)
+        var credits: Int64 = isOther ? 0 : tokens
         if window.limit >= 0 {
             let excess: Int64 = (Amount(used) - window.fromCredits - window.limit).value
             // If the quota has room, later calls have paid for another reason.

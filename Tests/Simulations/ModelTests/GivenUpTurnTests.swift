@@ -236,11 +236,13 @@ struct GivenUpTurnTests {
     @Test(
         arguments: [
             ([nil, nil, "prepaid"], 5), (["prepaid", "pro", "prepaid"], 4), (["pro", "prepaid", "pro"], 4),
+            ([nil, "daily", "daily"], 5),
         ] as [([String?], Int)])
     func aTurnFreesTheCreditsOfThePlanThatCountedIt(plans: [String?], credits: Int) {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 600), quotas: monthly(2))
         rule.delay = 3_600
         rule.plans = ["pro": Model.Plan(quotas: monthly(100)), "prepaid": Model.Plan(quotas: monthly(0))]
+        rule.plans["daily"] = Model.Plan(quotas: [Model.Quota(2, per: .calendar(.day))])
         run.call(.put(rule))
         run.call(.key(rule: "r", key: "k", .credit(5)))
         for (plan, nodes) in zip(plans, [[2, 0], [1], []]) {

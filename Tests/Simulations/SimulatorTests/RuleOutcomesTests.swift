@@ -79,6 +79,11 @@ import Testing
         #expect(Set(bursts.values.map(\.count)) == [10] && (8...20).contains(bursts.count))
     }
 
+    @Test func aWorkloadIsNoFileOfRules() {
+        let error = #expect(throws: RuleFileError.self) { try RuleFile.parse("rules: []\nload: []", file: "w.yaml") }
+        #expect(String(describing: error).contains("'load' belongs to a workload"))
+    }
+
     @Test func aRuleWithoutRequestsDoesNotLookUnharmed() throws {
         #expect(try RuleOutcomes(of: [], in: schedule("{name: r, rate: 1/s}")).text.contains("r had no requests"))
     }
