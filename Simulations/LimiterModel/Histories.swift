@@ -37,8 +37,8 @@ package struct Histories {
         for i in judges.indices { judges[i].gaveUpTurn(of: permit, id: id, asked: asked, at: time) }
     }
 
-    package mutating func blockedInHandover(by call: Model.Call) {
-        for i in judges.indices { judges[i].blockedInHandover(by: call) }
+    package mutating func blockedLate(by call: Model.Call) {
+        for i in judges.indices { judges[i].blockedLate(by: call) }
     }
 
     /// See ``Judge/check(_:_:isAlone:from:at:)``.

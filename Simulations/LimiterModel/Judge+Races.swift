@@ -14,10 +14,28 @@ extension Judge {
     func after(_ call: Histories.Concurrent, at time: Double) -> [Judge] {
         guard let answer = call.answer else { return afterUnanswered(call.call) }
         var judge: Judge = self
-        guard judge.check(call.call, [answer], isAlone: false, at: time) == nil else { return [] }
-        guard answer.status == .refused else { return [judge] + (call.metFault ? [withLostPlans(in: judge)] : []) }
-        // A refusal does not wait until the log has its block.
-        return [judge, judge.afterLostRace(call.call)] + (call.metFault ? afterUnanswered(call.call) : [])
+        // A refusal looks for its id before it is counted, so another call may get that id in between.
+        let unnamed: [Judge] =
+            answer.status != .ok && hasNewRival(call.call)
+            ? after(Histories.Concurrent(call.call.plain, answer: answer, metFault: call.metFault), at: time) : []
+        guard judge.check(call.call, [answer], isAlone: false, at: time) == nil else { return unnamed }
+        guard answer.status == .refused else {
+            return [judge] + unnamed + (call.metFault ? [withLostPlans(in: judge)] : [])
+        }
+        // A refusal does not wait until the log has its block. So other calls may put their plans in force after it.
+        var early: Judge = judge
+        for name in names(of: call.call) where answer.blocked.contains(true) {
+            early.model[name].bucket = model[name].bucket
+        }
+        return [judge, early, judge.afterLostRace(call.call)] + (call.metFault ? afterUnanswered(call.call) : [])
+    }
+
+    /// Whether a different call of this race has passed with the call's id.
+    private func hasNewRival(_ call: Model.Call) -> Bool {
+        guard case .once(let id, _) = call else { return false }
+        var trial: Model = model
+        return names(of: call).contains { model[$0].ids[id]?.since == model.now }
+            && trial.apply(call, at: model.now).status == .neverPasses
     }
 
     /// An owner answers before the log has the rate that a call has put in force. A crash in between loses that.

@@ -66,8 +66,8 @@ package struct Judge {
             || model.keys.values.contains { $0.ids.values.contains { (-margin..<90).contains(time - $0.until) } }
     }
 
-    /// Notes that a block has begun while the leader may have changed. The log has it within a second of its refusal.
-    mutating func blockedInHandover(by call: Model.Call) {
+    /// Notes that a block has begun in a slow call, or while the leader may have changed. The log has it within a second.
+    mutating func blockedLate(by call: Model.Call) {
         lateBlocks.formUnion(names(of: call).map { model[$0].blockedUntil }.filter { $0 > model.now })
     }
 
@@ -233,7 +233,9 @@ package struct Judge {
             let doubt: Doubt = doubt(of: name)
             let precision: Double = precision
             let fastest: Double = max(model[name].bucket.perSecond, changed[name].bucket.perSecond)
-            let time: Double = model[name].bucket.used > 0 ? precision : 0
+            // At a fast rate, one costly call is enough for a short allowance.
+            let mayHaveLent: Bool = lastCalls.contains { $0.name == name && (1e-3...0.5).contains(model.now - $0.time) }
+            let time: Double = model[name].bucket.used > 0 || mayHaveLent ? precision : 0
             let drained: Double = model[name].bucket.perSecond * time
             var choices: [(tokens: Double, seconds: Double, isSpared: Bool)] = [
                 (0, 0, false), (-doubt.fewer - fastest * time, -precision, false),

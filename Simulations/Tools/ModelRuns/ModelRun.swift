@@ -94,7 +94,7 @@ package final class ModelRun {
                 race(call, withStopOf: node)
             } else {
                 if perform(.hurriedCall(call, node: node))[0].blocked.contains(true) {
-                    judge.blockedInHandover(by: call)
+                    judge.blockedLate(by: call)
                 }
                 cluster.run(for: 2 * ModelRun.second)
             }
@@ -127,6 +127,7 @@ package final class ModelRun {
         let time: Double = now
         let answers: [Model.Answer] = answers(to: call, at: node, times: times)
         disagreement = disagreement ?? judge.check(call, answers, from: node, at: time)
+        if now - time > 0.1, answers[0].blocked.contains(true) { judge.blockedLate(by: call) }
         return answers
     }
 
