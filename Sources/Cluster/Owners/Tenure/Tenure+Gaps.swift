@@ -71,7 +71,7 @@ extension Tenure {
         var behind: ArraySlice<Handover.Turn> = turns[bucket.id][...]
         let (first, tolerance): (AxisTime, Int64) = (behind[0].start, bucket.terms.tolerance)
         let lag: Int64 = behind.reduce(0) { $1.due > axis ? max($0, $1.lag) : $0 }
-        // Short waits have no notes.
+        // Short waits may have no notes.
         let unnotedUntil: AxisTime = self.axis(at: since) + Decision.shortWait + lag
         for gap in returned.parts(of: bucket.id, at: axis) where gap.end >= first {
             let span = AxisSpan(start: max(gap.free, axis), end: max(gap.free, axis) + time)
