@@ -16,8 +16,6 @@ extension Holder {
         var givenUp: GivenUpTurn
         /// What its quotas have counted, unless `givenUp` has that. It may belong to an allowance.
         var counted: AccountResult?
-        /// How far the cluster's clock is ahead of this node's; nil if the key has no account.
-        var clockOffset: Int64?
         /// When it is given up, because its caller has disconnected.
         var endsAt: ClockTime?
     }
@@ -65,7 +63,6 @@ extension Holder {
         var noted = Turn(
             number: turns.lastNumber, due: turn > now ? turn : now + wait, isShort: turn <= now,
             givenUp: GivenUpTurn(call?.id?.key, of: key, due: call?.firstResult ?? 0))
-        noted.clockOffset = call?.steps.permits[0].account.map { $0.view.time(at: now) - now.ns }
         // A repeat has taken nothing.
         if let (admission, bucket) = taken {
             var part = Reserved.Part(account: key, rule: request.bucket.ruleHash, cost: request.cost)
@@ -100,8 +97,9 @@ extension Holder {
         turns.reviewsAt = now
     }
 
-    /// Returns whether it has given up any. `now` must be read after the front ends were told.
-    package mutating func giveUpTurns(now: ClockTime) -> Bool {
+    /// Returns whether it has given up any. `now` must be read after the front ends were told. `logTime` is the
+    /// cluster's time in this node's replica.
+    package mutating func giveUpTurns(logTime: Int64, now: ClockTime) -> Bool {
         guard turns.reviewsAt <= now || turns.areEnding else { return false }
         let last: ClockTime? = turns.last
         func hasEnded(_ turn: Turn) -> Bool {
@@ -113,7 +111,7 @@ extension Holder {
         turns.reviewsAt = max(turns.list.lazy.compactMap(\.endsAt).min() ?? .distantFuture, now + Turns.reviewInterval)
         // The latest first, so that few others have to move.
         for var turn in ended.reversed() {
-            if turn.endsAt == nil, let offset = turn.clockOffset { turn.givenUp.stoppedAt = max(0, now.ns + offset) }
+            if turn.endsAt == nil { turn.givenUp.stoppedAt = logTime }
             accounts.send(.giveUp(turn.givenUp), OpenAccounts.Asked(concernsLoan: true, since: now))
             if let counted = turn.counted { accounts.unused.append((counted.view, counted.tokens)) }
         }

@@ -290,6 +290,16 @@ struct GivenUpTurnTests {
         #expect(take().status == (blocking == .lockOutAfterIt ? .ok : .refused))
     }
 
+    @Test(.slow) func aLockOutFromBeforeAStopOutlastsItsTurns() throws {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 600))
+        (rule.delay, rule.blockFor) = (700, 3_600)
+        run.call(.put(rule))
+        run.perform(.wait(seconds: 5))
+        for _ in 0..<3 { run.perform(.call(.acquire([Model.Permit("r", "k")]), node: 1)) }
+        run.perform(.restart([0, 1, 2]))
+        #expect(run.look()?.blockedUntil != nil && run.disagreement == nil)
+    }
+
     @Test func aChargeBehindATurnMovesIntoItsPlace() throws {
         put(burst: 1)
         try turns(at: [1, 0])
