@@ -66,7 +66,7 @@ package struct Judge {
             || model.keys.values.contains { $0.ids.values.contains { (-margin..<90).contains(time - $0.until) } }
     }
 
-    /// Notes that a block has begun in a slow call, or while the leader may have changed. The log has it within a second.
+    /// Notes that a block has begun in a slow call, or during a change of leader. The log has it within a second.
     mutating func blockedLate(by call: Model.Call) {
         lateBlocks.formUnion(names(of: call).map { model[$0].blockedUntil }.filter { $0 > model.now })
     }

@@ -19,7 +19,7 @@ public struct GivenUpTurn: Hashable, Sendable {
     let due: UInt64
     /// Only the node of the first caller knows them.
     package var tokens: Tokens?
-    /// The cluster's time at the last entry that its node had applied when it stopped; 0 if its caller has disconnected.
+    /// The cluster's time in its node's replica when that stopped; 0 if its caller has disconnected.
     package var stoppedAt: Int64 = 0
 
     package init(_ key: IdempotencyKey?, of account: BucketID, due: UInt64) {
