@@ -11,11 +11,13 @@ struct PermitSpans {
         /// It contains them all, in the virtual time of `rate`.
         var span: AxisSpan
         var rate: LimitTag
-        var until: AxisTime
+        var takenAt: AxisTime
         /// Set by a conversion: the axis time from which they would have drained at the rate in force.
         var drainsSince: AxisTime?
-        /// How much of it calls may hold that are not decided yet, and until when.
-        var undecided: (time: Int64, until: AxisTime)
+        /// How much of it calls may hold that are not decided yet.
+        var undecided: Int64
+
+        func isUndecided(at axis: AxisTime) -> Bool { axis < takenAt + PermitSpans.callTime }
     }
 
     fileprivate var byKey: [BucketID: [Held]] = [:]
@@ -30,15 +32,11 @@ struct PermitSpans {
 
     fileprivate mutating func add(_ span: AxisSpan, of key: BucketID, at rate: LimitTag, axis: AxisTime) {
         guard byKey.count < PermitSpans.maximumKeys || byKey[key] != nil else { return }
-        var held = Held(
-            span: span, rate: rate, until: axis + PermitSpans.life,
-            undecided: (span.length, axis + PermitSpans.callTime))
+        var held = Held(span: span, rate: rate, takenAt: axis, undecided: span.length)
         var list: [Held] = byKey.removeValue(forKey: key) ?? []
         if list.last?.drainsSince == nil, let known = list.popLast() {
             held.span = AxisSpan(start: min(known.span.start, span.start), end: max(known.span.end, span.end))
-            if axis < known.undecided.until {
-                held.undecided.time = min(held.span.length, known.undecided.time + span.length)
-            }
+            if known.isUndecided(at: axis) { held.undecided = min(held.span.length, known.undecided + span.length) }
         }
         if list.count == PermitSpans.maximumRates { list.removeFirst() }
         list.append(held)
@@ -62,7 +60,7 @@ struct PermitSpans {
 
     mutating func expire(at axis: AxisTime) {
         guard !byKey.isEmpty else { return }
-        byKey = byKey.mapValues { $0.filter { $0.until > axis } }.filter { !$0.value.isEmpty }
+        byKey = byKey.mapValues { $0.filter { $0.takenAt + PermitSpans.life > axis } }.filter { !$0.value.isEmpty }
     }
 }
 
@@ -80,12 +78,12 @@ extension Tenure {
     /// Whether a group would be refused for tokens that other calls hold, and may be about to return.
     func awaitsPermits(_ group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, axis: AxisTime) -> Bool {
         guard !permitSpans.byKey.isEmpty, group.purpose == .take, !group.gathers,
-            let held = permitSpans.byKey[bucket.id]?.last, axis < held.undecided.until, held.drainsSince == nil
+            let held = permitSpans.byKey[bucket.id]?.last, held.isUndecided(at: axis), held.drainsSince == nil
         else { return false }
         let allowed: AxisTime = allowedEnd(
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
         let room: Int64 = allowed - max(shownTat(of: bucket, axis: axis), axis)
-        return room / group.time < Int64(group.count) && room + held.undecided.time >= group.time
+        return room / group.time < Int64(group.count) && room + held.undecided >= group.time
     }
 
     /// Takes back what is left of permits' spans from before a conversion. Returns the spans that are none of those.

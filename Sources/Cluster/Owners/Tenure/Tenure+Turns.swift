@@ -98,11 +98,8 @@ extension Tenure {
     mutating func giveUpTurn(_ id: UInt64, of bucket: inout OwnedBucket, axis: AxisTime) -> Int64? {
         guard let at = turns[bucket.id].lastIndex(where: { $0.id == id && $0.end > axis }) else { return nil }
         let turn: Handover.Turn = turns.update(bucket.id) { $0.remove(at: at) }
-        bucket.record.mayFall = true
-        fileSpent(of: &bucket, axis: axis)
-        returned.add(ReturnedSpans.Part(start: turn.start, free: turn.start, end: turn.end), to: &bucket, at: axis)
         disinherit(AxisSpan(start: turn.start, end: turn.end), of: bucket.id)
-        closeGaps(of: &bucket, axis: axis)
+        takeBack(SettledSpan(start: turn.start, end: turn.end, used: 0), to: &bucket, axis: axis)
         noteSpent(turn.start - turn.end, of: bucket.id, bucket.record, axis: axis)
         return turn.end - turn.start
     }
