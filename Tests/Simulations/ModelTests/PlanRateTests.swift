@@ -56,6 +56,19 @@ struct PlanRateTests {
         #expect(run.take(90).status == .refused && run.disagreement == nil)
     }
 
+    /// With a burst of 5, the request is refused.
+    @Test(arguments: [1_000, 5])
+    func aCrashKeepsThePlanThatARequestHasJustNamed(burst: Int) {
+        let plans = ["fast": Model.Plan(rate: .init(100, per: 1, burst: burst))]
+        let run = ModelRun(Model.Rule("r", rate: daily(10), plans: plans))
+        run.take(10)
+        let answer = run.answers(to: .acquire([Model.Permit("r", "k", plan: "fast")]), at: 0)[0]
+        #expect(answer.status == (burst > 10 ? .ok : .refused))
+        run.perform(.crash([0, 1, 2]))
+        run.perform(.wait(seconds: 80))
+        #expect(run.take(10).status == .ok)
+    }
+
     @Test func aCrashCostsTimeAndNotTheTokensOfAnotherPlan() {
         let run = ModelRun(
             Model.Rule("r", rate: .init(100, per: 1, burst: 10_000), plans: ["slow": Model.Plan(rate: daily(1_000))]))

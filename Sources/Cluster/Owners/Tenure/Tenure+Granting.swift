@@ -22,6 +22,7 @@ extension Tenure {
     /// The second inequality: how far the log covers a bucket now; `.never` if nothing may be handed out at all.
     func coveredEnd(of bucket: OwnedBucket, log: borrowing RangeState, axis: AxisTime) -> AxisTime {
         guard isCovered, axis <= log.horizon + parameters.grace else { return .never }
+        guard !awaitsRate(bucket, log: log, axis: axis) else { return .never }
         let bound = bucket.record.loweredAt <= log.appliedBounds ? bucket.bound : .never
         return max(bound, min(axis, log.horizon) + parameters.slack(of: bucket.terms))
     }
@@ -72,8 +73,10 @@ extension Tenure {
             if group.reservation != 0 { reserve(time, of: &bucket, as: group.reservation, axis: axis) }
             wasUsed = true
         }
+        // A refusal puts a rate in force too.
+        let waiting: Int64 = awaitsRate(bucket, log: log, axis: axis) ? Int64(group.count) : fitting - admitted
         return GroupRuling(
-            admitted: admitted, waiting: fitting - admitted, refused: Int64(group.count) - fitting,
+            admitted: admitted, waiting: waiting, refused: Int64(group.count) - fitting,
             end: start + (fitting * group.time - free))
     }
 

@@ -90,6 +90,13 @@ extension Tenure {
         buckets[buckets.find(bucket.id)!] = bucket.record
     }
 
+    /// Whether the log still has a key's usage at an earlier rate, at which it would go on draining after a crash.
+    @inline(__always)
+    func awaitsRate(_ bucket: OwnedBucket, log: borrowing RangeState, axis: AxisTime) -> Bool {
+        guard bucket.record.loweredAt > log.appliedBounds, let bound = log.bounds[bucket.id] else { return false }
+        return bound.time > axis && !bound.tag.hasSameRate(as: tags[bucket.record.tag])
+    }
+
     /// Lists the keys that may need converting after the rules have changed. Returns how many cells it has looked at.
     mutating func findOutdated(in range: RangeID, by rules: RulesInForce, log: borrowing RangeState) -> Int {
         let matches = tags.matching(rules.mayBeOutdated)
