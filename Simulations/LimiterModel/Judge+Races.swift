@@ -19,9 +19,7 @@ extension Judge {
             answer.status != .ok && hasNewRival(call.call)
             ? after(Histories.Concurrent(call.call.plain, answer: answer, metFault: call.metFault), at: time) : []
         guard judge.check(call.call, [answer], isAlone: false, at: time) == nil else { return unnamed }
-        guard answer.status == .refused else {
-            return [judge] + unnamed + (call.metFault ? [withLostPlans(in: judge)] : [])
-        }
+        guard answer.status == .refused else { return [judge] + unnamed }
         // A refusal does not wait until the log has its block. So other calls may put their plans in force after it.
         var early: Judge = judge
         for name in names(of: call.call) where answer.blocked.contains(true) {
@@ -36,15 +34,6 @@ extension Judge {
         var trial: Model = model
         return names(of: call).contains { model[$0].ids[id]?.since == model.now }
             && trial.apply(call, at: model.now).status == .neverPasses
-    }
-
-    /// An owner answers before the log has the rate that a call has put in force. A crash in between loses that.
-    private func withLostPlans(in next: Judge) -> Judge {
-        var judge: Judge = next
-        for (name, key) in model.keys where key.bucket.used > 0 {
-            if key.bucket.perSecond < next.model[name].bucket.perSecond { judge.model[name].bucket = key.bucket }
-        }
-        return judge
     }
 
     /// Notes that a fault has met a call, whose tokens its rates may have lost.
@@ -90,14 +79,8 @@ extension Judge {
                             credits: window.fromCredits - (before?.fromCredits ?? 0)))
                 }
             }
-            // A shadow rule counts before the log keeps the id.
-            var unnamed: Judge = uncounted
-            for name in names(of: call) where model.rules[name.rule]?.isShadow == true {
-                unnamed.model[name] = done.model[name]
-                unnamed.model[name].ids = model[name].ids
-            }
             return [self]
-                + [done, uncounted, returned, unnamed].map { judge in
+                + [done, uncounted, returned].map { judge in
                     var judge: Judge = judge
                     for name in names(of: call) {
                         judge.doubts[name, default: Doubt()].fewer += max(

@@ -1,7 +1,6 @@
 import LimiterCore
 import LimiterModel
 import NodeRuntime
-import Raft
 import RuleFiles
 import TestSupport
 import Testing
@@ -35,14 +34,7 @@ struct GeneratedScriptTests {
         lenient.otherFields = ["onIsolation: allow"]
         let run = ModelRun(lenient, Model.Rule("s", quotas: monthly(10)))
         let call = Model.Call.acquire([Model.Permit("r", "k"), Model.Permit("s", "k")])
-        let (cluster, leader) = (run.cluster, try #require(run.cluster.leader))
-        let node = (leader + 1) % 3
-        // After that, the node reads the accounts without the log.
-        _ = run.answers(to: call, at: node)
-        cluster.run(for: 30_000_000)
-        let last = cluster.view(leader).raft.lastIndex
-        cluster.begin([try run.request(for: call, in: cluster.nodes[node].process!.directory!)], from: 0, at: node)
-        for _ in 0..<500 where cluster.view(leader).raft.lastIndex == last { cluster.run(for: 20_000) }
+        let (cluster, node) = (run.cluster, try run.beginUntilLogged(call, after: call))
         // The log has the count, and the node hears of that too late.
         cluster.nodes[node].isCutFromLog = true
         cluster.run(for: 1_200_000_000)
@@ -50,14 +42,6 @@ struct GeneratedScriptTests {
         cluster.nodes[node].isCutFromLog = false
         cluster.run(for: 1_000_000_000)
         #expect(["r", "s"].map { run.call(.key(rule: $0, key: "k", .look)).state?.quotas[0].used } == [1, 1])
-    }
-
-    @Test func aShadowRuleCountsTheFirstOfTheCallsThatPass() {
-        var shadow = Model.Rule("s", rate: daily(40), quotas: monthly(40))
-        shadow.isShadow = true
-        let run = ModelRun(Model.Rule("r", quotas: monthly(53)), shadow)
-        run.perform(.call(.acquire([Model.Permit("r", "k", cost: 2), Model.Permit("s", "k", cost: 5)]), times: 30))
-        #expect(run.call(.key(rule: "s", key: "k", .look)).state?.quotas[0].used == 40 && run.disagreement == nil)
     }
 
     @Test func aResetReachesAMonthThatItsRuleHasLost() {

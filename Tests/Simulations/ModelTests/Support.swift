@@ -1,5 +1,10 @@
 import LimiterModel
-import ModelRuns
+import NodeRuntime
+import Raft
+import Testing
+
+@testable import ModelRuns
+@testable import Simulator
 
 let (hour, day) = (3_600.0, 86_400.0)
 /// 20 February 2027 and 29 December 2026, at 12:00:10 UTC.
@@ -34,6 +39,19 @@ extension ModelRun {
     @discardableResult
     func change(_ change: Model.Change, plan: String? = nil, at node: Int = 0) -> Model.Answer {
         call(.key(rule: "r", key: "k", plan: plan, change), at: node)
+    }
+
+    /// Begins a call at a follower, and returns that when the leader's log has the call's first entry. The `earlier`
+    /// call lets the follower read the accounts without the log.
+    func beginUntilLogged(_ call: Model.Call, after earlier: Model.Call) throws -> Int {
+        let leader = try #require(cluster.leader)
+        let node = (leader + 1) % 3
+        _ = answers(to: earlier, at: node)
+        cluster.run(for: 30_000_000)
+        let last = cluster.view(leader).raft.lastIndex
+        cluster.begin([try request(for: call, in: cluster.nodes[node].process!.directory!)], from: 0, at: node)
+        for _ in 0..<500 where cluster.view(leader).raft.lastIndex == last { cluster.run(for: 20_000) }
+        return node
     }
 
     func look(plan: String? = nil) -> Model.State? { change(.look, plan: plan).state }

@@ -110,7 +110,7 @@ struct CallSteps {
 
     mutating func counted(_ i: Int, _ result: AccountResult) {
         (permits[i].account, permits[i].isCounted) = (result, true)
-        if permits[i].need == .required { needsID = false }
+        if permits[i].need != .alternative { needsID = false }
     }
 
     mutating func remembered() { needsID = false }
@@ -220,15 +220,18 @@ struct CallSteps {
 
     private mutating func count() -> ShortList<Action> {
         var due: ShortList<Int> = all(where: \.needsCount)
-        // Optional permits count last, or their calls would be overtaken by those that they refuse. But after a
-        // reservation or an id, the call must not fail any more.
-        if due.count > 1, !needsReservation, !hasID {
+        // A reservation or an id stands for all that its call has counted, so the log gets them together.
+        let optionalsWait: Bool = !needsReservation && !hasID
+        // Otherwise optional permits count last, or their calls would be overtaken by those that they refuse.
+        if due.count > 1, optionalsWait {
             let deciding: ShortList<Int> = all { $0.need != .optional && $0.needsCount }
             if !deciding.isEmpty { due = deciding }
         }
         // The call may pass without these, so each counts by itself.
         var apart = ShortList<Int>()
-        for i in due where permit(i, { $0.need != .required }) { apart.append(i) }
+        for i in due where permit(i, { $0.need == .alternative || $0.need == .optional && optionalsWait }) {
+            apart.append(i)
+        }
         if needsReservation, permits.contains(where: { $0.alone != nil }) { needsReservation = false }
         guard !due.isEmpty || needsReservation || needsID else {
             return all { $0.outcome != .allowed && $0.taken != nil }.mapped(Action.giveBack) + finish()

@@ -1,0 +1,45 @@
+import LimiterModel
+import Testing
+
+@testable import ModelRuns
+
+/// A shadow rule refuses nobody, and counts as exactly as any other.
+struct ShadowRuleTests {
+    private static func run(_ quotas: [Model.Quota], rate: Model.Rate? = nil) -> ModelRun {
+        var shadow = Model.Rule("s", rate: rate, quotas: quotas)
+        shadow.isShadow = true
+        return ModelRun(Model.Rule("r", quotas: monthly(53)), shadow)
+    }
+
+    private func used(_ run: ModelRun) -> Int? {
+        run.answers(to: .key(rule: "s", key: "k", .look), at: 0)[0].state?.quotas[0].used
+    }
+
+    @Test func itCountsTheFirstOfTheCallsThatPass() {
+        let run = Self.run(monthly(40), rate: daily(40))
+        run.perform(.call(.acquire([Model.Permit("r", "k", cost: 2), Model.Permit("s", "k", cost: 5)]), times: 30))
+        #expect(used(run) == 40 && run.disagreement == nil)
+    }
+
+    @Test(arguments: [
+        Model.Call.reserve(id: 1, Model.Permit("s", "k", cost: 5)),
+        .acquire([Model.Permit("r", "k"), Model.Permit("s", "k", cost: 5)]),
+    ])
+    func aCallCountsOnceIfItsNodeCrashesAfterTheFirstLogEntry(call: Model.Call) throws {
+        let run = Self.run(monthly(40))
+        let call = Model.Call.once(id: "a", call)
+        let node = try run.beginUntilLogged(call, after: .acquire([Model.Permit("r", "k"), Model.Permit("s", "k")]))
+        run.perform(.crash([node]))
+        #expect(run.answers(to: call, at: node)[0].isReplayed && used(run) == 6)
+    }
+
+    /// The reservations read the account at the same time, so the log refuses all but the first.
+    @Test func aReservationThatItsQuotaRefusesReturnsNothing() {
+        let run = Self.run(monthly(8))
+        run.call(.acquire([Model.Permit("s", "k")]))
+        run.perform(.race((1...3).map { .reserve(id: $0, Model.Permit("s", "k", cost: 5)) }, nil))
+        #expect(used(run) == 6)
+        for id in 1...3 { #expect(run.call(.commit(id: id, actual: 0)).status == .ok) }
+        #expect(used(run) == 1 && run.disagreement == nil)
+    }
+}
