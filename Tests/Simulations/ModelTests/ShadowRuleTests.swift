@@ -31,6 +31,8 @@ struct ShadowRuleTests {
         let node = try run.beginUntilLogged(call, after: .acquire([Model.Permit("r", "k"), Model.Permit("s", "k")]))
         run.perform(.crash([node]))
         #expect(run.answers(to: call, at: node)[0].isReplayed && used(run) == 6)
+        guard case .reserve = call.plain else { return }
+        #expect(run.answers(to: .commit(id: 1, actual: 2), at: node)[0].status == .ok && used(run) == 3)
     }
 
     /// The reservations read the account at the same time, so the log refuses all but the first.
