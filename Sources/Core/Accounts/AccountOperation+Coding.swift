@@ -12,9 +12,8 @@ private struct RequestParts: OptionSet {
     static let needsLog = RequestParts(rawValue: 4)
     static let key = RequestParts(rawValue: 8)
     static let id = RequestParts(rawValue: 16)
-    /// It comes with any part that log format 11 lacks.
+    /// It comes with any of the last four.
     static let isNew = RequestParts(rawValue: 32)
-    static let isOptional = RequestParts(rawValue: 64)
 }
 
 extension ByteWriter {
@@ -44,7 +43,6 @@ extension ByteWriter {
             if request.needsLog { parts.insert([.isNew, .needsLog]) }
             if request.key != nil { parts.insert([.isNew, .key]) }
             if request.id != nil { parts.insert([.isNew, .id]) }
-            if request.isOptional { parts.insert([.isNew, .isOptional]) }
             write(parts.rawValue)
             write(request.account)
             write(request.limits)
@@ -199,7 +197,7 @@ extension ByteReader {
 
     private mutating func readAccountOperation() throws(DecodingFailure) -> AccountOperation {
         switch try read(UInt8.self) {
-        case let kind where kind <= 1 || (34..<64).contains(kind) || (96..<128).contains(kind):
+        case let kind where kind <= 1 || (34..<64).contains(kind):
             let (account, limits) = (try readBucketID(), try readAccountLimits())
             guard let purpose = Purpose(rawValue: try read()) else { throw DecodingFailure("an unknown purpose") }
             let mayDrain: Bool = try readBool()
@@ -208,7 +206,7 @@ extension ByteReader {
                 count: UInt32(try readVarying(upTo: Int64(AccountRequest.maximumCount))))
             (request.want, request.mayDrain, request.mayOpen) = (try readVarying(), mayDrain, kind % 2 == 0)
             let parts = RequestParts(rawValue: kind)
-            (request.needsLog, request.isOptional) = (parts.contains(.needsLog), parts.contains(.isOptional))
+            request.needsLog = parts.contains(.needsLog)
             if parts.contains(.call) { request.call = try read(UInt32.self, otherThan: 0) }
             if parts.contains(.key) { request.key = try readKey() }
             if parts.contains(.id) { request.id = try CallID(from: &self) }

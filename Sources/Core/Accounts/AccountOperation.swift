@@ -20,8 +20,6 @@ public struct AccountRequest: Hashable, Sendable {
     package var call: UInt32 = 0
     /// Whether only the log may answer it, so that it comes after all that was committed before.
     package var needsLog: Bool = false
-    /// Whether its call passes although a limit refuses it.
-    package var isOptional: Bool = false
     /// The name of a rule's account.
     package var key: KeyBytes?
     package var id: CallID?
@@ -33,12 +31,7 @@ public struct AccountRequest: Hashable, Sendable {
         (self.account, self.limits, self.purpose, self.cost, self.count) = (account, limits, purpose, cost, count)
     }
 
-    mutating func reduceToFormat11() { (key, needsLog, isOptional) = (nil, false, false) }
-
-    /// Whether its call may pass with this answer.
-    func letsCallPass(_ answer: AccountAnswer) -> Bool {
-        answer.admitted > 0 || isOptional && [.quota, .blocked, .noRoom].contains(answer.refusal)
-    }
+    mutating func reduceToFormat11() { (key, needsLog) = (nil, false) }
 }
 
 /// Tokens that were counted and not used. An allowance that was used up returns none, to say that it has ended.
@@ -128,8 +121,7 @@ public enum AccountOperation: Hashable, Sendable {
     /// Whether log format 11 has it.
     var isOfFormat11: Bool {
         switch self {
-        case .request(let request):
-            call == 0 && !request.needsLog && !request.isOptional && request.key == nil && request.id == nil
+        case .request(let request): call == 0 && !request.needsLog && request.key == nil && request.id == nil
         case .putBack(let returned): returned.isOfFormat11
         case .lockOut(_, _, let key): key == nil
         case .change(let request, _): request.isOfFormat11

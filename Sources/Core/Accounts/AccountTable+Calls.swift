@@ -1,40 +1,31 @@
 import LimiterCore
 
-// The operations of one call count together or not at all: the quotas of all its permits, its reservation and its
-// idempotency key. An optional permit may be refused alone.
+// The operations of one call count together or not at all: the quotas of all its permits, and its reservation.
 
 extension AccountTable {
-    /// What credits have paid for a permit; nil if it was refused.
-    private typealias Payment = (account: BucketID, credits: Int64?)
-
     mutating func apply(together operations: ArraySlice<AccountOperation>, drift: DriftBound) -> [AccountOutcome] {
         var answers: [AccountAnswer] = []
         var replaced: [(id: BucketID, counter: Counter?, bill: Bill?, slide: Slide?)] = []
-        var (paid, passes): ([Payment], Bool) = ([], true)
+        var paid: [(account: BucketID, credits: Int64)] = []
         for operation in operations {
             var answer = AccountAnswer(.withheld)
             if case .request(let request) = operation {
                 let ruling: Ruling = ruling(on: request, at: clock, drift: drift)
                 answer = ruling.answer
-                passes = passes && request.letsCallPass(answer)
-                if request.cost > 0 { paid.append((request.account, answer.admitted > 0 ? ruling.paid : nil)) }
                 // A call may name a key twice.
                 if answer.admitted > 0 {
                     for id in ruling.windows.map(\.terms.id) {
                         replaced.append((id, counters[id], books.bills[id], books.slides[id]))
                     }
+                    if request.cost > 0 { paid.append((request.account, ruling.paid)) }
                     store(ruling, about: request)
                 }
-            } else if case .reserve(let reserved, _) = operation, passes {
-                passes = keep(reserved, paid: paid)
-                (answer.refusal, answer.admitted) = passes ? (.quota, 1) : (.overloaded, 0)
+            } else if case .reserve(let reserved, _) = operation, answers.allSatisfy({ $0.admitted > 0 }) {
+                (answer.refusal, answer.admitted) = keep(reserved, paid: paid) ? (.quota, 1) : (.overloaded, 0)
             }
             answers.append(answer)
         }
-        guard !passes else {
-            for case (.request(let request), let answer) in zip(operations, answers) where answer.admitted == 0 {
-                _ = refuse(request, as: answer, drift: drift)
-            }
+        guard answers.contains(where: { $0.admitted == 0 }) else {
             for case .request(let request) in operations { remember(request) }
             return answers.map { .answer($0) }
         }
@@ -43,40 +34,31 @@ extension AccountTable {
             books.bills.set(id, to: bill)
             books.store(slide, as: id)
         }
-        for case (let account, let credits?) in paid { books.addCredits(credits, to: account) }
+        for (account, credits) in paid { books.addCredits(credits, to: account) }
         if answers.contains(where: \.isRepeat) {
             return answers.map { .answer($0.isRepeat ? $0 : AccountAnswer(.withheld)) }
         }
         return zip(operations, answers).map { operation, tried in
             guard tried.admitted == 0, tried.refusal != .notYet else { return .answer(AccountAnswer(.withheld)) }
             guard case .request(let request) = operation else { return .answer(tried) }
-            return .answer(refuse(request, as: tried, drift: drift))
+            // Only a permit that is over its limit by itself blocks its key, or counts although it is refused.
+            let alone: Ruling = ruling(on: request, at: clock, drift: drift)
+            var answer: AccountAnswer = alone.answer.admitted == 0 ? alone.answer : tried
+            if alone.answer.admitted == 0 {
+                store(alone, about: request)
+            } else {
+                (answer.blockedUntil, answer.counted, answer.life) = (0, 0, 0)
+            }
+            return .answer(answer)
         }
-    }
-
-    /// Only a permit that is over its limit by itself blocks its key, or counts although it is refused.
-    private mutating func refuse(_ request: AccountRequest, as tried: AccountAnswer, drift: DriftBound) -> AccountAnswer
-    {
-        let alone: Ruling = ruling(on: request, at: clock, drift: drift)
-        guard alone.answer.admitted > 0 else {
-            store(alone, about: request)
-            return alone.answer
-        }
-        var answer: AccountAnswer = tried
-        (answer.blockedUntil, answer.counted, answer.life) = (0, 0, 0)
-        return answer
     }
 
     /// Stores a reservation whose tokens were counted. Returns false if too many are open.
-    private mutating func keep(_ new: Reserved, paid: [Payment]) -> Bool {
+    private mutating func keep(_ new: Reserved, paid: [(account: BucketID, credits: Int64)]) -> Bool {
         var (reserved, paid) = (new, paid)
         for (i, part) in new.parts.enumerated() {
             if part.time == 0, let at = paid.firstIndex(where: { $0.account == part.account }) {
-                guard let credits = paid.remove(at: at).credits else {
-                    reserved.parts[i] = Reserved.Part(account: part.account, rule: part.rule, cost: 0)
-                    continue
-                }
-                reserved.parts[i].credits = credits
+                reserved.parts[i].credits = paid.remove(at: at).credits
             }
             if part.time == 0 { reserved.parts[i].time = clock.time }
             guard var limits = part.limits else { continue }

@@ -168,7 +168,7 @@ package struct AccountTable: ~Copyable {
             if isPlain(request) { return .answer(decide(withoutLending: request, drift: drift)) }
             rule(on: request, at: clock, drift: drift, into: &ruling)
             store(ruling, about: request)
-            if request.letsCallPass(ruling.answer) { ruling.answer.firstResult = remember(request) }
+            if ruling.answer.admitted > 0 { ruling.answer.firstResult = remember(request) }
             if ruling.joinsTurn { joinTurn(of: request, due: ruling.answer.firstResult) }
             return .answer(ruling.answer)
         case .putBack(let returned): putBack(returned)

@@ -36,11 +36,12 @@ struct ShadowRuleTests {
     }
 
     /// The reservations read the account at the same time, so the log refuses all but the first.
-    @Test func aReservationThatItsQuotaRefusesReturnsNothing() {
+    @Test func aReservationThatItsQuotaRefusesKeepsItsIDAndReturnsNothing() {
         let run = Self.run(monthly(8))
         run.call(.acquire([Model.Permit("s", "k")]))
-        run.perform(.race((1...3).map { .reserve(id: $0, Model.Permit("s", "k", cost: 5)) }, nil))
-        #expect(used(run) == 6)
+        let calls: [Model.Call] = (1...3).map { .once(id: "a\($0)", .reserve(id: $0, Model.Permit("s", "k", cost: 5))) }
+        run.perform(.race(calls, nil))
+        #expect(calls.map { run.call($0).isReplayed } == [true, true, true] && used(run) == 6)
         for id in 1...3 { #expect(run.call(.commit(id: id, actual: 0)).status == .ok) }
         #expect(used(run) == 1 && run.disagreement == nil)
     }

@@ -143,7 +143,6 @@ extension Holder {
             let first: Waiting = requests[0]
             if !first.isRead { (request.purpose, request.cost) = (first.request.purpose, first.request.cost) }
             (request.mayDrain, request.id) = (first.request.isDemand, first.id)
-            request.isOptional = first.countedAs == .optional
             // A call has read the replica before it counts.
             request.needsLog = first.needsLog || first.step?.kind == .count
             // A look has numbers of its own, and a reset must leave the key unused.

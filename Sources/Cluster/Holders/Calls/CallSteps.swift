@@ -110,7 +110,7 @@ struct CallSteps {
 
     mutating func counted(_ i: Int, _ result: AccountResult) {
         (permits[i].account, permits[i].isCounted) = (result, true)
-        if permits[i].need != .alternative { needsID = false }
+        if permits[i].need != .alternative, !result.isRefused { needsID = false }
     }
 
     mutating func remembered() { needsID = false }
@@ -236,7 +236,7 @@ struct CallSteps {
         guard !due.isEmpty || needsReservation || needsID else {
             return all { $0.outcome != .allowed && $0.taken != nil }.mapped(Action.giveBack) + finish()
         }
-        // The log has withheld them all, because a window cannot open yet.
+        // The log has withheld them, because a window cannot open yet or an optional permit has lost a race.
         if hasCountedRequired, phase == .counts, apart.isEmpty {
             phase = .pauseBeforeCount
             return [.pause]

@@ -142,16 +142,12 @@ extension Holder.Waiting {
     /// Whether neither an allowance nor the node's replica may answer it.
     var needsLog: Bool { step?.kind == .recall || hasID && step?.kind != .read }
 
-    /// How its call needs the permit that it counts; nil if it is no such step.
-    var countedAs: JointCall.Need? {
-        step.flatMap { step in step.kind == .count ? step.call?.steps.permit(step.permit) { $0.need } : nil }
-    }
-
     /// The id that it takes to its account. An alternative has none: it counts earlier.
     var id: CallID? {
         guard hasID else { return nil }
         guard let step else { return CallID(of: request) }
-        guard var id = step.call?.id, countedAs != .alternative else { return nil }
+        guard var id = step.call?.id, step.kind != .count || step.call!.steps.permits[step.permit].need != .alternative
+        else { return nil }
         if step.kind == .read || step.kind == .recall && !step.call!.steps.isShadowed { id.use = .check }
         id.wait = min(step.call!.steps.waitForTurn(now: step.since), Rule.maximumDelay)
         return id
