@@ -9,6 +9,12 @@ extension Owner {
     /// How many cells and keys a tick looks at after the rules have changed.
     private static let searchSteps = 1 << 17
     private static let conversionSteps = 4_096
+    /// At least so many of a range's ``replanned`` keys are kept.
+    private static let replannedKeys: Int = 512
+    /// How long a range may be without an owner while plans change, in nanoseconds.
+    private static let takeoverTime: Int64 = 3_000_000_000
+
+    typealias PlanChange = (id: BucketID, plan: PlanID?, time: ClockTime)
 
     /// Takes the rules in force, after the entry that changed them.
     public mutating func follow(_ directory: RuleDirectory) {
@@ -21,7 +27,12 @@ extension Owner {
     package mutating func follow(
         _ plan: PlanID?, of id: BucketID, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime
     ) {
-        guard isServing(range), !tenures[range].isLegacy else { return }
+        guard isServing(range), !tenures[range].isLegacy else {
+            if replanned[range.index].count == 2 * Owner.replannedKeys {
+                replanned[range.index].removeFirst(Owner.replannedKeys)
+            }
+            return replanned[range.index].append((id, plan, now))
+        }
         tenures[range].putRateInForce(
             of: id, plan: plan, by: rules, log: state[range], axis: tenures[range].axis(at: now))
         noteConversions(in: range)
@@ -80,6 +91,11 @@ extension Owner {
             unsearched &= ~range.bit
             if !tenures[range].isLegacy {
                 cells -= tenures[range].findOutdated(in: range, by: rules, log: state[range])
+                for (id, plan, time) in replanned[range.index].takeAll() {
+                    // Long after a stored plan was removed, requests may have named others.
+                    let recent: PlanID? = now - time < Owner.takeoverTime ? plan : nil
+                    follow(state.accounts.storedPlan(of: id) ?? recent, of: id, in: range, state: state, now: now)
+                }
             }
             if !tenures[range].outdated.isEmpty { converting |= range.bit }
             if unsearched & served == 0 { rules.forgetNewRates() }

@@ -20,6 +20,8 @@ public struct Owner: ~Copyable {
     var rules = RulesInForce()
     /// Ranges that have not been searched for outdated keys since the rules changed, and those that have some.
     var unsearched: UInt64 = 0
+    /// For each range that it does not serve, the last keys that got another plan. Perhaps no owner has seen that.
+    var replanned = [[PlanChange]](repeating: [], count: RangeID.count)
     var converting: UInt64 = 0
     var parameters = ClusterParameters()
     var drift = ClusterParameters().drift
