@@ -7,6 +7,19 @@ import Testing
 
 /// A reservation belongs to the cluster, and brings back what has not drained.
 struct ClusterReservationTests {
+    @Test func requestsThatHaveWaitedDrainFirst() {
+        var rule = Model.Rule("r", rate: Model.Rate(10, per: 600))
+        rule.delay = 3_600
+        let run = ModelRun(rule)
+        for _ in 0..<2 { run.take(10) }
+        run.perform(.wait(seconds: 900))
+        run.cluster.run(for: 1_100_000_000)
+        #expect(run.reserve(5, as: 1) == .ok)
+        run.perform(.wait(seconds: 200))
+        run.call(.commit(id: 1, actual: 0))
+        #expect(run.look()?.rateRemaining == 8 && run.disagreement == nil)
+    }
+
     @Test(arguments: [false, true])
     func tokensThatHaveDrainedDoNotComeBack(restarts: Bool) {
         let run = ModelRun(Model.Rule("r", rate: daily(100)))

@@ -60,6 +60,7 @@ extension Tenure {
             let time = admitted * group.time
             returned.spend(min(free, time), of: bucket.id, upTo: limit, at: axis)
             if time > free { bucket.tat = start + (time - free) }
+            if group.reservation != 0 { spendDueTurns(of: &bucket, upTo: start, axis: axis) }
             // A new spent span begins here, but the record has room for only one.
             let keepsSpent = group.reservation != 0 || bucket.record.mayFall || bucket.record.hearsOfSpending
             if keepsSpent, !group.gathers, time > free, start != bucket.record.spentEnd {

@@ -86,6 +86,14 @@ extension Tenure {
         }
     }
 
+    /// Counts all of a key's usage as spent if only turns that have come are missing. They drain before a reservation.
+    func spendDueTurns(of bucket: inout OwnedBucket, upTo end: AxisTime, axis: AxisTime) {
+        guard !bucket.record.mayFall, !bucket.record.hasLent, axis >= inheritedUntil, turns[bucket.id].isEmpty,
+            inheritedSpans[bucket.id] == nil, returned.parts(of: bucket.id, at: axis).isEmpty
+        else { return }
+        (bucket.record.spentStart, bucket.record.spentEnd) = (axis, end)
+    }
+
     /// Waits go on while an axis falls back.
     mutating func inherit(turns inherited: [Handover.Turn], lag: AxisLag?) {
         for var turn in inherited where turn.end <= storedBucket(turn.key)?.tat ?? .never {
