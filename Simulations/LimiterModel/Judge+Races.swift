@@ -19,7 +19,9 @@ extension Judge {
             answer.status != .ok && hasNewRival(call.call)
             ? after(Histories.Concurrent(call.call.plain, answer: answer, metFault: call.metFault), at: time) : []
         guard judge.check(call.call, [answer], isAlone: false, at: time) == nil else { return unnamed }
-        guard answer.status == .refused else { return [judge] + unnamed }
+        guard answer.status == .refused else {
+            return [judge] + unnamed + (hasNewRival(call.call) ? [judge.afterLostRace(call.call)] : [])
+        }
         // A refusal does not wait until the log has its block. So other calls may put their plans in force after it.
         var early: Judge = judge
         for name in names(of: call.call) where answer.blocked.contains(true) {
@@ -104,7 +106,7 @@ extension Judge {
         return lateReturns.isEmpty ? [kept] : [kept, returned]
     }
 
-    /// The judge for a call that has taken its rates, and then lost a race for a quota. Its plans are in force.
+    /// The judge for a call that has taken its rates, and then lost a race for a quota or its id. Its plans are in force.
     private func afterLostRace(_ call: Model.Call) -> Judge {
         var judge: Judge = self
         for permit in call.permits {
@@ -120,13 +122,13 @@ extension Judge {
     /// Takes in another judge if that differs only in its doubts. Returns whether it did.
     mutating func merge(_ other: Judge) -> Bool {
         guard model.reservations.mapValues(\.callers) == other.model.reservations.mapValues(\.callers),
+            model.reservations.mapValues(\.credits) == other.model.reservations.mapValues(\.credits),
             lateReturns == other.lateReturns,
             Set(model.keys.keys).union(other.model.keys.keys).allSatisfy({ model[$0] == other.model[$0] })
         else { return false }
         doubts.merge(other.doubts) {
             Doubt(
-                fewer: max($0.fewer, $1.fewer), more: max($0.more, $1.more), seconds: max($0.seconds, $1.seconds),
-                wasBusy: $0.wasBusy || $1.wasBusy)
+                fewer: max($0.fewer, $1.fewer), more: max($0.more, $1.more), seconds: max($0.seconds, $1.seconds))
         }
         return true
     }

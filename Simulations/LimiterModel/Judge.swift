@@ -10,8 +10,6 @@ package struct Judge {
         var more: Double = 0
         /// What crashes have cost, in seconds of whichever rate is in force.
         var seconds: Double = 0
-        /// Whether nodes may have borrowed some of it.
-        var wasBusy: Bool = false
         /// The part of `more` that short allowances may have, and when a slower rate has got it back.
         var lent: Double = 0
         var returnsAt: Double = .infinity
@@ -179,7 +177,6 @@ package struct Judge {
             if doubts[name]!.returnsAt == .infinity {
                 doubts[name]!.lent += Judge.shortLife * model[name].bucket.perSecond
             }
-            if answers.count == 1 { doubts[name]!.wasBusy = true }
         }
         return nil
     }
@@ -286,7 +283,7 @@ package struct Judge {
             doubts[name] = Doubt(
                 fewer: spilled > 0 ? 0 : doubt.fewer, more: max(0, doubt.more - max(spilled, isBack ? doubt.lent : 0)),
                 seconds: max(0, doubt.seconds - max(0, spilled - doubt.more) / bucket.perSecond),
-                wasBusy: doubt.wasBusy && spilled == 0, lent: isBack ? 0 : max(0, doubt.lent - spilled),
+                lent: isBack ? 0 : max(0, doubt.lent - spilled),
                 returnsAt: isBack ? .infinity : doubt.returnsAt)
         }
         model.advance(to: time)
@@ -308,12 +305,13 @@ package struct Judge {
                 doubts[name]!.lent = max(0, lent - Judge.shortLife * new.perSecond)
                 doubts[name]!.returnsAt = model.now + Judge.shortLife
             }
-            // What is reported of them afterwards takes no key into debt.
-            guard doubts[name]!.wasBusy, let rate = model.limits(of: name, plan: new.plan)?.rate else { continue }
-            doubts[name]!.fewer += min(Judge.shortLife * old.perSecond, max(0, new.used - Double(rate.burst)))
         }
         for (id, reservation) in model.reservations {
             fastest[id] = max(fastest[id] ?? 0, model[reservation.permit.name].bucket.perSecond)
+        }
+        // Nobody knows yet which part of a key's usage is spent, and which is with holders.
+        if case .throttle(_, _, let cost) = call, cost < 0, model.now < crashedAt + Judge.crashDoubt {
+            mayLoseTokens(of: call)
         }
         guard case .commit(let id, _) = call.plain, let reservation = before.reservations[id] else { return }
         let name: Model.Name = reservation.permit.name

@@ -109,7 +109,7 @@ struct BorrowedTokenTests {
         #expect(
             run.answers(to: .acquire([Model.Permit("r", "k", cost: 201 - max(lastCost - 10, 0), plan: "b")]), at: 2)[0]
                 .status != .ok)
-        run.cluster.run(for: 800_000_000)
+        run.cluster.run(for: 1_400_000_000)
         let look = run.answers(to: .key(rule: "r", key: "k", plan: "b", .look), at: 0)[0]
         // The last calls drain from when the owner hears of them, which takes up to a tick of 10 ms.
         #expect((190 - lastCost...min(200, 210 - lastCost)).contains(try #require(look.state?.rateRemaining)))
@@ -118,7 +118,7 @@ struct BorrowedTokenTests {
     /// Names the slow plan, and returns what is left of it when the allowances have come back.
     private func remainingOfSlowPlan(in run: ModelRun, at node: Int) throws -> Int {
         _ = run.answers(to: .acquire([Model.Permit("r", "k", plan: "b")]), at: node)
-        run.cluster.run(for: 800_000_000)
+        run.cluster.run(for: 1_400_000_000)
         let look = run.answers(to: .key(rule: "r", key: "k", plan: "b", .look), at: node)[0]
         return try #require(look.state?.rateRemaining)
     }

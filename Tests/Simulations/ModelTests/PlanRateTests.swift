@@ -1,4 +1,5 @@
 import LimiterModel
+import TestSupport
 import Testing
 
 @testable import ModelRuns
@@ -54,6 +55,40 @@ struct PlanRateTests {
         run.call(.put(Model.Rule("r", quotas: monthly(500), plans: ["b": Model.Plan(rate: daily(100))])))
         run.perform(.wait(seconds: 10))
         #expect(run.take(90).status == .refused && run.disagreement == nil)
+    }
+
+    /// Calls at all nodes, of which every `nth` names no plan. Returns how many have passed.
+    private func passing(of count: Int, perSecond: Int64, nth: Int, slow: Model.Rate) -> Int {
+        let run = ModelRun(Model.Rule("r", rate: slow, plans: ["pro": Model.Plan(rate: .init(100, per: 1))]))
+        let start = run.cluster.time
+        return (1...count).count { i in
+            run.cluster.run(for: max(0, start + Int64(i) * ModelRun.second / perSecond - run.cluster.time))
+            let call = Model.Call.acquire([Model.Permit("r", "k", plan: i % nth == 0 ? nil : "pro")])
+            let isOK = run.answers(to: call, at: i / 40 % 3)[0].status == .ok
+            return isOK && run.cluster.time - start < Int64(count + 1) * ModelRun.second / perSecond
+        }
+    }
+
+    @Test(.slow, arguments: [Model.Rate(5, per: 1, burst: 10), Model.Rate(50, per: 1)], [5, 200])
+    func twoPlansGiveAKeyNoMoreThanTheFasterOne(slow: Model.Rate, nth: Int) {
+        #expect((300...501).contains(passing(of: 1_000, perSecond: 250, nth: nth, slow: slow)))
+    }
+
+    @Test(.slow) func aKeyWithinBothOfItsPlansIsNotRefused() {
+        #expect(passing(of: 200, perSecond: 45, nth: 5, slow: Model.Rate(50, per: 1, burst: 10)) == 200)
+    }
+
+    @Test(.slow, arguments: 0..<3, ["slow", nil])
+    func aPlanThatChangesWhileItsKeyHasNoOwnerActs(crashed: Int, plan: String?) {
+        let plans = ["fast": Model.Plan(rate: .init(100, per: 100)), "slow": Model.Plan(rate: daily(100))]
+        let run = ModelRun(Model.Rule("r", rate: daily(100), plans: plans))
+        run.change(.plan("fast"))
+        run.take(100)
+        run.cluster.crash(crashed, parts: 3)
+        #expect(run.answers(to: .key(rule: "r", key: "k", .plan(plan)), at: (crashed + 1) % 3)[0].status == .ok)
+        run.start([crashed], afterCrash: true)
+        run.perform(.wait(seconds: 100))
+        #expect(run.answers(to: .acquire([Model.Permit("r", "k", cost: 20)]), at: 0)[0].status == .refused)
     }
 
     /// With a burst of 5, the request is refused.

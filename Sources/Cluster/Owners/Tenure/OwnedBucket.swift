@@ -21,7 +21,7 @@ struct BucketRecord: BitwiseCopyable, Sendable {
     var tag: UInt32 = 0
     /// Whether tokens may come back, so that the ``tat`` falls.
     var mayFall = false
-    /// How many more allowance requests to refuse, because a caller has given tokens back.
+    /// How many more allowance requests to refuse, because a caller has given tokens back or changed the rate.
     var lendingPause: UInt8 = 0
     var loans: Lent = .nothing
     /// Whether the last seconds of the ``tat`` may be tokens that nobody has used: allowances that expire, or the

@@ -78,7 +78,7 @@ extension Tenure {
         let waiting: Int64 = awaitsRate(bucket, log: log, axis: axis) ? Int64(group.count) : fitting - admitted
         return GroupRuling(
             admitted: admitted, waiting: waiting, refused: Int64(group.count) - fitting,
-            end: start + (fitting * group.time - free))
+            end: min(allowed, start + (fitting * group.time - free)))
     }
 
     /// The ``Verdict/refusalTat`` for requests that a bucket with this `tat` has refused. Like what is borrowed, the

@@ -33,17 +33,19 @@ extension Tenure {
     /// Where a bucket's allowances lie at the rate of `tag`: at the end of its usage.
     private func convertedLoans(of bucket: OwnedBucket, to tag: LimitTag, axis: AxisTime) -> EarlierLoans {
         let (old, long): (LimitTag, Int64) = (tags[bucket.record.tag], lentTime(of: bucket.id, axis: axis))
-        let start: AxisTime = convertedTat(of: bucket, to: tag, without: long, axis: axis)
-        let end: AxisTime = convertedTat(of: bucket, to: tag, axis: axis)
-        var loans = EarlierLoans(rate: old, span: AxisSpan(start: start, end: end))
-        let used: Int64 = max(0, shownTat(of: bucket, axis: axis) - axis - long)
+        guard let short = unreportedTime(of: bucket, axis: axis), axis < short.until, canWatch(bucket.id) else {
+            let start: AxisTime = convertedTat(of: bucket, to: tag, without: long, axis: axis)
+            return EarlierLoans(
+                rate: old, span: AxisSpan(start: start, end: convertedTat(of: bucket, to: tag, axis: axis)))
+        }
+        let all: Int64 = max(0, shownTat(of: bucket, axis: axis) - axis)
+        let used: Int64 = max(0, all - long)
+        var loans = EarlierLoans(
+            rate: old, span: AxisSpan(start: axis + old.convert(used, to: tag), end: axis + old.convert(all, to: tag)))
         // Otherwise the short ones still expire by themselves.
-        guard start - axis > max(used, HeldSpan.longLife), let short = unreportedTime(of: bucket, axis: axis),
-            axis < short.until, canWatch(bucket.id)
-        else { return loans }
-        loans.span = AxisSpan(
-            start: axis + old.convert(used - short.time, to: tag), end: start + old.convert(long, to: tag))
-        (loans.short, loans.forgiven) = (short, max(0, short.time - tag.convert(start - loans.span.start, to: old)))
+        if loans.span.start - axis > max(used, HeldSpan.longLife) {
+            (loans.span.start, loans.short) = (axis + old.convert(used - short.time, to: tag), short)
+        }
         return loans
     }
 
@@ -86,7 +88,11 @@ extension Tenure {
         let hasBound = max(old.proposed, bucket.bound) > axis - parameters.margin
         // The next bound is not its first one.
         if hasBound { bucket.record.proposed = max(old.proposed, axis) }
-        if hasBound || new.tat > axis + parameters.slack(of: bucket.terms) { lowerBound(of: bucket.id, &bucket.record) }
+        if hasBound || new.tat > axis + parameters.slack(of: bucket.terms) {
+            // After a crash, nobody could tell that the debt of short allowances was not real.
+            let empty: AxisTime = min(new.tat, bucket.terms.emptyTat(at: axis))
+            lowerBound(of: bucket.id, &bucket.record, to: max(empty, reportedTat(of: bucket.id, bucket.record)))
+        }
         buckets[buckets.find(bucket.id)!] = bucket.record
     }
 

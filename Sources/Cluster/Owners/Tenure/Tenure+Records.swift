@@ -50,6 +50,8 @@ extension Tenure {
                 return .otherRate(tat: convertedTat(of: bucket, to: tag, axis: axis))
             }
             convert(&bucket, to: tag, log: log, axis: axis)
+            // If its callers take turns with their rates, each one's allowances would refuse the others.
+            if record.hasLent || record.lendingPause > 0 { bucket.record.lendingPause = Tenure.lendingPause }
         } else if tag.plan != 0, !isLegacy, intent == .change, tags[record.tag].plan != tag.plan {
             rename(&bucket, to: tag, axis: axis)
         }

@@ -54,7 +54,7 @@ extension Tenure {
         let rate = LimitTag(rule: 0, terms: named.terms)
         let time: Int64 = (Amount((tokens - 1) / named.terms.unit + 1) * named.terms.emissionInterval).value
         if !earlierLoans.isEmpty, let loans = earlierLoans[id], loans.rate.hasSameRate(as: rate) {
-            earlierLoans[id]!.short.time = max(0, loans.short.time - time)
+            spendEarlierLoans(time, of: id)
         } else if let at = buckets.find(id), tags[buckets[at].tag].hasSameRate(as: rate) {
             noteSpent(time, of: id, buckets[at], axis: axis)
         }
@@ -68,7 +68,7 @@ extension Tenure {
         let lent: Int64 = shownTat(of: bucket, axis: axis) - max(reported[at].tat, axis)
         return UnreportedTime(
             time: min(max(0, lent - longAllowances.time(of: bucket.id)), HeldSpan.longLife),
-            until: min(reported[at].completeAt, axis + Holder.reportingTime))
+            until: min(reported[at].completeAt, axis + HeldSpan.longLife))
     }
 
     /// What the next owner needs to go on counting.
@@ -87,7 +87,7 @@ extension Tenure {
         guard var bucket = bucket(of: usage.key, log: log, axis: axis), reported.find(usage.key) == nil else { return }
         (bucket.record.loans, bucket.record.isEstimate) = (.something, true)
         update(bucket, axis: axis)
-        let completeAt: AxisTime = axis + HeldSpan.longLife + Holder.reportingTime
+        let completeAt: AxisTime = min(bucket.tat, axis + HeldSpan.longLife) + Holder.reportingTime
         _ = reported.insert(usage.key, ReportedUsage(tat: usage.tat, completeAt: completeAt))
     }
 
