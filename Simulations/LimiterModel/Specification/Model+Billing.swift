@@ -32,11 +32,13 @@ extension Model {
         trial.countedIn = keptIn
         let answer: Answer = trial.apply(call, at: now)
         trial.countedIn = []
-        // A front end finds these errors before anybody looks for the id.
-        guard isKnown(call),
-            permits.allSatisfy({ $0.cost <= rules[$0.rule]!.largestCost(of: $0.key, isCritical: isCritical) })
-        else { return answer }
         let known: [Remembered] = earlier.filter { !$0.isGivenUp }
+        if !isKnown(call) || permits.contains(where: { rules[$0.rule]!.rejects($0, isCritical: isCritical) }) {
+            // A call for tokens is replayed although its rule has since lost its plan, or room for its cost.
+            if case .key = call { return answer }
+            guard names.allSatisfy({ rules[$0.rule] != nil }), !known.isEmpty, known.allSatisfy({ $0.call == essence })
+            else { return answer }
+        }
         guard known.allSatisfy({ $0.call == essence }) else { return Answer(.neverPasses) }
         if let first = known.first {
             var replay = Answer(first.status)

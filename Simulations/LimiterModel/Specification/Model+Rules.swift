@@ -166,12 +166,16 @@ extension Model {
         }
 
         /// A higher cost is an error even for a shadow rule, and whatever the key's plan is.
-        func largestCost(of key: String, isCritical: Bool) -> Int {
+        private func largestCost(of key: String, isCritical: Bool) -> Int {
             guard hasAccounts else { return burst(of: overrides[key] ?? rate!, isCritical: isCritical) }
             guard !quotas.contains(where: \.countsRefused) else { return .max }
             return ([nil] + plans.keys.map(Optional.some)).map { plan in
                 limits(of: "", plan: plan).rate.map { ([$0] + overrides.values).map(\.burst).max()! } ?? .max
             }.max()!
+        }
+
+        func rejects(_ permit: Permit, isCritical: Bool) -> Bool {
+            !isShadow && permit.cost > largestCost(of: permit.key, isCritical: isCritical)
         }
     }
 }

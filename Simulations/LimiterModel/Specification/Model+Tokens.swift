@@ -24,9 +24,7 @@ extension Model {
             guard let rule = rules[permit.rule], let limits = limits(of: permit.name, plan: permit.plan) else {
                 return Answer(.invalid)
             }
-            guard permit.cost <= rule.largestCost(of: permit.key, isCritical: isCritical) else {
-                return Answer(.neverPasses)
-            }
+            guard !rule.rejects(permit, isCritical: isCritical) else { return Answer(.neverPasses) }
             let delay: Double = permits.count == 1 && reserving == nil ? rule.delay ?? 0 : 0
             // Permits of one key add up.
             if let at = all.firstIndex(where: { $0.permit.name == permit.name }) {
@@ -46,7 +44,8 @@ extension Model {
             let found: Window? = waits.limits.longestQuota.map { window(of: name, $0.period, tokens: $0.tokens) }
             // Until its turn has come, a request that may wait can be undone like a reservation.
             let turn: (id: Int, life: Double)? =
-                waits.delay > 0 ? (min(0, reservations.keys.min() ?? 0) - 1, waits.delay + 60) : nil
+                waits.delay > 0 && !waits.rule.isShadow
+                ? (min(0, reservations.keys.min() ?? 0) - 1, waits.delay + 60) : nil
             let held: (id: Int, life: Double)? = reserving ?? turn
             if answer.status == .ok, waits.longest == 0 {
                 if waits.limits.rate != nil { self[name].bucket.take(cost, reserving: held?.id) }
@@ -198,9 +197,7 @@ extension Model {
         if let rate = limits.rate {
             let debt: Double = max(3_600, Double(rate.burst) / rate.perSecond)
             let refusal = Answer(rules[permit.rule]!.isShadow ? .ok : .refused)
-            guard Double(permit.cost - rate.burst) / rate.perSecond <= debt else {
-                return rules[permit.rule]!.hasAccounts ? refusal : Answer(.refused)
-            }
+            guard Double(permit.cost - rate.burst) / rate.perSecond <= debt else { return refusal }
             self[permit.name].bucket.follow(limits)
             guard wait(of: permit.name, for: permit.cost, rate, burst: rate.burst) <= debt else { return refusal }
             self[permit.name].bucket.take(permit.cost, reserving: nil)

@@ -33,7 +33,7 @@ extension ModelRun {
                 let asked: Double = now
                 return cluster.answers(to: Array(repeating: request, count: times), at: node).map {
                     noteTurn(of: call, asked: asked, at: node, $0.decision)
-                    return Model.Answer($0.decision, $0.joint, isOfCharge: request.request.purpose == .charge)
+                    return answer($0, to: call, in: directory)
                 }
             } catch {
                 return Array(repeating: Model.Answer(error.status), count: times)
@@ -54,23 +54,38 @@ extension ModelRun {
         var status: Model.Answer.Status
     }
 
-    func request(for call: Model.Call, in directory: RuleDirectory) throws(Rejection) -> Call {
+    /// What a front end makes of the runtime's answer.
+    func answer(_ decided: Call.Answer, to call: Model.Call, in directory: RuleDirectory) -> Model.Answer {
+        let isCharge: Bool = if case .charge = call.plain { true } else { false }
+        let answer = Model.Answer(decided.decision, decided.joint, isOfCharge: isCharge)
+        guard !answer.isReplayed, answer.status != .unavailable else { return answer }
+        do throws(Rejection) { _ = try request(for: call.plain, in: directory) } catch {
+            return Model.Answer(error.status)
+        }
+        return answer
+    }
+
+    func request(for call: Model.Call, in directory: RuleDirectory, isForRepeats: Bool = false) throws(Rejection)
+        -> Call
+    {
+        func permit(_ asked: Model.Permit, _ priority: Priority) throws(Rejection) -> JointCall.Permit {
+            try self.permit(asked, priority, isForRepeats: isForRepeats, in: directory)
+        }
         switch call {
         case .acquire(let asked, let isCritical):
             let permits = try asked.map { one throws(Rejection) in
-                try permit(one, isCritical ? .critical : .normal, in: directory)
+                try permit(one, isCritical ? .critical : .normal)
             }
             guard permits.count > 1 else {
                 return Call(taking: permits[0].cost, from: permits[0].bucket, key: permits[0].key)
             }
             return Call(taking: permits)
         case .reserve(let id, let asked, let life):
-            return Call(reserving: [try permit(asked, .normal, in: directory)], id: UInt64(id), life: Int64(life * 1e9))
+            return Call(reserving: [try permit(asked, .normal)], id: UInt64(id), life: Int64(life * 1e9))
         case .commit(let id, let actual): return Call(ending: UInt64(id), actual: Int64(actual))
         case .charge(let asked):
-            let look = try permit(
-                Model.Permit(asked.rule, asked.key, cost: 0, plan: asked.plan), .critical, in: directory)
-            guard look.bucket.terms.time(ofCharge: Int64(asked.cost)) != nil else { throw Rejection(status: .refused) }
+            let look = try permit(Model.Permit(asked.rule, asked.key, cost: 0, plan: asked.plan), .critical)
+            guard !look.bucket.rejects(charge: Int64(asked.cost)) else { throw Rejection(status: .refused) }
             return Call(charging: Int64(asked.cost), to: look.bucket, key: look.key)
         case .throttle(let name, let rate, let cost):
             let key: [UInt8] = Array(name.utf8)
@@ -82,19 +97,24 @@ extension ModelRun {
             let window = try! CallerWindow(
                 tokens: Int64(tokens), end: .after(Int64(seconds * 1e9)), options: .isBounded)
             return Call(taking: Int64(cost), from: directory.bucket(window: window, key: key.span.bytes), key: key)
-        case .once(let id, let call): return try request(for: call, in: directory).idempotent(by: IdempotencyKey(id))
+        case .once(let id, let call):
+            let isRejected: Bool = (try? request(for: call, in: directory)) == nil
+            return try request(for: call, in: directory, isForRepeats: isRejected).idempotent(by: IdempotencyKey(id))
         case .put, .delete, .key, .usage: preconditionFailure("\(call) asks for no tokens")
         }
     }
 
-    private func permit(_ asked: Model.Permit, _ priority: Priority, in directory: RuleDirectory) throws(Rejection)
+    private func permit(_ asked: Model.Permit, _ priority: Priority, isForRepeats: Bool, in directory: RuleDirectory)
+        throws(Rejection)
         -> JointCall.Permit
     {
         let (rule, key) = (Array(asked.rule.utf8), Array(asked.key.utf8))
         guard let own = directory.bucket(rule: rule.span.bytes, key: key.span.bytes)?.with(priority),
-            let bucket = asked.plan == nil ? own : directory.bucket(own, plan: asked.plan!)
+            var bucket = asked.plan == nil
+                ? own : directory.bucket(own, plan: asked.plan!) ?? (isForRepeats ? own : nil)
         else { throw Rejection(status: .invalid) }
-        guard bucket.time(of: Int64(asked.cost)) != nil else { throw Rejection(status: .neverPasses) }
+        bucket.isForRepeats = isForRepeats
+        guard !bucket.rejects(Int64(asked.cost)) else { throw Rejection(status: .neverPasses) }
         return JointCall.Permit(bucket: bucket, key: key, cost: Int64(asked.cost))
     }
 }

@@ -4,7 +4,7 @@ import Simulator
 
 extension ModelRun {
     private typealias Begun = (
-        call: Model.Call, node: Int, isCharge: Bool, time: Double, process: SimulatedNode.Process?
+        call: Model.Call, node: Int, directory: RuleDirectory, time: Double, process: SimulatedNode.Process?
     )
 
     /// Makes a call at each node at once, lets the fault strike and end, and judges the answers.
@@ -40,7 +40,7 @@ extension ModelRun {
             let request = try? request(for: call, in: directory)
         else { return nil }
         cluster.begin([request], from: node, at: node)
-        return (call, node, request.request.purpose == .charge, now, cluster.nodes[node].process)
+        return (call, node, directory, now, cluster.nodes[node].process)
     }
 
     /// Nil if the call has got no verdict, and `mayFail`.
@@ -51,7 +51,7 @@ extension ModelRun {
             noteTurn(of: begun.call, asked: begun.time, at: begun.node, decided.decision)
         }
         let answer: Model.Answer =
-            decided.map { Model.Answer($0.decision, $0.joint, isOfCharge: begun.isCharge) }
+            decided.map { self.answer($0, to: begun.call, in: begun.directory) }
             ?? Model.Answer(.unavailable)
         guard mayFail, answer.status == .unavailable else { return answer }
         if case .reserve(let id, _, _) = begun.call.plain { unconfirmed.insert(id) }

@@ -36,7 +36,7 @@ extension MillraceClient {
 
     func charge(_ rule: String, key: String, plan: String?, cost: Int, id: IdempotencyKey?) async throws -> ChargeResult
     {
-        let permit = try await permit(rule, key: key, plan: plan, cost: 0, priority: .critical)
+        let permit = try await permit(rule, key: key, plan: plan, cost: 0, priority: .critical, id: cost > 0 ? id : nil)
         if cost < 0 { throw MillraceClientError.invalidCost(Int64(cost)) }
         if cost == 0 { return .charged(debt: .zero) }
         // A call with an id waits for the cluster, which other rules do not want.
@@ -47,6 +47,7 @@ extension MillraceClient {
             guard decision.outcome == .unavailable else { return .answered(decision) }
             return [.notUpgraded, .overloaded].contains(decision.cause) ? .notTaken(decision) : .unknown(decision)
         }
+        try validate(repeat: decision, about: permit, of: rule, plan: plan)
         guard decision.isAllowed else { return .refused(Decision(rule: rule, core: decision)) }
         return .charged(debt: .nanoseconds(decision.debt))
     }

@@ -54,9 +54,13 @@ extension MillraceClient {
         for permit in permits {
             wanted.append(
                 try await self.permit(
-                    permit.rule, key: permit.key, plan: permit.plan, cost: Int64(permit.cost), priority: priority))
+                    permit.rule, key: permit.key, plan: permit.plan, cost: Int64(permit.cost), priority: priority,
+                    id: id))
         }
         let answer: Call.Answer = try await submit(Call(taking: wanted).idempotent(by: id))
+        for (permit, found) in zip(permits, wanted) {
+            try validate(repeat: answer.decision, about: found, of: permit.rule, plan: permit.plan)
+        }
         try validate(answer.decision, about: wanted[answer.deciding], of: permits[answer.deciding].rule)
         try await waitForTurn(answer.decision)
         return Decision(rule: permits[answer.deciding].rule, core: answer.decision)

@@ -119,7 +119,7 @@ extension MillraceClient {
         var isMade = false
         // A successful reservation frees its own place.
         defer { if !isMade { openReservations.subtract(1, ordering: .relaxed) } }
-        let permit = try await permit(rule, key: key, plan: plan, cost: Int64(cost), priority: priority)
+        let permit = try await permit(rule, key: key, plan: plan, cost: Int64(cost), priority: priority, id: once)
         if cost == 0 {
             throw MillraceClientError(.invalidCost, "a reservation needs at least 1 token, not 0")
         }
@@ -127,6 +127,7 @@ extension MillraceClient {
         let life: Int64 = min(max(1, time.nanoseconds), 1 << 61)
         let (id, deadline) = (UInt64.random(in: 1 ... .max), path.clock() + life)
         let answer: Call.Answer = try await submit(Call(reserving: [permit], id: id, life: life).idempotent(by: once))
+        try validate(repeat: answer.decision, about: permit, of: rule, plan: plan)
         try validate(answer.decision, about: permit, of: rule)
         let decision = Decision(rule: rule, core: answer.decision)
         guard decision.isAllowed else { return .refused(decision) }

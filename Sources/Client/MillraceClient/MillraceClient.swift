@@ -262,16 +262,41 @@ public final class MillraceClient: Service {
         return JointCall.Permit(bucket: bucket, key: Array(key.utf8), cost: cost)
     }
 
+    /// The same for a call that may repeat one which has passed before its rule changed.
+    func permit(
+        _ rule: String, key: String, plan: String?, cost: Int64, priority: Priority, id: IdempotencyKey?
+    ) async throws -> JointCall.Permit {
+        do {
+            return try await permit(rule, key: key, plan: plan, cost: cost, priority: priority)
+        } catch let error as MillraceClientError where [.unknownPlan, .costAboveBurst].contains(error.code) {
+            guard id != nil else { throw error }
+            let plan: String? = error.code == .unknownPlan ? nil : plan
+            var found: JointCall.Permit = try await permit(rule, key: key, plan: plan, cost: 0, priority: priority)
+            (found.bucket.isForRepeats, found.cost) = (true, cost)
+            return found
+        }
+    }
+
+    /// Throws what is wrong with such a permit if its call was no repeat.
+    func validate(repeat decision: LimiterCore.Decision, about permit: JointCall.Permit, of rule: String, plan: String?)
+        throws(MillraceClientError)
+    {
+        guard permit.bucket.isForRepeats, !decision.isReplayed, decision.outcome != .unavailable else { return }
+        try validate(rule, key: String(decoding: permit.key, as: UTF8.self), plan: plan)
+        throw .costAboveBurst(permit.cost, permit.bucket, rule: rule)
+    }
+
     /// Asks the cluster for a decision. `maximumWait` replaces that of the rule.
     func ask(
         _ rule: String, key: String, plan: String?, cost: Int64, priority: Priority = .normal, maximumWait: Int64?,
         id: IdempotencyKey? = nil
     ) async throws -> Decision {
         try Task.checkCancellation()
-        let permit = try await permit(rule, key: key, plan: plan, cost: cost, priority: priority)
+        let permit = try await permit(rule, key: key, plan: plan, cost: cost, priority: priority, id: id)
         // The caller has tried the table already.
         let call = Call(taking: cost, from: permit.bucket, key: permit.key, within: maximumWait)
         let decision = try await ask(call.idempotent(by: id).request).decision
+        try validate(repeat: decision, about: permit, of: rule, plan: plan)
         try validate(decision, about: permit, of: rule)
         if maximumWait == nil { try await waitForTurn(decision) }
         return Decision(rule: rule, core: decision)
@@ -335,7 +360,7 @@ public final class MillraceClient: Service {
     ) throws(MillraceClientError) {
         try validate(key)
         if cost < 0 { throw .invalidCost(cost) }
-        if bucket.time(of: cost) == nil { throw .costAboveBurst(cost, bucket, rule: rule) }
+        if bucket.rejects(cost) { throw .costAboveBurst(cost, bucket, rule: rule) }
     }
 
     /// Throws if a cost is above the quotas of all plans. Only the decision knows whether credits make up for that.

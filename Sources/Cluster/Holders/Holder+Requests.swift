@@ -21,7 +21,7 @@ extension Holder {
             return nil
         }
         guard let time = request.time else {
-            // Such a request comes from a trial rule or a plan whose burst is smaller than its cost.
+            // Such a request comes from a shadow rule or a plan whose burst is smaller than its cost.
             keys.ask(request.bucket, key: request.keyBytes, asked: 0, now: now)
             keys.update(request.bucket.id) { $0.traffic.count(admitted: 0, refused: 1) }
             decide(waiting(&self), Decision(outcome: .limited, limit: request.bucket.burst))
@@ -163,6 +163,7 @@ extension Holder {
             decision.outcome = .allowed
             decision.isShadowed = true
         }
+        if request.bucket.isShadow, request.purpose == .take { (decision.dueIn, decision.turn) = (0, .distantPast) }
         return decision
     }
 }

@@ -55,7 +55,7 @@ extension Holder {
         let wait: Int64 = decided[decided.count - 1].decision.dueIn
         guard wait > 0, case let turn = decided[decided.count - 1].decision.turn, turn > now || call != nil,
             call?.waiting.request.purpose ?? .take == .take, !role.isClient, waiting.sink >= 0, knowsCalls,
-            case let request = call?.steps.permits[0].request ?? waiting.request, !request.bucket.isShadow,
+            case let request = call?.steps.permits[0].request ?? waiting.request,
             let key = identity(of: request.bucket, key: request.keyBytes)?.id
         else { return }
         turns.lastNumber += 1

@@ -132,10 +132,10 @@ extension Session {
             postponed = (bucket, Array(key), cost, id, drift)
             return
         }
-        guard !bucket.isAccount || cost <= bucket.burst else {
+        guard !bucket.isAccount || cost <= bucket.burst, !bucket.isForRepeats else {
             submit(to: bucket, key: key, cost: cost, id: id, form: .throttle)
             let rule: String = directory?.rule(of: bucket)?.name ?? ""
-            excessTexts[replies.last!] = Session.text(ofCost: cost, above: bucket, rule: rule)
+            excessTexts[replies.last!] = unknownPlanText.take() ?? Session.text(ofCost: cost, above: bucket, rule: rule)
             return
         }
         // Only the log knows whether an id has counted.

@@ -24,16 +24,23 @@ extension Session {
             return refuse(
                 .unknownRules, "ERR no such rule '\(Session.text(name))'; 'millrace rules list' shows all rules")
         }
+        let mayRepeat: Bool = wishes.id != nil && wishes.cost > 0
         if let plan = wishes.plan.map({ Session.text($0) }) {
-            guard let planned = directory.bucket(bucket, plan: plan) else {
+            if let planned = directory.bucket(bucket, plan: plan) {
+                bucket = planned
+            } else {
                 let plans: [String] = directory.rule(of: bucket)?.plans.map(\.name) ?? []
                 let advice: String = plans.isEmpty ? "omit PLAN" : "use one of \(plans.joined(separator: ", "))"
-                return refuse(.badArguments, "ERR rule '\(Session.text(name))' has no plan '\(plan)'; \(advice)")
+                let text: String = "ERR rule '\(Session.text(name))' has no plan '\(plan)'; \(advice)"
+                guard mayRepeat else { return refuse(.badArguments, text) }
+                (bucket.isForRepeats, unknownPlanText) = (true, text)
             }
-            bucket = planned
         }
-        guard bucket.time(of: wishes.cost) != nil else {
-            return refuse(.aboveBurst, Session.text(ofCost: wishes.cost, above: bucket, rule: Session.text(name)))
+        if bucket.rejects(wishes.cost) {
+            guard mayRepeat else {
+                return refuse(.aboveBurst, Session.text(ofCost: wishes.cost, above: bucket, rule: Session.text(name)))
+            }
+            bucket.isForRepeats = true
         }
         ask(bucket, key: key, cost: wishes.cost, id: wishes.id, drift: directory.drift)
     }

@@ -35,8 +35,10 @@ package struct Session: ~Copyable {
     /// The same for slots, with the numbers of their replies.
     package var slotRequests: [(reply: UInt32, request: SlotRequest)] = []
     var undecided = UndecidedRequests()
-    /// For undecided requests that cost more than any plan admits: their errors, unless the key has more of its own.
+    /// The errors of undecided requests that the rule rejects, unless they are repeats or the key has more of its own.
     var excessTexts: [UInt32: String] = [:]
+    /// Such a text for the request that is submitted next.
+    var unknownPlanText: String?
     /// The plain commands that go to the log next, and those that are there.
     var gathered = PlainList()
     var sent = PlainList()

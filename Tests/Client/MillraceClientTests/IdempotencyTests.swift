@@ -21,6 +21,41 @@ extension SystemTests {
         }
     }
 
+    @Test func aRepeatPassesAlthoughItsPlanIsGone() async throws {
+        let plans = [try Plan(name: "pro", quotas: [Quota(tokens: 20, per: longWindow)])]
+        try await TestCluster.with(nodes: 1, [try rule("api", quota: 10, plans: plans)]) { cluster in
+            try await withClient(of: cluster) { client in
+                func codes(as id: String) async -> [MillraceClientError.Code?] {
+                    [
+                        await code {
+                            _ = try await client.tryAcquire("api", key: "k", plan: "pro", idempotencyKey: id + "1")
+                        },
+                        await code {
+                            _ = try await client.acquireAll(
+                                [.init("api", key: "k", plan: "pro")], idempotencyKey: id + "2")
+                        },
+                        await code {
+                            _ = try await client.charge("api", key: "k", plan: "pro", cost: 1, idempotencyKey: id + "3")
+                        },
+                        await code {
+                            _ = try await client.reserve(
+                                "api", key: "r", plan: "pro", cost: 1, for: .seconds(9), idempotencyKey: id + "4")
+                        },
+                    ]
+                }
+                #expect(await codes(as: "a") == [nil, nil, nil, nil])
+                try await cluster.put([try rule("api", quota: 10)])
+                #expect(
+                    try await eventually {
+                        await code { _ = try await client.peek("api", key: "k", plan: "pro") } != nil
+                    })
+                #expect(await codes(as: "a") == [nil, nil, nil, nil])
+                #expect(await codes(as: "b") == Array(repeating: .unknownPlan, count: 4))
+                #expect(try await client.keyState("api", key: "k").limits.map(\.used) == [3])
+            }
+        }
+    }
+
     @Test("Calls with an id count once, and credits pay for a cost above the quota")
     func idsAndCredits() async throws {
         try await TestCluster.with(nodes: 1, [try rule("api", quota: 10)]) { cluster in

@@ -52,6 +52,33 @@ import Testing
         }
     }
 
+    @Test func aRepeatPassesAlthoughItsPlanIsGone() async throws {
+        try await run { (bench) async throws in
+            let rule = try Rule(name: "sold", limit: .unlimited)
+            let quotas = [try Quota(tokens: 10, per: .calendar(.month))]
+            let body = call(1, #","plan":"pro""#)
+            let calls = [
+                ("acquire", body), ("reserve", body), ("charge", body), ("acquire", #"{"permits":[\#(body)]}"#),
+            ]
+            func send(as name: String) async throws -> [Answer] {
+                var answers: [Answer] = []
+                for (i, (path, body)) in calls.enumerated() {
+                    answers.append(
+                        try await bench.call("POST", "/v1/" + path, body, headers: ["Idempotency-Key: \(name)\(i)"]))
+                }
+                return answers
+            }
+            _ = try await bench.control.apply(
+                [rule.with(quotas: quotas, plans: [Plan(name: "pro", quotas: quotas)])], by: "test")
+            #expect(try await send(as: "a").allSatisfy { $0.status == 200 })
+            _ = try await bench.control.apply([rule.with(quotas: quotas)], by: "test")
+            #expect(
+                try await send(as: "a").allSatisfy { $0.status == 200 && $0.headers["idempotent-replayed"] == "true" })
+            #expect(try await send(as: "b").allSatisfy { $0.status == 422 && $0.body.contains("unknown-plan") })
+            #expect(try await bench.acquire(call(0, #","details":true"#)).body.contains(#""used":4}]"#))
+        }
+    }
+
     @Test func badCallsTakeNothing() async throws {
         try await run { (bench) async throws in
             for ids in [[""], [String(repeating: "a", count: 256)], ["a", "b"], ["\u{FFFD}"]] {

@@ -17,6 +17,24 @@ import Testing
         #expect(conversation.send("MR.ACQUIRE sold k ID c").hasPrefix("*5|:1|"))
     }
 
+    @Test func aRepeatPassesAlthoughItsPlanOrBurstIsGone() throws {
+        let node = try TestNode()
+        func rule(burst: Int64) throws -> Rule {
+            try Rule(name: "sold", limit: Limit(tokens: burst, per: 3_600_000_000_000, burst: burst))
+        }
+        try node.limiter.put([rule(burst: 9).with(quotas: [], plans: [Plan(name: "pro", isUnlimited: true)])])
+        var conversation = Conversation(node)
+        let calls = [
+            ("MR.ACQUIRE sold k PLAN pro ID ", "has no plan"), ("MR.ACQUIRE sold k 5 ID c", "above the burst"),
+        ]
+        for (call, _) in calls { #expect(conversation.send(call + "a").hasPrefix("*5|:0|")) }
+        try node.limiter.put([rule(burst: 3)])
+        for (call, error) in calls {
+            #expect(conversation.send(call + "a").hasPrefix("*5|:0|"))
+            #expect(conversation.send(call + "b").contains(error))
+        }
+    }
+
     @Test(arguments: ["ID", "ID ''", "ID a ID b", "ID " + String(repeating: "x", count: 256)])
     func aWrongIDTakesNothing(arguments: String) throws {
         var conversation = Conversation(try TestNode())

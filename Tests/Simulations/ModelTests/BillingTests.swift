@@ -3,6 +3,18 @@ import ModelRuns
 import Testing
 
 struct BillingTests {
+    @Test(arguments: 0..<3)
+    func permitsThatLoseARaceForCreditsAreToldToRetry(node: Int) {
+        let run = ModelRun(Model.Rule("r", quotas: monthly(20)))
+        run.change(.credit(30))
+        var calls = [Model.Call](repeating: .acquire([Model.Permit("r", "k", cost: 0)]), count: 3)
+        calls[node] = .acquire([Model.Permit("r", "k", cost: 25)])
+        calls[(node + 1) % 3] = .acquire([25, 8].map { Model.Permit("r", "k", cost: $0) })
+        for node in 0..<3 { _ = run.answers(to: .acquire([Model.Permit("r", "other")]), at: node) }
+        run.perform(.race(calls, nil))
+        #expect(run.disagreement == nil)
+    }
+
     private func once(_ id: String, cost: Int = 1) -> Model.Call {
         .once(id: id, .acquire([Model.Permit("r", "k", cost: cost)]))
     }

@@ -21,6 +21,25 @@ struct ShadowRuleTests {
         #expect(used(run) == 40 && run.disagreement == nil)
     }
 
+    @Test(arguments: [[], monthly(40)])
+    func aCostAboveItsBurstPasses(quotas: [Model.Quota]) {
+        let (run, permit) = (Self.run(quotas, rate: Model.Rate(5, per: 1)), Model.Permit("s", "k", cost: 6))
+        let calls: [Model.Call] = [
+            .acquire([permit]), .once(id: "a", .acquire([permit])), .acquire([Model.Permit("r", "k"), permit]),
+            .reserve(id: 1, permit), .charge(Model.Permit("s", "k", cost: 20_000)),
+        ]
+        #expect(calls.allSatisfy { run.call($0).status == .ok } && run.disagreement == nil)
+    }
+
+    @Test(arguments: [[], monthly(40)])
+    func itHoldsNoCallerBack(quotas: [Model.Quota]) {
+        var shadow = Model.Rule("s", rate: Model.Rate(1, per: 60), quotas: quotas)
+        (shadow.isShadow, shadow.delay) = (true, 600)
+        let (run, call) = (ModelRun(shadow), Model.Call.acquire([Model.Permit("s", "k")]))
+        for call in [call, call, .once(id: "a", call), .once(id: "a", call)] { run.call(call) }
+        #expect(run.turns.isEmpty && run.disagreement == nil)
+    }
+
     @Test(arguments: [
         Model.Call.reserve(id: 1, Model.Permit("s", "k", cost: 5)),
         .acquire([Model.Permit("r", "k"), Model.Permit("s", "k", cost: 5)]),

@@ -84,7 +84,12 @@ struct CallSteps {
     }
 
     /// Whether only a shadow rule refuses it, so that its caller is told that it has passed.
-    var isShadowed: Bool { permits.count == 1 && permits[0].request.bucket.isShadow && !refusing.isEmpty }
+    var isShadowed: Bool {
+        permits.count == 1 && permits[0].request.bucket.isShadow && !refusing.isEmpty && !onlyRecalls
+    }
+
+    /// See ``RequestedBucket/isForRepeats``.
+    var onlyRecalls: Bool { hasID && !all(where: \.request.bucket.isForRepeats).isEmpty }
 
     /// Whether it would be refused, although it may be the repeat of a call that has passed.
     var isInDoubt: Bool { hasID && !isNew && refusing.contains { permits[$0].outcome == .limited } }
@@ -117,6 +122,7 @@ struct CallSteps {
 
     /// The log knows the idempotency key.
     mutating func found(_ i: Int, _ view: AccountView) {
+        guard !onlyRecalls || view.answer.refusal != .conflict else { return }
         if earlier?.refusal != .conflict { earlier = view.answer }
         if !permits[i].isCounted { permits[i].account = AccountResult(view: view, spent: 0) }
     }
@@ -171,6 +177,10 @@ struct CallSteps {
         }
         switch phase {
         case .replay: return [.finish]
+        case .start where onlyRecalls: return recall()
+        case .recall where onlyRecalls:
+            verdict = isNew ? Decision(outcome: .limited, limit: 0) : .unavailable(.timeout, limit: 0)
+            return [.finish]
         case .start:
             (phase, attempts) = (.reads, attempts + 1)
             return all(where: \.hasAccount).mapped(Action.read)
@@ -191,9 +201,7 @@ struct CallSteps {
         case .looks where !suspects.isEmpty && permits.contains(where: \.hasAccount):
             phase = .pauseBeforeRecall
             return [.pause]
-        case .looks where hasID, .pauseBeforeRecall:
-            (phase, isNew) = (.recall, true)
-            return all(where: \.hasAccount).mapped(Action.recall)
+        case .looks where hasID, .pauseBeforeRecall: return recall()
         case .looks where !suspects.isEmpty, .recall where !suspects.isEmpty:
             phase = .pauseBeforeCheck
             return [.pause]
@@ -204,6 +212,11 @@ struct CallSteps {
                 + all { $0.account?.view.hasQuotas == true && !$0.account!.isRefused }.mapped(Action.read)
         case .looks, .recall, .check: return refusing.isEmpty ? tryAgain() : finish()
         }
+    }
+
+    private mutating func recall() -> ShortList<Action> {
+        (phase, isNew) = (.recall, true)
+        return all(where: \.hasAccount).mapped(Action.recall)
     }
 
     /// A permit, and the others that must fit together with it.
@@ -254,9 +267,13 @@ struct CallSteps {
     private mutating func refuse() -> ShortList<Action> {
         phase = .looks
         guard verdict == nil, permits.allSatisfy({ $0.alone == nil }) else { return returns + finish() }
-        return returns
-            + all { $0.bucket != nil && ($0.rate?.outcome != .limited || $0.totalCost > $0.request.cost) }.mapped(
-                Action.look)
+        let looks: ShortList<Int> = all {
+            $0.bucket != nil && ($0.rate?.outcome != .limited || $0.totalCost > $0.request.cost)
+        }
+        // The log has refused these on top of their key's earlier permits, which it has then taken back.
+        let stale: ShortList<Int> = all { $0.isCounted && $0.totalCost > $0.request.cost && $0.outcome == .limited }
+        defer { for i in stale { permits[i].isCounted = false } }
+        return returns + looks.mapped(Action.look) + stale.mapped(Action.read)
     }
 
     /// Notes that the call no longer has a permit's tokens.

@@ -8,6 +8,7 @@ extension Holder {
     mutating func finish(_ call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime) {
         calls.finished(call)
         if let earlier = call.steps.earlier { return replay(call, earlier, now: now) }
+        if call.steps.onlyRecalls { return answer(call, call.steps.verdict!, nil) }
         let (permits, refusing) = (call.steps.permits, call.steps.refusing)
         var request: PendingRequest { call.waiting.request }
         var failure: Decision? = call.steps.verdict.flatMap { $0.isAllowed || !refusing.isEmpty ? nil : $0 }

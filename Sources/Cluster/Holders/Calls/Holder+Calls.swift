@@ -20,7 +20,7 @@ extension Holder {
             // Without a rate, the count is the only step.
             guard
                 !request.bucket.isAccount || directory?.policy(of: request.bucket)?.hasRates == true
-                    || hasID && request.bucket.isShadow
+                    || hasID && (request.bucket.isShadow || request.bucket.isForRepeats)
             else {
                 return submitToAccount(waiting, now: now)
             }

@@ -77,7 +77,7 @@ struct PermitProgress {
 
     /// How long it must still wait for its turn, in nanoseconds.
     func waitForTurn(now: ClockTime) -> Int64 {
-        guard takes, let wait = rate?.dueIn, wait > 0, let taken else { return 0 }
+        guard takes, !request.bucket.isShadow, let wait = rate?.dueIn, wait > 0, let taken else { return 0 }
         return max(0, wait - max(0, now - taken.heard))
     }
 

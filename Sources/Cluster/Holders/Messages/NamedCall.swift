@@ -10,6 +10,7 @@ public struct NamedCall: Hashable, Sendable {
         var plan: PlanID
         var priority: Priority
         var cost: Int64
+        var isForRepeats: Bool
     }
 
     package let kind: JointCall.Kind
@@ -36,7 +37,7 @@ public struct NamedCall: Hashable, Sendable {
             permits.append(
                 Permit(
                     rule: Array(rule.name.utf8), key: permit.key, plan: bucket.plan, priority: bucket.priority,
-                    cost: permit.cost))
+                    cost: permit.cost, isForRepeats: bucket.isForRepeats))
         }
     }
 
@@ -70,7 +71,7 @@ public struct NamedCall: Hashable, Sendable {
                 guard bucket.isAccount, directory.policy(of: bucket)?.index(of: permit.plan) != nil else { return nil }
                 bucket.plan = permit.plan
             }
-            bucket.listsLimits = true
+            (bucket.listsLimits, bucket.isForRepeats) = (true, permit.isForRepeats)
             resolved.append(JointCall.Permit(bucket: bucket.with(permit.priority), key: key, cost: permit.cost))
         }
         guard case .reserve(let id, let life, _) = kind else { return JointCall(kind, permits: resolved) }
@@ -93,6 +94,7 @@ public struct NamedCall: Hashable, Sendable {
             writer.write(permit.plan.rawValue)
             writer.write(permit.priority == .critical)
             writer.write(varying: permit.cost)
+            writer.write(permit.isForRepeats)
         }
         writer.write(idempotencyKey != nil)
         idempotencyKey?.encode(into: &writer)
@@ -115,13 +117,16 @@ public struct NamedCall: Hashable, Sendable {
                     rule: Array(try reader.readCounted(limit: Rule.maximumNameLength)),
                     key: Array(try reader.readCounted(limit: Rule.maximumKeyBytes)),
                     plan: PlanID(rawValue: try reader.read()), priority: try reader.readBool() ? .critical : .normal,
-                    cost: try reader.readVarying()))
+                    cost: try reader.readVarying(), isForRepeats: try reader.readBool()))
         }
         if try reader.readBool() { idempotencyKey = try IdempotencyKey(from: &reader) }
         if tag == 0, permits.count == 1, case let number = try reader.readVarying(upTo: Rule.maximumDelay + 2),
             number > 0
         {
             wait = number - 2
+        }
+        guard idempotencyKey != nil || !permits.contains(where: \.isForRepeats) else {
+            throw DecodingFailure("a repeat without an idempotency key")
         }
         guard permits.isEmpty == (tag == 2), !permits.contains(where: \.key.isEmpty) else {
             throw DecodingFailure("a call of kind \(tag) with \(permits.count) permits, or with an empty key")

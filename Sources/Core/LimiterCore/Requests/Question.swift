@@ -11,7 +11,7 @@ package enum Question: Equatable, Sendable {
 
     /// The question of a request for `cost` tokens. A negative number gives tokens back.
     init(of cost: Int64, from bucket: borrowing RequestedBucket) {
-        self = cost < 0 ? .giveBack : bucket.time(of: cost) == nil ? .neverPasses : cost > 0 ? .take : .look
+        self = cost < 0 ? .giveBack : bucket.rejects(cost) ? .neverPasses : cost > 0 ? .take : .look
     }
 
     /// Makes the owner's decision the caller's.

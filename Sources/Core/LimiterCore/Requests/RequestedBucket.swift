@@ -11,6 +11,9 @@ public struct RequestedBucket: Sendable {
     public private(set) var priority = Priority.normal
     public var onIsolation = OnIsolation.deny
     public var isShadow = false
+    /// Whether the rule rejects the request's plan or cost. It may have passed under an earlier version, so a call with
+    /// an idempotency key is still replayed. Any other is refused, and changes nothing.
+    package var isForRepeats: Bool = false
     /// Whether its decisions are reported to watchers: see ``WatchedRequest``.
     public var isWatched = false
     /// Whether an admission from an account's allowance must have its ``Decision/account``, which costs an allocation.
@@ -65,6 +68,12 @@ public struct RequestedBucket: Sendable {
     /// negative).
     @inline(__always)
     public func time(of cost: Int64) -> Int64? { terms.time(of: cost, for: priority) }
+
+    /// Whether a cost is an error, because it can never pass.
+    @inline(__always)
+    package func rejects(_ cost: Int64) -> Bool { time(of: cost) == nil && !isShadow && !isForRepeats }
+
+    package func rejects(charge cost: Int64) -> Bool { terms.time(ofCharge: cost) == nil && !isShadow && !isForRepeats }
 
     /// Whether part of the bucket is reserved for critical requests and so closed to this one.
     @inlinable @inline(__always)

@@ -11,6 +11,8 @@ struct Acquirer: Sendable {
     let pending: PendingDecisions
     let turn: Turn
     let hasLegacyHeaders: Bool
+    /// See ``RequestedBucket/isForRepeats``.
+    var findsOnlyRepeats: Bool = false
 
     /// The maximum for `waitMs`, in nanoseconds. Longer times are shortened to this.
     static let maximumWait: Int64 = 3_600_000_000_000
@@ -140,15 +142,16 @@ struct Acquirer: Sendable {
             let name = request.rule.string(in: bytes)
             throw .unknownRule(name, near: Acquirer.near(name, in: directory))
         }
+        bucket.isForRepeats = findsOnlyRepeats
         if let plan = request.plan {
             let name: String = plan.string(in: bytes)
-            guard let named = directory.bucket(bucket, plan: name) else {
+            guard let named = directory.bucket(bucket, plan: name) ?? (findsOnlyRepeats ? bucket : nil) else {
                 throw .unknownPlan(name, of: directory.rule(of: bucket))
             }
             bucket = named
         }
         bucket.listsLimits = true
-        guard bucket.time(of: request.cost) != nil else {
+        guard !bucket.rejects(request.cost) else {
             throw .neverPasses(
                 bucket.isAccount
                     ? "a cost of \(request.cost) is above the \(bucket.terms.tolerance) tokens that the rule "

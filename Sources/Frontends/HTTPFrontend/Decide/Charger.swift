@@ -42,7 +42,7 @@ struct Charger: Sendable {
         var look = request
         look.cost = 0
         let resolved = try acquirer.resolve(look, priority: .critical, in: bytes)
-        guard resolved.permit.bucket.terms.time(ofCharge: request.cost) != nil else {
+        guard !resolved.permit.bucket.rejects(charge: request.cost) else {
             throw Problem(
                 status: .unprocessableContent, name: "charge-too-large", title: "The charge is too large",
                 detail: resolved.permit.bucket.isAccount

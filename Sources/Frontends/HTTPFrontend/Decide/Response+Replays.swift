@@ -10,3 +10,19 @@ extension Response {
         return response
     }
 }
+
+extension Acquirer {
+    /// Answers a call. If its rule rejects its plan or cost, it may still repeat one that an earlier version let pass.
+    func answer(_ head: HTTPRequest, by respond: (Acquirer) async throws -> Response) async throws -> Response {
+        do {
+            return try await respond(self)
+        } catch let problem as Problem where problem.status == .unprocessableContent {
+            guard try IdempotencyKey(of: head) != nil else { throw problem }
+            var recalling: Acquirer = self
+            recalling.findsOnlyRepeats = true
+            let response: Response = try await respond(recalling)
+            guard response.headers.contains(IdempotencyKey.replayedName) else { throw problem }
+            return response
+        }
+    }
+}

@@ -37,8 +37,8 @@ struct Router: Sendable {
             // Nearly all requests are of this kind, so the path is not taken apart.
             if head.path == Route.acquire.rawValue, head.method == .post {
                 try caller(of: head).need(.decide)
-                return try await acquirer.respond(
-                    to: head, try await body(AcquireBody.maximumBytes), client: channel)
+                let bytes: ByteBuffer = try await body(AcquireBody.maximumBytes)
+                return try await acquirer.answer(head) { try await $0.respond(to: head, bytes, client: channel) }
             }
             if let check = CheckRequest(head) {
                 response = try await checker.respond(to: check, head, client: channel)
@@ -152,11 +152,15 @@ struct Router: Sendable {
         switch route {
         case .reserve:
             let address = channel.remoteAddress?.countedAddress ?? ""
-            return try await reserver.reserve(try await body(AcquireBody.maximumBytes), for: head, from: address)
+            let bytes: ByteBuffer = try await body(AcquireBody.maximumBytes)
+            return try await acquirer.answer(head) {
+                try await Reserver(acquirer: $0).reserve(bytes, for: head, from: address)
+            }
         case .commit: return try await reserver.commit(id, try await body(AcquireBody.maximumBytes), for: head)
         case .cancel: return try await reserver.cancel(id, for: head)
         case .charge:
-            return try await Charger(acquirer: acquirer).charge(try await body(AcquireBody.maximumBytes), for: head)
+            let bytes: ByteBuffer = try await body(AcquireBody.maximumBytes)
+            return try await acquirer.answer(head) { try await Charger(acquirer: $0).charge(bytes, for: head) }
         case .descriptors: return try await acquirer.shouldRateLimit(body)
         case .rateLimits: return try await gubernator.getRateLimits(try await body(GubernatorRoutes.maximumBytes))
         default: throw Problem.malformed("this path takes no query", remedy: "POST \(Route.acquire.rawValue)")
