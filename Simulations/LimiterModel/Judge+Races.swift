@@ -106,7 +106,7 @@ extension Judge {
         return lateReturns.isEmpty ? [kept] : [kept, returned]
     }
 
-    /// The judge for a call that has taken its rates, and then lost a race for a quota or its id. Its plans are in force.
+    /// The judge for a call that has taken its rates, and lost a race for a quota or its id. Its plans are in force.
     private func afterLostRace(_ call: Model.Call) -> Judge {
         var judge: Judge = self
         for permit in call.permits {

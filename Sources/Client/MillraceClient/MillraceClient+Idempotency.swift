@@ -47,6 +47,30 @@ extension MillraceClient {
         try await charge(rule, key: key, plan: plan, cost: cost, id: Self.id(idempotencyKey))
     }
 
+    /// Finds the bucket of a call that may repeat one which has passed before its rule changed.
+    func permit(
+        _ rule: String, key: String, plan: String?, cost: Int64, priority: Priority, id: IdempotencyKey?
+    ) async throws -> JointCall.Permit {
+        do {
+            return try await permit(rule, key: key, plan: plan, cost: cost, priority: priority)
+        } catch let error as MillraceClientError where [.unknownPlan, .costAboveBurst].contains(error.code) {
+            guard id != nil else { throw error }
+            let plan: String? = error.code == .unknownPlan ? nil : plan
+            var found: JointCall.Permit = try await permit(rule, key: key, plan: plan, cost: 0, priority: priority)
+            (found.bucket.isForRepeats, found.cost) = (true, cost)
+            return found
+        }
+    }
+
+    /// Throws what is wrong with such a permit if its call was no repeat.
+    func validate(repeat decision: LimiterCore.Decision, about permit: JointCall.Permit, of rule: String, plan: String?)
+        throws(MillraceClientError)
+    {
+        guard permit.bucket.isForRepeats, !decision.isReplayed, decision.outcome != .unavailable else { return }
+        try validate(rule, key: String(decoding: permit.key, as: UTF8.self), plan: plan)
+        throw .costAboveBurst(permit.cost, permit.bucket, rule: rule)
+    }
+
     /// Adds tokens to a key's current windows, or with `lasting`, to its credits. See ``reset(_:key:)``.
     ///
     /// Credits are spent once the quota with the longest period is used up, and outlive windows, plans and resets.

@@ -262,30 +262,6 @@ public final class MillraceClient: Service {
         return JointCall.Permit(bucket: bucket, key: Array(key.utf8), cost: cost)
     }
 
-    /// The same for a call that may repeat one which has passed before its rule changed.
-    func permit(
-        _ rule: String, key: String, plan: String?, cost: Int64, priority: Priority, id: IdempotencyKey?
-    ) async throws -> JointCall.Permit {
-        do {
-            return try await permit(rule, key: key, plan: plan, cost: cost, priority: priority)
-        } catch let error as MillraceClientError where [.unknownPlan, .costAboveBurst].contains(error.code) {
-            guard id != nil else { throw error }
-            let plan: String? = error.code == .unknownPlan ? nil : plan
-            var found: JointCall.Permit = try await permit(rule, key: key, plan: plan, cost: 0, priority: priority)
-            (found.bucket.isForRepeats, found.cost) = (true, cost)
-            return found
-        }
-    }
-
-    /// Throws what is wrong with such a permit if its call was no repeat.
-    func validate(repeat decision: LimiterCore.Decision, about permit: JointCall.Permit, of rule: String, plan: String?)
-        throws(MillraceClientError)
-    {
-        guard permit.bucket.isForRepeats, !decision.isReplayed, decision.outcome != .unavailable else { return }
-        try validate(rule, key: String(decoding: permit.key, as: UTF8.self), plan: plan)
-        throw .costAboveBurst(permit.cost, permit.bucket, rule: rule)
-    }
-
     /// Asks the cluster for a decision. `maximumWait` replaces that of the rule.
     func ask(
         _ rule: String, key: String, plan: String?, cost: Int64, priority: Priority = .normal, maximumWait: Int64?,
