@@ -78,6 +78,18 @@ struct PlanRateTests {
         #expect(passing(of: 200, perSecond: 45, nth: 5, slow: Model.Rate(50, per: 1, burst: 10)) == 200)
     }
 
+    /// An allowance of the fast rate is larger than the slow one's burst.
+    @Test(.slow) func aDowngradeRefusesACallerWithinTheSlowerRateOnceAtMost() {
+        let plans = ["fast": Model.Plan(rate: .init(2_000, per: 1))]
+        let run = ModelRun(Model.Rule("r", rate: .init(100, per: 1), plans: plans))
+        let refused = (0..<400).count { i in
+            run.cluster.run(for: 20_000_000)
+            if i % 65 == 0 { _ = run.answers(to: .key(rule: "r", key: "k", .plan(i % 2 == 0 ? "fast" : nil)), at: 0) }
+            return run.answers(to: .acquire([Model.Permit("r", "k")]), at: 0)[0].status != .ok
+        }
+        #expect(refused <= 3)
+    }
+
     @Test(.slow, arguments: 0..<3, ["slow", nil])
     func aPlanThatChangesWhileItsKeyHasNoOwnerActs(crashed: Int, plan: String?) {
         let plans = ["fast": Model.Plan(rate: .init(100, per: 100)), "slow": Model.Plan(rate: daily(100))]
@@ -89,6 +101,15 @@ struct PlanRateTests {
         run.start([crashed], afterCrash: true)
         run.perform(.wait(seconds: 100))
         #expect(run.answers(to: .acquire([Model.Permit("r", "k", cost: 20)]), at: 0)[0].status == .refused)
+    }
+
+    @Test func aSlowerRateForgivesTheCostOfACrashOnlyOnce() {
+        let run = ModelRun(Model.Rule("r", rate: daily(1)))
+        let (fast, slow) = (Model.Rate(100, per: 1, burst: 2_000), Model.Rate(1, per: 3_600, burst: 2_000))
+        run.call(.throttle(key: "k", fast, cost: 2_000))
+        run.perform(.crash([0, 1, 2]))
+        for rate in [slow, fast, slow, fast] { _ = run.answers(to: .throttle(key: "k", rate, cost: 1), at: 0) }
+        #expect(run.answers(to: .throttle(key: "k", slow, cost: 1_200), at: 0)[0].status == .refused)
     }
 
     /// With a burst of 5, the request is refused.

@@ -114,8 +114,8 @@ extension Tenure {
     }
 
     /// Gives up what the log covers beyond a key's `tat`. Until the log has that, the key can use only its slack.
-    mutating func lowerBound(of id: BucketID, _ record: inout BucketRecord, to bound: AxisTime? = nil) {
-        append(bound ?? record.tat, of: id, &record)
+    mutating func lowerBound(of id: BucketID, _ record: inout BucketRecord) {
+        append(record.tat, of: id, &record)
         record.loweredAt = proposedBounds
     }
 

@@ -13,6 +13,8 @@ extension Tenure {
         /// Where their tokens lie under the rate in force. No holder has any of this time.
         var span: AxisSpan
         var short = UnreportedTime(time: 0, until: .never)
+        /// The part of ``short`` that is not counted yet, since it would be debt. It counts once it is spent.
+        var deferred: Int64 = 0
     }
 
     /// How much of a key's usage is in long allowances, in the virtual time of its record.
@@ -20,28 +22,26 @@ extension Tenure {
         earlierLoans[id].map { max(0, $0.span.end - max($0.span.start, axis)) } ?? longAllowances.time(of: id)
     }
 
-    /// A key's `tat` without what nobody has reported of an earlier rate's short allowances.
-    func reportedTat(of id: BucketID, _ record: BucketRecord) -> AxisTime {
-        guard let loans = earlierLoans[id] else { return record.tat }
-        return record.tat - min(loans.span.length, loans.rate.convert(loans.short.time, to: tags[record.tag]))
-    }
-
-    /// Takes a holder's word that it has spent so much of those. From then on, a crash does not forgive it.
-    mutating func spendEarlierLoans(_ time: Int64, of id: BucketID) {
-        earlierLoans[id]!.short.time = max(0, earlierLoans[id]!.short.time - time)
-        guard let at = buckets.find(id), case var record = buckets[at], record.proposed > .never,
-            case let tat = reportedTat(of: id, record), tat > record.proposed
-        else { return }
-        append(tat, of: id, &record)
-        buckets[at] = record
-    }
-
     /// Remembers where a conversion has put a key's allowances, and forgets its traffic under the old rate.
     mutating func awaitLoans(_ loans: EarlierLoans, of id: BucketID, axis: AxisTime) {
-        guard loans.span.length > 0 else { return unwatch(id) }
+        guard loans.span.length > 0 || loans.deferred > 0 else { return unwatch(id) }
         let at: Int = watch(id, at: axis)
         activities[at] = Activity(since: axis, lentAt: activities[at].lentAt)
         earlierLoans[id, default: loans].span = loans.span
+        earlierLoans[id]!.deferred = loans.deferred
+    }
+
+    /// Takes a holder's word that it has spent so much of an earlier rate's short allowances.
+    mutating func spendEarlierLoans(_ time: Int64, of id: BucketID, axis: AxisTime) {
+        var loans: EarlierLoans = earlierLoans[id]!
+        loans.short.time = max(0, loans.short.time - time)
+        let due: Int64 = max(0, loans.deferred - loans.short.time)
+        loans.deferred -= due
+        earlierLoans[id] = loans
+        guard due > 0, let at = buckets.find(id), case var record = buckets[at] else { return }
+        record.tat = max(record.tat, axis) + loans.rate.convert(due, to: tags[record.tag])
+        if record.tat > record.proposed { append(record.tat, of: id, &record) }
+        buckets[at] = record
     }
 
     /// Takes back what is left of allowances from before a conversion. Returns the spans that are none of those.
@@ -77,9 +77,9 @@ extension Tenure {
     /// The times are in the earlier rate.
     private mutating func freeEarlierLoans(of id: BucketID, long: Int64, short: Int64, axis: AxisTime) {
         guard var loans = earlierLoans[id], var bucket = storedBucket(id) else { return endEarlierLoans(of: id) }
-        loans.short.time -= short
-        let unused: Int64 = loans.rate.convert(long + short, to: tags[bucket.record.tag])
-        let time: Int64 = min(unused, lentTime(of: id, axis: axis))
+        let unused: Int64 = long + max(0, short - loans.deferred)
+        (loans.short.time, loans.deferred) = (loans.short.time - short, max(0, loans.deferred - short))
+        let time: Int64 = min(loans.rate.convert(unused, to: tags[bucket.record.tag]), lentTime(of: id, axis: axis))
         if time > 0 {
             let start: AxisTime = loans.span.end - time
             fileSpent(of: &bucket, axis: axis)

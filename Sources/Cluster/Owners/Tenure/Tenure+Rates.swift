@@ -18,34 +18,46 @@ extension Tenure {
     func convertedTat(of bucket: OwnedBucket, to tag: LimitTag, without time: Int64 = 0, axis: AxisTime) -> AxisTime {
         let (old, all) = (tags[bucket.record.tag], max(0, shownTat(of: bucket, axis: axis) - axis))
         let (used, short): (Int64, UnreportedTime?) = (max(0, all - time), unreportedTime(of: bucket, axis: axis))
+        let mayHaveCost: Bool = axis < crashedUntil && !slowedSinceCrash.contains(bucket.id)
         let known: Int64 =
-            axis < crashedUntil && short == nil
+            mayHaveCost && short == nil
             ? max(all - Tenure.crashCost, ownSpentTime(of: bucket, axis: axis))
             : max(0, used - (short?.time ?? HeldSpan.longLife))
         if let short, axis >= short.until { return axis + old.convert(known, to: tag) }
-        let isEstimate: Bool = bucket.record.isEstimate && (bucket.record.hasLent || axis < crashedUntil)
+        let isEstimate: Bool = bucket.record.isEstimate && (bucket.record.hasLent || mayHaveCost)
         let certain: Int64 = isEstimate ? min(used, known) : used
         let (least, most) = (old.convert(certain, to: tag), old.convert(used, to: tag))
-        if axis < crashedUntil, !bucket.record.hasLent { return axis + min(most, least + (used - certain)) }
+        if mayHaveCost, !bucket.record.hasLent { return axis + min(most, least + (used - certain)) }
         return axis + max(least, min(most, bucket.terms.tolerance))
     }
 
     /// Where a bucket's allowances lie at the rate of `tag`: at the end of its usage.
     private func convertedLoans(of bucket: OwnedBucket, to tag: LimitTag, axis: AxisTime) -> EarlierLoans {
         let (old, long): (LimitTag, Int64) = (tags[bucket.record.tag], lentTime(of: bucket.id, axis: axis))
-        guard let short = unreportedTime(of: bucket, axis: axis), axis < short.until, canWatch(bucket.id) else {
-            let start: AxisTime = convertedTat(of: bucket, to: tag, without: long, axis: axis)
-            return EarlierLoans(
-                rate: old, span: AxisSpan(start: start, end: convertedTat(of: bucket, to: tag, axis: axis)))
-        }
-        let all: Int64 = max(0, shownTat(of: bucket, axis: axis) - axis)
-        let used: Int64 = max(0, all - long)
+        let start: AxisTime = convertedTat(of: bucket, to: tag, without: long, axis: axis)
         var loans = EarlierLoans(
-            rate: old, span: AxisSpan(start: axis + old.convert(used, to: tag), end: axis + old.convert(all, to: tag)))
-        // Otherwise the short ones still expire by themselves.
-        if loans.span.start - axis > max(used, HeldSpan.longLife) {
-            (loans.span.start, loans.short) = (axis + old.convert(used - short.time, to: tag), short)
+            rate: old, span: AxisSpan(start: start, end: convertedTat(of: bucket, to: tag, axis: axis)))
+        if let earlier = earlierLoans[bucket.id] {
+            // Under a faster rate, there is room again for what was deferred.
+            let isFaster: Bool =
+                earlier.rate.convert(earlier.deferred, to: tag) < earlier.rate.convert(earlier.deferred, to: old)
+            loans.deferred = isFaster ? 0 : earlier.deferred
+            loans.span.end = loans.span.end + earlier.rate.convert(earlier.deferred - loans.deferred, to: tag)
+            return loans
         }
+        guard let short = unreportedTime(of: bucket, axis: axis), axis < short.until, canWatch(bucket.id) else {
+            return loans
+        }
+        let used: Int64 = max(0, shownTat(of: bucket, axis: axis) - axis - long)
+        let whole: Int64 = old.convert(used, to: tag)
+        // Then the short ones still expire by themselves.
+        guard whole > max(used, HeldSpan.longLife) else {
+            loans.span = AxisSpan(start: axis + whole, end: axis + whole + old.convert(long, to: tag))
+            return loans
+        }
+        loans.span = AxisSpan(
+            start: axis + old.convert(used - short.time, to: tag), end: start + old.convert(long, to: tag))
+        (loans.short, loans.deferred) = (short, max(0, short.time - tag.convert(start - loans.span.start, to: old)))
         return loans
     }
 
@@ -79,6 +91,9 @@ extension Tenure {
         reserved.convert(of: bucket.id, from: tags[old.tag], to: tag, axis: axis)
         permitSpans.convert(of: bucket.id, from: tags[old.tag], to: tag, hasLent: old.hasLent, axis: axis)
         conversions.append((bucket.id, tag))
+        if new.isEstimate, tags[old.tag].convert(Tenure.crashCost, to: tag) > Tenure.crashCost {
+            slowedSinceCrash.insert(bucket.id)
+        }
         awaitLoans(loans, of: bucket.id, axis: axis)
         new.tag = tags.add(tag)
         tags.remove(old.tag)
@@ -88,11 +103,7 @@ extension Tenure {
         let hasBound = max(old.proposed, bucket.bound) > axis - parameters.margin
         // The next bound is not its first one.
         if hasBound { bucket.record.proposed = max(old.proposed, axis) }
-        if hasBound || new.tat > axis + parameters.slack(of: bucket.terms) {
-            // After a crash, nobody could tell that the debt of short allowances was not real.
-            let empty: AxisTime = min(new.tat, bucket.terms.emptyTat(at: axis))
-            lowerBound(of: bucket.id, &bucket.record, to: max(empty, reportedTat(of: bucket.id, bucket.record)))
-        }
+        if hasBound || new.tat > axis + parameters.slack(of: bucket.terms) { lowerBound(of: bucket.id, &bucket.record) }
         buckets[buckets.find(bucket.id)!] = bucket.record
     }
 

@@ -54,7 +54,7 @@ extension Tenure {
         let rate = LimitTag(rule: 0, terms: named.terms)
         let time: Int64 = (Amount((tokens - 1) / named.terms.unit + 1) * named.terms.emissionInterval).value
         if !earlierLoans.isEmpty, let loans = earlierLoans[id], loans.rate.hasSameRate(as: rate) {
-            spendEarlierLoans(time, of: id)
+            spendEarlierLoans(time, of: id, axis: axis)
         } else if let at = buckets.find(id), tags[buckets[at].tag].hasSameRate(as: rate) {
             noteSpent(time, of: id, buckets[at], axis: axis)
         }

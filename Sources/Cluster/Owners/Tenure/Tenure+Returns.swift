@@ -58,6 +58,7 @@ extension Tenure {
         permitSpans.expire(at: axis)
         expireReportedUsage(axis: axis)
         if axis >= inheritsAt { inherited = [:] }
+        if axis >= crashedUntil { slowedSinceCrash = [] }
         if !inheritedSpans.isEmpty { inheritedSpans = inheritedSpans.filter { $0.value.contains { $0.end > axis } } }
     }
 
