@@ -23,6 +23,8 @@ final class Debts: Invariant {
     @exclusivity(unchecked) private var entries: [BucketID: [Entry]] = [:]
     /// The tokens that callers have given back, less what owners have taken, by the key's record.
     @exclusivity(unchecked) private var given: [BucketID: Double] = [:]
+    /// The refunds that a later tenure may take again, by the key's record.
+    @exclusivity(unchecked) private var provisional: [BucketID: [Owner.Admission]] = [:]
     /// The newest epoch of each range that a process has served.
     @exclusivity(unchecked) private var epochs = [UInt64](repeating: 0, count: RangeID.count)
     private let rho: Int64
@@ -53,6 +55,12 @@ final class Debts: Invariant {
         let id = admission.id
         add(Entry(asked: cluster.time, confirmed: .min, span: admission.time, epoch: 0), to: id)
         let record = cluster.books.place(of: id).flatMap { cluster.books.ledgers[$0].record } ?? id
+        if let at = provisional[record]?.firstIndex(where: { $0.name == admission.name && $0.epoch < admission.epoch })
+        {
+            let lost: Owner.Admission = provisional[record]!.remove(at: at)
+            given[record, default: 0] -= lost.terms.worth(of: lost.time)
+        }
+        if admission.isProvisional { provisional[record, default: []].append(admission) }
         let left = given[record, default: 0] + admission.terms.worth(of: admission.time)
         given[record] = left
         // A millionth of a token: rounding.

@@ -69,7 +69,9 @@ extension Owner {
         guard let (time, terms) = tenures[range].take(refund, log: state[range], axis: axis), time > 0 else { return }
         let group = WaitingGroup(firstTicket: 0, count: 1, purpose: .giveBack, time: time, maximumWait: 0)
         trace(-time, group, of: NamedBucket(id: refund.bucket, terms: terms), shown: axis, in: range, at: now)
-        if isTracing { admissions[admissions.count - 1].name = AdmissionID(value: refund.reservation) }
+        guard isTracing else { return }
+        admissions[admissions.count - 1].name = AdmissionID(value: refund.reservation)
+        admissions[admissions.count - 1].isProvisional = !tenures[range].isCovered
     }
 
     /// Decides what one bucket's waiting requests get, and its holder's allowance.

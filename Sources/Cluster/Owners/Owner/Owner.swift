@@ -97,6 +97,8 @@ public struct Owner: ~Copyable {
         public var at: ClockTime
         /// Nil if no verdict tells of it.
         package var name: AdmissionID?
+        /// Whether a tenure has taken a refund before its first cover. If it never gets one, that has changed nothing.
+        package var isProvisional: Bool = false
     }
 
     /// An allowance that was lent, for the simulator's invariants. This includes those that a node lends to itself.
