@@ -79,12 +79,14 @@ struct PlanRateTests {
     }
 
     /// An allowance of the fast rate is larger than the slow one's burst.
-    @Test(.slow) func aDowngradeRefusesACallerWithinTheSlowerRateOnceAtMost() {
+    @Test(.slow, arguments: 61..<66)
+    func aDowngradeRefusesACallerWithinTheSlowerRateOnceAtMost(period: Int) {
         let plans = ["fast": Model.Plan(rate: .init(2_000, per: 1))]
         let run = ModelRun(Model.Rule("r", rate: .init(100, per: 1), plans: plans))
-        let refused = (0..<400).count { i in
+        let refused = (0..<6 * period).count { i in
             run.cluster.run(for: 20_000_000)
-            if i % 65 == 0 { _ = run.answers(to: .key(rule: "r", key: "k", .plan(i % 2 == 0 ? "fast" : nil)), at: 0) }
+            let change = Model.Call.key(rule: "r", key: "k", .plan(i / period % 2 == 0 ? "fast" : nil))
+            if i % period == 0 { _ = run.answers(to: change, at: 0) }
             return run.answers(to: .acquire([Model.Permit("r", "k")]), at: 0)[0].status != .ok
         }
         #expect(refused <= 3)

@@ -50,8 +50,8 @@ extension Tenure {
         }
         let used: Int64 = max(0, shownTat(of: bucket, axis: axis) - axis - long)
         let whole: Int64 = old.convert(used, to: tag)
-        // Then the short ones still expire by themselves.
-        guard whole > max(used, HeldSpan.longLife) else {
+        // Then the short ones still expire by themselves, and cause no debt.
+        guard whole > max(used, min(HeldSpan.longLife, bucket.terms.tolerance)) else {
             loans.span = AxisSpan(start: axis + whole, end: axis + whole + old.convert(long, to: tag))
             return loans
         }
