@@ -114,6 +114,15 @@ struct PlanRateTests {
         #expect(run.answers(to: .throttle(key: "k", slow, cost: 1_200), at: 0)[0].status == .refused)
     }
 
+    @Test func aRestartDoesNotRepeatTheRemovalOfAPlan() {
+        let run = ModelRun(Model.Rule("r", rate: daily(100), plans: ["fast": Model.Plan(rate: .init(100, per: 100))]))
+        for plan in ["fast", nil] { run.change(.plan(plan)) }
+        run.take(100, plan: "fast")
+        run.perform(.crash([0, 1, 2]))
+        run.perform(.wait(seconds: 120))
+        #expect(run.take(100, plan: "fast").status == .ok)
+    }
+
     /// With a burst of 5, the request is refused.
     @Test(arguments: [1_000, 5])
     func aCrashKeepsThePlanThatARequestHasJustNamed(burst: Int) {

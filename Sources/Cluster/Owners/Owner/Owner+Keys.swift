@@ -14,6 +14,7 @@ extension Owner {
     /// How long a range may be without an owner while plans change, in nanoseconds.
     private static let takeoverTime: Int64 = 3_000_000_000
 
+    /// Its `plan` is the one that a key has after the removal of its stored one.
     typealias PlanChange = (id: BucketID, plan: PlanID?, time: ClockTime)
 
     /// Takes the rules in force, after the entry that changed them.
@@ -31,7 +32,9 @@ extension Owner {
             if replanned[range.index].count == 2 * Owner.replannedKeys {
                 replanned[range.index].removeFirst(Owner.replannedKeys)
             }
-            return replanned[range.index].append((id, plan, now))
+            // A process that serves nothing may be replaying old entries.
+            let isRemoval: Bool = served != 0 && state.accounts.storedPlan(of: id) == nil
+            return replanned[range.index].append((id, isRemoval ? plan : nil, now))
         }
         tenures[range].putRateInForce(
             of: id, plan: plan, by: rules, log: state[range], axis: tenures[range].axis(at: now))
