@@ -10,6 +10,8 @@ package struct Judge {
         var more: Double = 0
         /// What crashes have cost, in seconds of whichever rate is in force.
         var seconds: Double = 0
+        /// The tokens that it had used at a crash, if they were too few for the log to have them.
+        var unlogged: Double = 0
         /// The part of `more` that short allowances may have, and when a slower rate has got it back.
         var lent: Double = 0
         var returnsAt: Double = .infinity
@@ -37,6 +39,8 @@ package struct Judge {
     /// What a crash may cost a quiet key, and how long it can hold back returned tokens, in seconds of refill.
     private static let crashCost: Double = 6
     private static let crashDoubt: Double = 15
+    /// The most that a key uses without a word to the log, in seconds of refill.
+    private static let slack: Double = 5
     /// Allowances that end this soon expire unused. The others are back by then.
     private static let shortLife: Double = 2
     /// Nodes may have borrowed tokens of a key with so many ``lastCalls``.
@@ -87,6 +91,13 @@ package struct Judge {
     package mutating func restarted(at time: Double, afterCrash: Bool) {
         // They went down soon after the last call.
         let recent = recent.filter { $0.time > model.now - 5 }
+        for name in doubts.keys where afterCrash {
+            let bucket: Model.Bucket = model[name].bucket
+            let used: Double = min(bucket.used, Judge.slack * bucket.perSecond)
+            if bucket.used - doubts[name]!.fewer <= (Judge.slack + precision) * bucket.perSecond {
+                doubts[name]!.unlogged = used
+            }
+        }
         advance(to: time)
         for name in doubts.keys {
             doubts[name]!.seconds += afterCrash ? Judge.crashCost : precision
@@ -230,17 +241,13 @@ package struct Judge {
             let doubt: Doubt = doubt(of: name)
             let precision: Double = precision
             let fastest: Double = max(model[name].bucket.perSecond, changed[name].bucket.perSecond)
-            // At a fast rate, one costly call is enough for a short allowance.
-            let mayHaveLent: Bool = lastCalls.contains { $0.name == name && (1e-3...0.5).contains(model.now - $0.time) }
-            let time: Double = model[name].bucket.used > 0 || mayHaveLent ? precision : 0
+            let time: Double = model[name].bucket.used > 0 ? precision : 0
             let drained: Double = model[name].bucket.perSecond * time
             var choices: [(tokens: Double, seconds: Double, isSpared: Bool)] = [
                 (0, 0, false), (-doubt.fewer - fastest * time, -precision, false),
                 (doubt.more + drained, precision, false),
             ]
-            // Under a slower rate, usage that looks like the cost of a crash counts as time.
             let old: Double = model[name].bucket.perSecond
-            let forgiven: Double = model.now < crashedAt + Judge.crashDoubt ? doubt.seconds * fastest : 0
             // What a fault may have cost blocks nobody, even if it has cost nothing.
             if doubt.seconds > 0 { choices += [(0, 0, true), (doubt.more + drained, precision + doubt.seconds, true)] }
             return choices.flatMap { choice in
@@ -248,8 +255,8 @@ package struct Judge {
                     var new: Model = reading
                     new.extraUsage = { other, rate in
                         guard other == name else { return reading.extraUsage(other, rate) }
-                        let less: Double = choice.seconds < 0 && rate.perSecond < fastest ? forgiven : 0
-                        // Later, it counts as tokens.
+                        let less: Double = choice.seconds < 0 && rate.perSecond < fastest ? doubt.unlogged : 0
+                        // What the log has of it counts as tokens.
                         let worth: Double = choice.isSpared ? max(old, rate.perSecond) : rate.perSecond
                         return choice.tokens + choice.seconds * worth - less
                     }
@@ -283,6 +290,7 @@ package struct Judge {
             doubts[name] = Doubt(
                 fewer: spilled > 0 ? 0 : doubt.fewer, more: max(0, doubt.more - max(spilled, isBack ? doubt.lent : 0)),
                 seconds: max(0, doubt.seconds - max(0, spilled - doubt.more) / bucket.perSecond),
+                unlogged: max(0, doubt.unlogged - (time - model.now) * bucket.perSecond),
                 lent: isBack ? 0 : max(0, doubt.lent - spilled),
                 returnsAt: isBack ? .infinity : doubt.returnsAt)
         }
@@ -295,9 +303,10 @@ package struct Judge {
             if new.used > old.used, old.used > 0 { recent.append((name, new.used - old.used, model.now)) }
             guard old.perSecond != new.perSecond, old.used + doubts[name]!.more > 0 else { continue }
             // Nobody knows which part of a crash's cost was real usage.
-            let tokens: Double = precision * (old.perSecond + new.perSecond) + doubts[name]!.seconds * old.perSecond
-            doubts[name]!.fewer += tokens
-            doubts[name]!.more += tokens
+            let tokens: Double = precision * (old.perSecond + new.perSecond)
+            doubts[name]!.fewer += tokens + doubts[name]!.unlogged
+            doubts[name]!.more += tokens + doubts[name]!.seconds * old.perSecond
+            doubts[name]!.unlogged = 0
             // Of short allowances, only what the new rate refills in their lifetime may stay used.
             let mayLackCost: Bool = model.now < crashedAt + Judge.crashDoubt && doubt(of: name).seconds > 0
             let lent: Double = mayLackCost ? 0 : doubts[name]!.lent

@@ -27,7 +27,7 @@ extension Mutant {
             "A new owner starts a bucket with a debt of one second at most.",
             .insert(
                 "if known?.isEstimate == true { bucket.tat = min(bucket.tat, bucket.terms.emptyTat(at: axis) + 1_000_000_000) }",
-                before: "passSlack(of: &bucket, log: log)", in: records)),
+                before: "passSlack(of: &bucket, log: log, axis: axis)", in: records)),
         Mutant(
             "charges.confirmed-when-isolated",
             "A node that cannot reach the owner says that the bucket was charged.",

@@ -52,10 +52,7 @@ extension Mutant {
             "coordination.takeover-forgets-slack",
             "A new owner does not add the slack to the floor (section 3).",
             .expression(
-                "parameters.slack(of: named.terms)", becomes: "0",
-                within: "log.floor + parameters.slack(of: named.terms)", in: records),
-            .expression(
-                "log.floor + parameters.slack(of: bucket.terms) + parameters.margin",
+                "log.floor + parameters.slack(of: terms) + parameters.margin",
                 becomes: "log.floor + parameters.margin", in: records)),
         Mutant(
             "coordination.takeover-forgets-bound",
@@ -71,8 +68,8 @@ extension Mutant {
             .expression(
                 "parameters.margin", becomes: "0", within: "log.wideFloor + wide) + parameters.margin", in: records),
             .expression(
-                "log.floor + parameters.slack(of: bucket.terms) + parameters.margin",
-                becomes: "log.floor + parameters.slack(of: bucket.terms)", in: records)),
+                "log.floor + parameters.slack(of: terms) + parameters.margin",
+                becomes: "log.floor + parameters.slack(of: terms)", in: records)),
         Mutant(
             "coordination.ignores-incarnation",
             "A restarted process goes on in the epoch of the process before it (section 3).",

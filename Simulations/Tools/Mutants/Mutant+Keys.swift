@@ -57,7 +57,7 @@ extension Mutant {
         Mutant(
             "keys.conversion-refills",
             "A key is full when it gets another rate.",
-            .insert("return axis", before: "let (old, all) =", in: rates)),
+            .insert("return axis", before: "let (old, usage) =", in: rates)),
         Mutant(
             "keys.conversion-forgives-loans",
             "A key gets a smaller burst, and its allowances no longer count although they can still be spent.",
@@ -75,7 +75,9 @@ extension Mutant {
         Mutant(
             "keys.conversion-forgets-slack",
             "A key that is opened with other terms does not pass the slack of earlier tenures.",
-            .remove("passSlack(of: &bucket, log: log)", in: records)),
+            .insert(
+                "if known != nil { return .open(bucket) }", before: "passSlack(of: &bucket, log: log, axis: axis)",
+                in: records)),
     ]
 
     // MARK: - Outages

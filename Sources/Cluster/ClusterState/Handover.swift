@@ -42,6 +42,8 @@ package struct Handover: Hashable, Sendable {
             case lent
             /// A call may have it that is not decided yet, or that waits for its turn.
             case held
+            /// A crashed owner may have handed it out without a bound.
+            case crashCost
         }
 
         package var key: BucketID

@@ -171,6 +171,8 @@ extension Holder {
         // Looks do not tell the owner how large the requests are, and a settlement is no sign that more will come.
         let isAsked: Bool = item.waiting.isEmpty ? item.refused > 0 : item.waiting.contains { $0.time > 0 }
         guard isAsked || item.used > 0 else { return 0 }
+        // A few costly requests do not make a key busy.
+        guard Int64(ahead) / 2 >= item.waiting.lazy.map(\.time).min() ?? 0 else { return 0 }
         guard item.terms.tolerance <= HeldSpan.longLife || loans.hasRoom(for: item.id) else { return 0 }
         // Returned tokens are for everybody, and must not come straight back as an allowance.
         if item.settlement?.spans.contains(where: { $0.used < $0.end - $0.start }) == true { return 0 }

@@ -92,6 +92,8 @@ extension AccountTable {
                 lentSince = min(lentSince, window.counter.start)
             }
             if !window.isOpen, clock.steady < lentUntil { waitsForLoans = true }
+            // A loan may never be used, and so must not decide when a window ends.
+            if !window.isOpen, request.cost == 0 || request.count == 0, knowsCalls { mayLend = false }
             // Borrowed tokens would make others spend credits too early, and have no time to slide by.
             if credits > 0 || window.slide != nil { mayLend = false }
             if window.terms.credits != nil || window.slide != nil { isOrdinary = false }

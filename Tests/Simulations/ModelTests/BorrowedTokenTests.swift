@@ -35,6 +35,27 @@ struct BorrowedTokenTests {
         #expect(run.disagreement == nil)
     }
 
+    @Test func twoCostlyCallsBorrowNothing() {
+        let run = ModelRun(Model.Rule("r", rate: .init(10, per: 1, burst: 100)))
+        run.take(25, at: 2)
+        run.perform(.hurriedCall(.acquire([permit(5)]), node: 1))
+        run.take(5, at: 1)
+        run.perform(.wait(seconds: 1))
+        #expect(run.look()?.rateRemaining == 98 && run.disagreement == nil)
+    }
+
+    /// The last call is refused by its rate, and is the one that makes its key busy.
+    @Test func aLoanOpensNoWindow() {
+        let run = ModelRun(Model.Rule("r", rate: .init(40, per: 86_400, burst: 9), quotas: quota(500, in: 30)))
+        run.perform(.hurriedCall(.acquire([permit(1)]), node: 0, times: 15))
+        let rule = Model.Rule("r", rate: .init(40, per: 86_400, burst: 9), quotas: monthly(500))
+        run.perform(.hurriedCall(.put(rule), node: 0))
+        #expect(run.take(1).status == .refused)
+        run.change(.startDay(25))
+        run.change(.grant(50))
+        #expect(run.disagreement == nil)
+    }
+
     @Test(arguments: 0..<2)
     func aQuotaThatLacksMoreThanIsBorrowedNamesItsEnd(node: Int) {
         let run = ModelRun(Model.Rule("r", quotas: monthly(1_000)))

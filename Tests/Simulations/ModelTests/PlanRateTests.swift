@@ -80,7 +80,7 @@ struct PlanRateTests {
 
     /// An allowance of the fast rate is larger than the slow one's burst.
     @Test(.slow, arguments: 61..<66)
-    func aDowngradeRefusesACallerWithinTheSlowerRateOnceAtMost(period: Int) {
+    func aDowngradeRefusesNoCallerWithinTheSlowerRate(period: Int) {
         let plans = ["fast": Model.Plan(rate: .init(2_000, per: 1))]
         let run = ModelRun(Model.Rule("r", rate: .init(100, per: 1), plans: plans))
         let refused = (0..<6 * period).count { i in
@@ -89,7 +89,7 @@ struct PlanRateTests {
             if i % period == 0 { _ = run.answers(to: change, at: 0) }
             return run.answers(to: .acquire([Model.Permit("r", "k")]), at: 0)[0].status != .ok
         }
-        #expect(refused <= 3)
+        #expect(refused == 0)
     }
 
     @Test(.slow, arguments: 0..<3, ["slow", nil])
@@ -105,13 +105,30 @@ struct PlanRateTests {
         #expect(run.answers(to: .acquire([Model.Permit("r", "k", cost: 20)]), at: 0)[0].status == .refused)
     }
 
-    @Test func aSlowerRateForgivesTheCostOfACrashOnlyOnce() {
+    @Test(arguments: [[0, 1, 2], [0], [1], [2]], [0, 2])
+    func aSlowerRateAfterACrashForgivesNothingThatTheLogHas(crashed: [Int], turns: Int) {
         let run = ModelRun(Model.Rule("r", rate: daily(1)))
         let (fast, slow) = (Model.Rate(100, per: 1, burst: 2_000), Model.Rate(1, per: 3_600, burst: 2_000))
+        let start = run.now
         run.call(.throttle(key: "k", fast, cost: 2_000))
+        run.perform(.crash(crashed))
+        for rate in Array(repeating: [slow, fast], count: turns).joined() {
+            _ = run.answers(to: .throttle(key: "k", rate, cost: 1), at: 0)
+        }
+        let refilled = Int((run.now - start) * 100)
+        #expect(run.answers(to: .throttle(key: "k", slow, cost: refilled + 10), at: 0)[0].status == .refused)
+    }
+
+    /// The look opens the key at the rule's own rate.
+    @Test(arguments: [false, true])
+    func theCostOfACrashStaysTimeUnderASlowerRate(isHandedOver: Bool) {
+        let run = ModelRun(
+            Model.Rule("r", rate: .init(100, per: 1, burst: 10_000), plans: ["slow": Model.Plan(rate: daily(1_000))]))
+        run.take(1)
         run.perform(.crash([0, 1, 2]))
-        for rate in [slow, fast, slow, fast] { _ = run.answers(to: .throttle(key: "k", rate, cost: 1), at: 0) }
-        #expect(run.answers(to: .throttle(key: "k", slow, cost: 1_200), at: 0)[0].status == .refused)
+        #expect(run.look()!.rateRemaining! < 9_900)
+        if isHandedOver { run.perform(.restart([0, 1, 2])) }
+        #expect(run.take(990, plan: "slow").status == .ok)
     }
 
     @Test func aRestartDoesNotRepeatTheRemovalOfAPlan() {

@@ -161,7 +161,7 @@ extension Owner {
         // A full bucket stores no more tokens, so it must not keep any from a request.
         let spare = max(0, bucket.terms.room(for: waiter.group.priority) - waiter.group.time)
         let closed = min(closed + waiter.group.closed, spare)
-        if tenures[range].awaitsPermits(waiter.group, of: bucket, closed: closed, axis: axis),
+        if tenures[range].awaitsReturns(for: waiter.group, of: bucket, closed: closed, axis: axis),
             postpone(waiter, in: range, now: now)
         {
             return false

@@ -34,7 +34,8 @@ extension Tenure {
         }
         handover.hasAllPieces = axis >= inheritsAt
         var named: [BucketID] = []
-        for pieces in first + (handover.hasAllPieces ? others : []) {
+        if !handover.hasAllPieces { others.removeAll { !$0.contains { $0.kind == .crashCost } } }
+        for pieces in first + others {
             let fits: Bool = handover.pieces.count + pieces.count <= Handover.maximumPieces
             if fits { handover.pieces += pieces } else { handover.hasAllPieces = false }
             if fits, let key = pieces.first?.key { named.append(key) }
@@ -55,13 +56,19 @@ extension Tenure {
         if record.spentStart < record.spentEnd {
             parts.append(ReturnedSpans.Part(start: record.spentStart, free: record.spentEnd, end: record.spentEnd))
         }
-        let unknown: Handover.Piece.Kind = record.hasLent ? .lent : .held
+        var cost: Int64 = crashCosts.time(of: id, at: axis)
+        func addUnknown(upTo end: AxisTime) {
+            let part: Int64 = min(cost, max(0, end - next))
+            cost -= part
+            add(.crashCost, upTo: next + part)
+            add(record.hasLent ? .lent : .held, upTo: end)
+        }
         for part in parts.sorted(by: { $0.start < $1.start }) {
-            add(unknown, upTo: part.start)
+            addUnknown(upTo: part.start)
             add(nil, upTo: part.free)
             add(.free, upTo: part.end)
         }
-        add(unknown, upTo: record.tat)
+        addUnknown(upTo: record.tat)
         return pieces
     }
 
@@ -92,6 +99,7 @@ extension Tenure {
             } else {
                 inheritedSpans[id, default: []].append(AxisSpan(start: start, end: piece.end))
             }
+            if piece.kind == .crashCost { crashCosts.add(piece.end - start, to: id, at: axis) }
             if piece.kind == .lent {
                 bucket.record.loans = .something
                 if start - axis < HeldSpan.longLife { bucket.record.isEstimate = true }

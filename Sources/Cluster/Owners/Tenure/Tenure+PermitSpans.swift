@@ -75,15 +75,12 @@ extension Tenure {
         permitSpans.add(span, of: bucket.id, at: LimitTag(rule: 0, terms: bucket.terms), axis: axis)
     }
 
-    /// Whether a group would be refused for tokens that other calls hold, and may be about to return.
-    func awaitsPermits(_ group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, axis: AxisTime) -> Bool {
-        guard !permitSpans.byKey.isEmpty, group.purpose == .take, !group.gathers,
-            let held = permitSpans.byKey[bucket.id]?.last, held.isUndecided(at: axis), held.drainsSince == nil
-        else { return false }
-        let allowed: AxisTime = allowedEnd(
-            of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
-        let room: Int64 = allowed - max(shownTat(of: bucket, axis: axis), axis)
-        return room / group.time < Int64(group.count) && room + held.undecided >= group.time
+    /// How much of a key's usage calls hold that are not decided yet.
+    func undecidedTime(of id: BucketID, axis: AxisTime) -> Int64 {
+        guard !permitSpans.byKey.isEmpty, let held = permitSpans.byKey[id]?.last, held.isUndecided(at: axis),
+            held.drainsSince == nil
+        else { return 0 }
+        return held.undecided
     }
 
     /// Takes back what is left of permits' spans from before a conversion. Returns the spans that are none of those.

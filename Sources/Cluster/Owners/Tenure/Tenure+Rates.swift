@@ -7,28 +7,27 @@ import LimiterCore
 // (design, section 7).
 
 extension Tenure {
-    /// How much of a `tat` may be the cost of a crash.
-    private static let crashCost: Int64 = 6_000_000_000
+    /// A bucket's usage without what a crash has cost, and where it begins at the rate of `tag`. A second of a fast rate
+    /// may be years of a slow one, so that cost takes no longer than before.
+    private func usage(of bucket: OwnedBucket, at tag: LimitTag, axis: AxisTime) -> (start: AxisTime, time: Int64) {
+        let all: Int64 = max(0, shownTat(of: bucket, axis: axis) - axis)
+        let cost: Int64 = min(all, crashCosts.time(of: bucket.id, at: axis))
+        return (axis + min(cost, tags[bucket.record.tag].convert(cost, to: tag)), all - cost)
+    }
 
     /// The `tat` that a bucket's usage has at the rate of `tag`, to which the bucket's terms belong. It leaves out the
     /// last `time` nanoseconds of the usage.
     ///
-    /// A second of a fast rate may be years of a slow one. So what a crash may have cost takes no longer than before.
-    /// Other time that may never have been used, and cannot come back, can empty the bucket but not take it into debt.
+    /// Time that may never have been used, and cannot come back, can empty the bucket but not take it into debt.
     func convertedTat(of bucket: OwnedBucket, to tag: LimitTag, without time: Int64 = 0, axis: AxisTime) -> AxisTime {
-        let (old, all) = (tags[bucket.record.tag], max(0, shownTat(of: bucket, axis: axis) - axis))
-        let (used, short): (Int64, UnreportedTime?) = (max(0, all - time), unreportedTime(of: bucket, axis: axis))
-        let mayHaveCost: Bool = axis < crashedUntil && !slowedSinceCrash.contains(bucket.id)
-        let known: Int64 =
-            mayHaveCost && short == nil
-            ? max(all - Tenure.crashCost, ownSpentTime(of: bucket, axis: axis))
-            : max(0, used - (short?.time ?? HeldSpan.longLife))
-        if let short, axis >= short.until { return axis + old.convert(known, to: tag) }
-        let isEstimate: Bool = bucket.record.isEstimate && (bucket.record.hasLent || mayHaveCost)
-        let certain: Int64 = isEstimate ? min(used, known) : used
-        let (least, most) = (old.convert(certain, to: tag), old.convert(used, to: tag))
-        if mayHaveCost, !bucket.record.hasLent { return axis + min(most, least + (used - certain)) }
-        return axis + max(least, min(most, bucket.terms.tolerance))
+        let (old, usage) = (tags[bucket.record.tag], usage(of: bucket, at: tag, axis: axis))
+        let (used, short): (Int64, UnreportedTime?) = (
+            max(0, usage.time - time), unreportedTime(of: bucket, axis: axis)
+        )
+        let doubtful: Int64 = short?.time ?? (bucket.record.isEstimate && bucket.record.hasLent ? HeldSpan.longLife : 0)
+        let least: AxisTime = usage.start + old.convert(max(0, used - doubtful), to: tag)
+        if let short, axis >= short.until { return least }
+        return max(least, min(usage.start + old.convert(used, to: tag), bucket.terms.emptyTat(at: axis)))
     }
 
     /// Where a bucket's allowances lie at the rate of `tag`: at the end of its usage.
@@ -48,15 +47,17 @@ extension Tenure {
         guard let short = unreportedTime(of: bucket, axis: axis), axis < short.until, canWatch(bucket.id) else {
             return loans
         }
-        let used: Int64 = max(0, shownTat(of: bucket, axis: axis) - axis - long)
+        let usage = usage(of: bucket, at: tag, axis: axis)
+        let used: Int64 = max(0, usage.time - long)
         let whole: Int64 = old.convert(used, to: tag)
         // Then the short ones still expire by themselves, and cause no debt.
         guard whole > max(used, min(HeldSpan.longLife, bucket.terms.tolerance)) else {
-            loans.span = AxisSpan(start: axis + whole, end: axis + whole + old.convert(long, to: tag))
+            loans.span = AxisSpan(start: usage.start + whole, end: usage.start + whole + old.convert(long, to: tag))
             return loans
         }
         loans.span = AxisSpan(
-            start: axis + old.convert(used - short.time, to: tag), end: start + old.convert(long, to: tag))
+            start: usage.start + old.convert(max(0, used - short.time), to: tag),
+            end: start + old.convert(long, to: tag))
         (loans.short, loans.deferred) = (short, max(0, short.time - tag.convert(start - loans.span.start, to: old)))
         return loans
     }
@@ -77,23 +78,19 @@ extension Tenure {
         let lent: AxisSpan = loans.span
         var new = BucketRecord(tat: lent.end, loweredAt: old.loweredAt)
         (new.carriedOver, new.mayFall) = (old.carriedOver, true)
-        let spent: AxisTime = axis + tags[old.tag].convert(spentTime(of: bucket, axis: axis), to: tag)
+        let start: AxisTime = usage(of: bucket, at: tag, axis: axis).start
+        let spent: AxisTime = start + tags[old.tag].convert(spentTime(of: bucket, axis: axis), to: tag)
         let isKnown: Bool = !old.isEstimate || loans.short.until > .never
-        (new.spentStart, new.spentEnd) = (axis, isKnown ? lent.start : min(spent, lent.start))
+        (new.spentStart, new.spentEnd) = (start, isKnown ? lent.start : min(spent, lent.start))
         new.isEstimate = old.isEstimate && axis < crashedUntil && !old.hasLent
         if inherited[bucket.id] != nil {
             inherited[bucket.id] = new.spentEnd - tags[old.tag].convert(ownSpentTime(of: bucket, axis: axis), to: tag)
-        } else if new.isEstimate {
-            // What a crash has cost drains first.
-            (new.spentStart, new.spentEnd) = (lent.start - (new.spentEnd - axis), lent.start)
         }
+        crashCosts.shorten(of: bucket.id, to: start)
         reserveTurns(of: bucket.id, axis: axis) { _ in true }
         reserved.convert(of: bucket.id, from: tags[old.tag], to: tag, axis: axis)
         permitSpans.convert(of: bucket.id, from: tags[old.tag], to: tag, hasLent: old.hasLent, axis: axis)
         conversions.append((bucket.id, tag))
-        if new.isEstimate, tags[old.tag].convert(Tenure.crashCost, to: tag) > Tenure.crashCost {
-            slowedSinceCrash.insert(bucket.id)
-        }
         awaitLoans(loans, of: bucket.id, axis: axis)
         new.tag = tags.add(tag)
         tags.remove(old.tag)

@@ -55,9 +55,9 @@ extension Tenure {
         } else if tag.plan != 0, !isLegacy, intent == .change, tags[record.tag].plan != tag.plan {
             rename(&bucket, to: tag, axis: axis)
         }
-        passSlack(of: &bucket, log: log)
         if log.bounds.tags.hasUntagged { passLegacyBound(of: named, &bucket, log: log) }
         if !named.predecessors.isEmpty { carryOver(from: named.predecessors, to: &bucket, log: log, axis: axis) }
+        passSlack(of: &bucket, log: log, axis: axis)
         return .open(bucket)
     }
 
@@ -87,13 +87,13 @@ extension Tenure {
 
     private func hasWaiters(_ id: BucketID) -> Bool { waiting.contains { $0.hasAsked && $0.bucket.key?.id == id } }
 
-    /// Creates the record of a key without a bound; nil if there is no room.
+    /// Creates the record of a key without a bound, which has yet to pass its slack; nil if there is no room.
     private mutating func add(
         _ named: NamedBucket, _ id: BucketID, _ tag: LimitTag, _ budget: KeyBudget, log: borrowing RangeState,
         axis: AxisTime
     ) -> BucketRecord? {
         if buckets.count >= sweepsAtCount { sweepAll(log: log, axis: axis) }
-        var record = BucketRecord(tat: start(of: named, log: log))
+        var record = BucketRecord(tat: legacyEnd(of: named, log: log))
         // A legacy bucket has its bound under the holder's identity.
         func isLive(_ id: BucketID) -> Bool { log.bounds[id].map { $0.time > axis } ?? false }
         guard
@@ -138,18 +138,29 @@ extension Tenure {
 
     /// Where a key without a bound of its own starts: at or beyond everything that earlier tenures could hand out.
     private func start(of named: NamedBucket, log: borrowing RangeState) -> AxisTime {
+        max(legacyEnd(of: named, log: log), slackEnd(of: named.terms, log: log))
+    }
+
+    private func slackEnd(of terms: BucketTerms, log: borrowing RangeState) -> AxisTime {
+        log.floor + parameters.slack(of: terms) + parameters.margin
+    }
+
+    private func legacyEnd(of named: NamedBucket, log: borrowing RangeState) -> AxisTime {
         // Only legacy tenures write bounds under the holder's identity. Most tables have none, and need no look-up.
         let hasLegacy = log.bounds.tags.hasUntagged
         let bound = hasLegacy ? log.bounds.bound(named.id) : log.bounds.floor(of: named.id)
         let wide = parameters.wideSlack(tolerance: named.terms.tolerance, exact: named.terms.isExact)
-        return max(bound, log.floor + parameters.slack(of: named.terms), log.wideFloor + wide) + parameters.margin
+        return max(bound, log.wideFloor + wide) + parameters.margin
     }
 
     /// Moves a bucket beyond what earlier tenures could hand out without a bound under its terms. Its record may have
     /// begun with other ones.
-    func passSlack(of bucket: inout OwnedBucket, log: borrowing RangeState) {
-        let start = log.floor + parameters.slack(of: bucket.terms) + parameters.margin
-        if bucket.tat < start { (bucket.tat, bucket.record.isEstimate) = (start, true) }
+    mutating func passSlack(of bucket: inout OwnedBucket, log: borrowing RangeState, axis: AxisTime) {
+        let start: AxisTime = slackEnd(of: bucket.terms, log: log)
+        guard start > max(bucket.tat, axis) else { return }
+        crashCosts.add(start - max(bucket.tat, axis), to: bucket.id, at: axis)
+        (bucket.tat, bucket.record.isEstimate) = (start, true)
+        buckets[buckets.find(bucket.id)!] = bucket.record
     }
 
     // MARK: The budget

@@ -13,8 +13,6 @@ extension Tenure {
         var tat: AxisTime
         /// By when all that its short allowances can admit has been reported.
         var completeAt: AxisTime
-        /// Until this axis time, `tat` may include what a crash has cost, unless the axis reaches it before.
-        var doubtfulUntil: AxisTime = .never
     }
 
     /// Virtual time of short allowances that nobody has reported as spent.
@@ -34,9 +32,7 @@ extension Tenure {
             reported[at].completeAt = max(reported[at].completeAt, completeAt)
         } else if reported.count < Tenure.maximumActivities {
             let tat: AxisTime = shownTat(of: bucket, axis: axis) - longAllowances.time(of: bucket.id)
-            let doubtfulUntil: AxisTime = bucket.record.isEstimate ? crashedUntil : .never
-            _ = reported.insert(
-                bucket.id, ReportedUsage(tat: tat, completeAt: completeAt, doubtfulUntil: doubtfulUntil))
+            _ = reported.insert(bucket.id, ReportedUsage(tat: tat, completeAt: completeAt))
         }
     }
 
@@ -44,7 +40,6 @@ extension Tenure {
     mutating func noteSpent(_ time: Int64, of id: BucketID, _ record: BucketRecord, axis: AxisTime) {
         guard record.hasLent, let at = reported.find(id) else { return }
         let known: AxisTime = max(reported[at].tat, axis)
-        if known == axis { reported[at].doubtfulUntil = .never }
         reported[at].tat = known + min(time, max(0, record.tat - known))
     }
 
@@ -62,9 +57,7 @@ extension Tenure {
 
     /// Nil if the owner does not know. Reports may be lost, so it is never more than short allowances can hold.
     func unreportedTime(of bucket: OwnedBucket, axis: AxisTime) -> UnreportedTime? {
-        guard bucket.record.hasLent, let at = reported.find(bucket.id),
-            axis >= min(reported[at].doubtfulUntil, reported[at].tat)
-        else { return nil }
+        guard bucket.record.hasLent, let at = reported.find(bucket.id) else { return nil }
         let lent: Int64 = shownTat(of: bucket, axis: axis) - max(reported[at].tat, axis)
         return UnreportedTime(
             time: min(max(0, lent - longAllowances.time(of: bucket.id)), HeldSpan.longLife),

@@ -34,6 +34,19 @@ extension Tenure {
             && spentTime(of: bucket, axis: axis) < min(time, shownTat(of: bucket, axis: axis) - axis)
     }
 
+    /// Whether a group would be refused for tokens that may be about to come back: from other calls, or from the
+    /// allowances of an earlier rate.
+    func awaitsReturns(for group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, axis: AxisTime) -> Bool {
+        let lent: Int64 =
+            earlierLoans.isEmpty || earlierLoans[bucket.id] == nil ? 0 : lentTime(of: bucket.id, axis: axis)
+        let returning: Int64 = lent + (group.gathers ? 0 : undecidedTime(of: bucket.id, axis: axis))
+        guard returning > 0, group.purpose == .take else { return false }
+        let allowed: AxisTime = allowedEnd(
+            of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
+        let room: Int64 = allowed - max(shownTat(of: bucket, axis: axis), axis)
+        return room / group.time < Int64(group.count) && room + returning >= group.time
+    }
+
     /// How much of a bucket's usage is known to be spent, so that no holder has it.
     func spentTime(of bucket: OwnedBucket, axis: AxisTime) -> Int64 {
         var spent: Int64 = max(0, bucket.record.spentEnd - max(bucket.record.spentStart, axis))
@@ -58,7 +71,7 @@ extension Tenure {
         permitSpans.expire(at: axis)
         expireReportedUsage(axis: axis)
         if axis >= inheritsAt { inherited = [:] }
-        if axis >= crashedUntil { slowedSinceCrash = [] }
+        crashCosts.expire(at: axis)
         if !inheritedSpans.isEmpty { inheritedSpans = inheritedSpans.filter { $0.value.contains { $0.end > axis } } }
     }
 

@@ -76,8 +76,7 @@ struct Tenure: ~Copyable {
     var turns = Turns()
     /// Until this axis time, a key's usage may include what a crash has cost.
     var crashedUntil: AxisTime = .never
-    /// The keys to which a slower rate has forgiven that already.
-    var slowedSinceCrash: Set<BucketID> = []
+    var crashCosts = CrashCosts()
     /// From this axis time on, nobody can spend a span of an earlier tenure.
     var inheritedUntil: AxisTime = .never
     /// The spans that were with holders, as far as the last release has named them.
