@@ -33,13 +33,13 @@ extension Model {
         let answer: Answer = trial.apply(call, at: now)
         trial.countedIn = []
         let known: [Remembered] = earlier.filter { !$0.isGivenUp }
+        let isSame: Bool = known.allSatisfy { $0.call == essence }
         if !isKnown(call) || permits.contains(where: { rules[$0.rule]!.rejects($0, isCritical: isCritical) }) {
             // A call for tokens is replayed although its rule has since lost its plan, or room for its cost.
             if case .key = call { return answer }
-            guard names.allSatisfy({ rules[$0.rule] != nil }), !known.isEmpty, known.allSatisfy({ $0.call == essence })
-            else { return answer }
+            guard names.allSatisfy({ rules[$0.rule] != nil }), !known.isEmpty, isSame else { return answer }
         }
-        guard known.allSatisfy({ $0.call == essence }) else { return Answer(.neverPasses) }
+        guard isSame else { return Answer(.neverPasses) }
         if let first = known.first {
             var replay = Answer(first.status)
             if case .key(let rule, let key, let plan, _) = call {

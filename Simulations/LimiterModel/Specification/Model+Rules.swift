@@ -165,7 +165,7 @@ extension Model {
             isCritical ? rate.burst : max(1, rate.burst - (rate.burst * criticalPercent + 99) / 100)
         }
 
-        /// A higher cost is an error even for a shadow rule, and whatever the key's plan is.
+        /// A higher cost can never pass, whatever the key's plan is.
         private func largestCost(of key: String, isCritical: Bool) -> Int {
             guard hasAccounts else { return burst(of: overrides[key] ?? rate!, isCritical: isCritical) }
             guard !quotas.contains(where: \.countsRefused) else { return .max }

@@ -98,8 +98,10 @@ extension ModelRun {
                 tokens: Int64(tokens), end: .after(Int64(seconds * 1e9)), options: .isBounded)
             return Call(taking: Int64(cost), from: directory.bucket(window: window, key: key.span.bytes), key: key)
         case .once(let id, let call):
-            let isRejected: Bool = (try? request(for: call, in: directory)) == nil
-            return try request(for: call, in: directory, isForRepeats: isRejected).idempotent(by: IdempotencyKey(id))
+            do { return try request(for: call, in: directory).idempotent(by: IdempotencyKey(id)) } catch {
+                guard let recalling = try? request(for: call, in: directory, isForRepeats: true) else { throw error }
+                return recalling.idempotent(by: IdempotencyKey(id))
+            }
         case .put, .delete, .key, .usage: preconditionFailure("\(call) asks for no tokens")
         }
     }

@@ -75,6 +75,9 @@ import Testing
             #expect(
                 try await send(as: "a").allSatisfy { $0.status == 200 && $0.headers["idempotent-replayed"] == "true" })
             #expect(try await send(as: "b").allSatisfy { $0.status == 422 && $0.body.contains("unknown-plan") })
+            let twiceWrong = #"{"permits":[\#(body),{"rule":"unsold","key":"k"}]}"#
+            let answer = try await bench.call("POST", "/v1/acquire", twiceWrong, headers: ["Idempotency-Key: c"])
+            #expect(answer.body.contains("unknown-plan"))
             #expect(try await bench.acquire(call(0, #","details":true"#)).body.contains(#""used":4}]"#))
         }
     }

@@ -29,6 +29,19 @@ struct GeneratedScriptTests {
         #expect(decision.isAllowed && decision.isIsolated)
     }
 
+    @Test(arguments: [[], monthly(10)])
+    func aShadowRuleRefusesNobodyWhileItsNodeIsCutOff(quotas: [Model.Quota]) {
+        var rule = Model.Rule("r", rate: daily(100), quotas: quotas)
+        rule.isShadow = true
+        let run = ModelRun(rule)
+        let (name, key) = (Array("r".utf8), Array("k".utf8))
+        let bucket = run.cluster.nodes[0].process!.directory!.bucket(rule: name.span.bytes, key: key.span.bytes)!
+        for node in [1, 2] { run.cluster.crash(node, parts: 3) }
+        for _ in 0..<3 {
+            #expect(run.cluster.answers(to: [Call(taking: 1, from: bucket, key: key)], at: 0)[0].decision.isAllowed)
+        }
+    }
+
     @Test func aCallWithoutAVerdictCountsNowhereAlthoughOnePermitWouldPassAlone() throws {
         var lenient = Model.Rule("r", quotas: monthly(10))
         lenient.otherFields = ["onIsolation: allow"]

@@ -141,7 +141,7 @@ public final class RuleDirectory: Sendable {
         let terms = BucketTerms(limit, isExact: rule.exact, criticalReserve: reserve)
         var bucket = RequestedBucket(id: .none, range: RangeID(0), terms: terms, burst: limit.burst)
         bucket.maximumWait = rule.maximumWait
-        bucket.onIsolation = rule.onIsolation
+        bucket.onIsolation = rule.shadow ? .allow : rule.onIsolation
         bucket.isShadow = rule.shadow
         bucket.ruleIndex = Int32(index)
         bucket.ruleHash = hash.seed(ofRule: name.span.bytes)

@@ -20,9 +20,13 @@ extension Acquirer {
             guard try IdempotencyKey(of: head) != nil else { throw problem }
             var recalling: Acquirer = self
             recalling.findsOnlyRepeats = true
-            let response: Response = try await respond(recalling)
-            guard response.headers.contains(IdempotencyKey.replayedName) else { throw problem }
-            return response
+            do {
+                let response: Response = try await respond(recalling)
+                if response.headers.contains(IdempotencyKey.replayedName) { return response }
+            } catch let later as Problem where later.status.kind == .clientError {
+                // The first thing that is wrong with a request is its answer.
+            }
+            throw problem
         }
     }
 }
