@@ -12,7 +12,7 @@ extension Judge {
 
     /// The judges for one more call of a race; none if its answer is wrong here.
     func after(_ call: Histories.Concurrent, at time: Double) -> [Judge] {
-        guard let answer = call.answer else { return afterUnanswered(call.call) }
+        guard let answer = call.answer else { return afterUnanswered(call.call) + [afterLostRace(call.call)] }
         var judge: Judge = self
         // A refusal looks for its id before it is counted, so another call may get that id in between.
         let unnamed: [Judge] =
@@ -128,7 +128,8 @@ extension Judge {
         else { return false }
         doubts.merge(other.doubts) {
             Doubt(
-                fewer: max($0.fewer, $1.fewer), more: max($0.more, $1.more), seconds: max($0.seconds, $1.seconds))
+                fewer: max($0.fewer, $1.fewer), more: max($0.more, $1.more), seconds: max($0.seconds, $1.seconds),
+                unlogged: max($0.unlogged, $1.unlogged))
         }
         return true
     }

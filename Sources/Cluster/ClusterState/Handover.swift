@@ -74,6 +74,8 @@ package struct Handover: Hashable, Sendable {
     package var hasAllPieces: Bool = false
     /// Each counts as a piece towards the limit.
     package var usage: [Usage] = []
+    /// The keys whose usage up to that `tat` may be a crash's cost, under a slower rate. Each counts as a piece too.
+    package var slowedKeys: [Usage] = []
     /// From this time on, nobody can spend a span that was handed out.
     package var lentUntil: AxisTime
 

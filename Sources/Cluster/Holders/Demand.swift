@@ -5,14 +5,19 @@ struct Demand {
     /// The time constant of ``level``, in nanoseconds.
     private static let memory: Double = 50_000_000
 
+    /// The time constant of ``requests``, in nanoseconds.
+    private static let requestMemory: Double = 400_000_000
+
     /// The demand relative to the refill rate: at 1, tokens are requested as fast as they refill.
-    private(set) var level: Double = 0
+    private(set) var level: Float = 0
+    /// The number of recent requests. A token that was spent from the table counts as one.
+    private var requests: Float
     /// The virtual time asked for since ``updatedAt``.
     private var asked: Amount
     private(set) var updatedAt: ClockTime
 
     init(asked: Int64, now: ClockTime) {
-        self.asked = Amount(asked)
+        (self.asked, requests) = (Amount(asked), asked > 0 ? 1 : 0)
         updatedAt = now
     }
 
@@ -23,13 +28,20 @@ struct Demand {
     /// Whether next to nothing has been asked for lately.
     var isNegligible: Bool { level <= 0.001 && asked <= .zero }
 
-    /// Notes that this many nanoseconds of virtual time were asked for.
-    mutating func add(_ time: Int64) { asked += time }
+    /// Whether it has had about five requests in a row. Fewer say nothing of the next one, whatever they cost.
+    var isBusy: Bool { requests > 4 }
+
+    /// Notes that so many requests have asked for this many nanoseconds of virtual time.
+    mutating func add(_ time: Int64, requests more: Int64) {
+        asked += time
+        if time > 0 { requests += Float(more) }
+    }
 
     mutating func refresh(now: ClockTime) {
         let elapsed = Double(now - updatedAt)
         guard elapsed >= 1_000_000 else { return }
-        level += elapsed / (elapsed + Demand.memory) * (Double(asked.value) / elapsed - level)
+        level += Float(elapsed / (elapsed + Demand.memory) * (Double(asked.value) / elapsed - Double(level)))
+        requests *= Float(Demand.requestMemory / (elapsed + Demand.requestMemory))
         (asked, updatedAt) = (.zero, now)
     }
 }

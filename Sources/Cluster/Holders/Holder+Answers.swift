@@ -146,7 +146,7 @@ extension Holder {
                     }
                     waiting.step?.axis = verdict.axis
                     waiting.step?.heard = now
-                    if verdict.isCertain { waiting.step?.isCertain = true }
+                    waiting.step?.crashCost = verdict.crashCost
                     if waiting.request.purpose == .reset { forget(reset: waiting.request, store: store, now: now) }
                     var decision = decision(waiting.request, verdict, number: k, now: now)
                     // Others now wait longer than the table knows, unless this verdict has come with an answer.

@@ -7,7 +7,12 @@ extension Holder {
     /// How long a crash may keep a quiet key short, in nanoseconds.
     private static let crashCost: Int64 = 6_000_000_000
 
-    /// Whether a crash may have caused a refusal by a rate, of a request that was made at this time.
+    /// Whether a crash may have caused a refusal by a rate.
+    func doubts(_ refusal: Decision, in range: RangeID, of step: OpenCalls.Step) -> Bool {
+        step.crashCost == .tokens || step.crashCost == .time && doubts(refusal, in: range, askedAt: step.since)
+    }
+
+    /// The same without a word from the owner, for a request that was made at this time.
     package func doubts(_ refusal: Decision, in range: RangeID, askedAt time: ClockTime) -> Bool {
         guard !role.isClient else { return time <= doubtUntil[range.index] }
         guard floors[range.index] != .never, let bracket = bracket(of: range) else { return false }

@@ -146,12 +146,12 @@ extension Holder {
         conversations[i].usage.removeFirst(used)
     }
 
-    /// The virtual time that a key will be asked for in the next tenth of a second. Nil if that is less than two
-    /// tokens, which are too few for an allowance.
+    /// The virtual time that a key will be asked for in the next tenth of a second. Nil if the key is quiet, or
+    /// that is less than two tokens, which are too few for an allowance.
     mutating func expectedSpending(of id: BucketID, _ terms: BucketTerms, now: ClockTime) -> Double? {
         let figures = keys.update(id) { entry in
             entry.refresh(now: now)
-            return (entry.demand.level, entry.traffic.spending)
+            return (entry.demand.isBusy ? Double(entry.demand.level) : 0, entry.traffic.spending)
         }
         guard let (demand, spending) = figures else { return nil }
         // In a small bucket, the axis would overtake a long-lived allowance.
@@ -171,8 +171,6 @@ extension Holder {
         // Looks do not tell the owner how large the requests are, and a settlement is no sign that more will come.
         let isAsked: Bool = item.waiting.isEmpty ? item.refused > 0 : item.waiting.contains { $0.time > 0 }
         guard isAsked || item.used > 0 else { return 0 }
-        // A few costly requests do not make a key busy.
-        guard Int64(ahead) / 2 >= item.waiting.lazy.map(\.time).min() ?? 0 else { return 0 }
         guard item.terms.tolerance <= HeldSpan.longLife || loans.hasRoom(for: item.id) else { return 0 }
         // Returned tokens are for everybody, and must not come straight back as an allowance.
         if item.settlement?.spans.contains(where: { $0.used < $0.end - $0.start }) == true { return 0 }

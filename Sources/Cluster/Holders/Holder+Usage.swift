@@ -31,7 +31,7 @@ extension Holder {
         let maximumTokens = bucket.room / interval
         let spent = keys[bucket.id]?.demand.hasBegun == true ? min(maximumTokens, used / bucket.terms.unit) : 0
         let asked = (Amount(spent) + min(maximumTokens, refused)) * interval
-        keys.ask(bucket, key: KeyBytes(key), asked: asked.value, now: now)
+        keys.ask(bucket, key: KeyBytes(key), asked: asked.value, requests: (Amount(spent) + refused).value, now: now)
         keys.update(bucket.id) { $0.traffic.count(admitted: used, refused: refused) }
         report(AllowanceTable.Usage(id: bucket.id, used: used, refused: Int(refused)), in: bucket.range, now: now)
     }
@@ -84,11 +84,11 @@ extension Holder {
             // A key that was replaced in the cache has no demand to report.
             guard let entry = keys[use.id] else { continue }
             let interval = entry.bucket.terms.emissionInterval
-            let spent = Amount(entry.demand.hasBegun ? use.used / entry.bucket.terms.unit : 0) * interval
+            let spent = Amount(entry.demand.hasBegun ? use.used / entry.bucket.terms.unit : 0)
             // Refusals count as demand for one whole bucket at most.
             let refused = min((Amount(Int64(use.refused)) * interval).value, entry.bucket.room)
             keys.update(use.id) { entry in
-                entry.demand.add((spent + refused).value)
+                entry.demand.add((spent * interval + refused).value, requests: (spent + Int64(use.refused)).value)
                 entry.traffic.count(admitted: use.used, refused: Int64(use.refused))
                 if use.refused > 0 { entry.shortfall.noteRefusal(now: now) }
             }

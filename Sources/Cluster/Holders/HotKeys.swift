@@ -59,7 +59,7 @@ struct HotKeys {
         }
     }
 
-    /// Makes a later ``ask(_:key:asked:now:)`` faster.
+    /// Makes a later ``ask(_:key:asked:requests:now:)`` faster.
     func prefetch(_ id: BucketID) {
         let first = cell(id) & ~1
         prefetchIdentities(near: id)
@@ -111,9 +111,9 @@ struct HotKeys {
     func shortfall(_ id: BucketID) -> Shortfall? { find(id).map { entries[$0]!.shortfall } }
 
     /// Notes that `asked` nanoseconds of virtual time were asked for. Adds the key if there is room.
-    mutating func ask(_ bucket: RequestedBucket, key: KeyBytes, asked: Int64, now: ClockTime) {
+    mutating func ask(_ bucket: RequestedBucket, key: KeyBytes, asked: Int64, requests: Int64 = 1, now: ClockTime) {
         if let cell = find(bucket.id) {
-            entries[cell]!.demand.add(asked)
+            entries[cell]!.demand.add(asked, requests: requests)
             return
         }
         guard let cell = room(for: bucket.id, now: now) else { return }

@@ -75,12 +75,14 @@ struct RuleDirectoryTests {
         #expect(makeDirectory([]).bucket("a", "k") == nil)
     }
 
-    @Test("a bucket carries what its rule says")
-    func fields() throws {
+    @Test("a bucket carries what its rule says", arguments: [false, true])
+    func fields(isShadow: Bool) throws {
         let rule = try Rule(
-            name: "slow", limit: limit(5), onLimit: .delay(2 * second), onIsolation: .share, exact: true, shadow: true)
+            name: "slow", limit: limit(5), onLimit: .delay(2 * second), onIsolation: .share, exact: true,
+            shadow: isShadow)
         let bucket = try #require(makeDirectory([VersionedRule(rule: rule, version: 3)]).bucket("slow", "k"))
-        #expect(bucket.maximumWait == 2 * second && bucket.onIsolation == .share && bucket.isShadow)
+        #expect(bucket.maximumWait == 2 * second && bucket.isShadow == isShadow)
+        #expect(bucket.onIsolation == (isShadow ? .allow : .share))
         #expect(bucket.ruleIndex == 0 && bucket.terms == BucketTerms(rule.limit, isExact: true))
     }
 

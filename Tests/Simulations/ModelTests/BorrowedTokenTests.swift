@@ -35,11 +35,12 @@ struct BorrowedTokenTests {
         #expect(run.disagreement == nil)
     }
 
-    @Test func twoCostlyCallsBorrowNothing() {
+    @Test(arguments: [(5, 5), (9, 1)])
+    func twoCallsBorrowNothing(first: Int, second: Int) {
         let run = ModelRun(Model.Rule("r", rate: .init(10, per: 1, burst: 100)))
         run.take(25, at: 2)
-        run.perform(.hurriedCall(.acquire([permit(5)]), node: 1))
-        run.take(5, at: 1)
+        run.perform(.hurriedCall(.acquire([permit(first)]), node: 1))
+        run.take(second, at: 1)
         run.perform(.wait(seconds: 1))
         #expect(run.look()?.rateRemaining == 98 && run.disagreement == nil)
     }
@@ -109,7 +110,7 @@ struct BorrowedTokenTests {
         rule.plans["b"] = Model.Plan(rate: daily(200))
         let run = ModelRun(rule)
         for step in steps { run.perform(step) }
-        for i in 0..<60 {
+        for i in 0..<81 {
             _ = run.answers(to: .acquire([permit(1)]), at: i % 3)
             run.cluster.run(for: 2_000_000)
         }

@@ -119,6 +119,36 @@ struct PlanRateTests {
         #expect(run.answers(to: .throttle(key: "k", slow, cost: refilled + 10), at: 0)[0].status == .refused)
     }
 
+    private func runWithSlowPlan() -> ModelRun {
+        var rule = Model.Rule(
+            "r", rate: .init(100, per: 1, burst: 5_000), plans: ["slow": Model.Plan(rate: daily(500))])
+        rule.blockFor = 3_600
+        return ModelRun(rule)
+    }
+
+    /// Its range is idle, so the first call waits for the log.
+    @Test func aCrashCostsANearlyIdleKeyNoTokenOfASlowerRate() {
+        let run = runWithSlowPlan()
+        run.perform(.hurriedCall(.acquire([Model.Permit("r", "k")]), node: 0))
+        run.perform(.crash([0, 1, 2]))
+        #expect(run.take(499, plan: "slow").status == .ok)
+    }
+
+    @Test(arguments: [false, true])
+    func whatACrashHasCostUnderASlowerRateBlocksNobody(isHandedOver: Bool) {
+        let run = runWithSlowPlan()
+        run.take(600)
+        run.perform(.crash([0, 1, 2]))
+        run.change(.plan("slow"))
+        run.perform(.wait(seconds: 60))
+        if isHandedOver { run.perform(.restart([0, 1, 2])) }
+        let answer = run.take(100)
+        #expect(answer.status == .refused && answer.blocked == [false])
+        run.change(.reset)
+        run.take(500)
+        #expect(run.take(100).blocked == [true])
+    }
+
     /// The look opens the key at the rule's own rate.
     @Test(arguments: [false, true])
     func theCostOfACrashStaysTimeUnderASlowerRate(isHandedOver: Bool) {

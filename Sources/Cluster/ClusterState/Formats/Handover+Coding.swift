@@ -18,9 +18,11 @@ extension ByteWriter {
             writer.write(piece.end.ns)
         }
         write(handover.hasAllPieces)
-        write(each: handover.usage) { writer, usage in
-            writer.write(usage.key)
-            writer.write(usage.tat.ns)
+        for list in [handover.usage, handover.slowedKeys] {
+            write(each: list) { writer, usage in
+                writer.write(usage.key)
+                writer.write(usage.tat.ns)
+            }
         }
         write(each: handover.turns) { writer, turn in
             writer.write(turn.key)
@@ -50,10 +52,7 @@ extension ByteReader {
             return Handover.Piece(key: key, kind: kind, start: try reader.readPoint(), end: try reader.readPoint())
         }
         handover.hasAllPieces = try readBool()
-        handover.usage = try readEach(limit: Handover.maximumPieces, bytesEach: 24) {
-            (reader: inout ByteReader) throws(DecodingFailure) -> Handover.Usage in
-            Handover.Usage(key: try reader.readBucketID(), tat: try reader.readPoint())
-        }
+        (handover.usage, handover.slowedKeys) = (try readUsage(), try readUsage())
         handover.turns = try readEach(limit: Handover.maximumReservations, bytesEach: 56) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Handover.Turn in
             var turn = Handover.Turn(
@@ -66,5 +65,12 @@ extension ByteReader {
             return turn
         }
         return handover
+    }
+
+    private mutating func readUsage() throws(DecodingFailure) -> [Handover.Usage] {
+        try readEach(limit: Handover.maximumPieces, bytesEach: 24) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> Handover.Usage in
+            Handover.Usage(key: try reader.readBucketID(), tat: try reader.readPoint())
+        }
     }
 }

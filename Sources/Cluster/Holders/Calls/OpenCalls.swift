@@ -58,8 +58,7 @@ struct OpenCalls {
         /// When the verdict came.
         var heard: ClockTime = .distantPast
         var admission: AdmissionID?
-        /// See ``Verdict/isCertain``.
-        var isCertain: Bool = false
+        var crashCost: Verdict.CrashCost = .time
 
         init(_ kind: Kind, of call: Call?, permit: Int = 0, now: ClockTime) {
             (self.kind, self.call, self.permit, since) = (kind, call, permit, now)

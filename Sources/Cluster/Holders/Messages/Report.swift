@@ -241,6 +241,15 @@ public struct Verdict: Hashable, Sendable, BitwiseCopyable {
         case overloaded = 6
     }
 
+    /// Whether a crash may have cost the bucket some of its tokens. The values are flags beside the outcome.
+    package enum CrashCost: UInt8, Sendable, BitwiseCopyable {
+        /// Up to six seconds of its refill, if there was a crash.
+        case time = 0
+        /// Any part, since its rate has become slower.
+        case tokens = 8
+        case nothing = 16
+    }
+
     public var firstTicket: UInt64
     public var count: UInt32
     public var outcome: Outcome
@@ -254,8 +263,8 @@ public struct Verdict: Hashable, Sendable, BitwiseCopyable {
     public var refusalTat: AxisTime
     /// The epoch of the spans, for requests that gather; 0 otherwise.
     public var epoch: UInt64 = 0
-    /// Whether no crash has cost the bucket any of its tokens. For nodes only, and from log format 12 on.
-    package var isCertain: Bool = false
+    /// For nodes only, and from log format 12 on.
+    package var crashCost: CrashCost = .time
 
     public init(
         firstTicket: UInt64, count: UInt32, outcome: Outcome, admitted: UInt32 = 0, axis: AxisTime = .never,

@@ -13,7 +13,7 @@ extension Tenure {
         bucket.record = BucketRecord(tat: axis, proposed: old.proposed, loweredAt: old.loweredAt, tag: old.tag)
         // Usage from before the upgrade must not be carried over again.
         (bucket.record.carriedOver, bucket.record.mayFall) = (AxisTime(ns: 0), true)
-        crashCosts.shorten(of: bucket.id, to: axis)
+        crashCosts.move(of: bucket.id, to: AxisSpan(start: axis, end: axis))
         passSlack(of: &bucket, log: log, axis: axis)
         returned.forget(bucket.id)
         inheritedSpans[bucket.id] = nil

@@ -154,7 +154,7 @@ extension Owner {
         guard waiter.group.time > 0, waiter.group.purpose != .giveBack else {  // read-only
             var look = Verdict(looking: waiter.group, at: axis, tat: tenures[range].shownTat(of: bucket, axis: axis))
             look.refusalTat = look.tat - tenures[range].borrowedTime(of: bucket.id, axis: axis)
-            look.isCertain = bucket.record.isCertain(in: state.format)
+            look.crashCost = tenures[range].crashCost(of: bucket, in: state.format, axis: axis)
             give(look, to: waiter.conversation)
             return false
         }
@@ -212,7 +212,7 @@ extension Owner {
             if decided > ruling.admitted {
                 verdict.refusalTat = tenures[range].refusalTat(
                     standing, closed: closed, for: group, of: bucket, axis: axis)
-                verdict.isCertain = bucket.record.isCertain(in: state.format)
+                verdict.crashCost = tenures[range].crashCost(of: bucket, in: state.format, axis: axis)
             } else if group.purpose == .charge {
                 verdict.refusalTat = standing - tenures[range].borrowedTime(of: bucket.id, axis: axis)
             }

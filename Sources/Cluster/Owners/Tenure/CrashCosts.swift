@@ -1,28 +1,51 @@
+import ClusterState
+import Holders
 import LimiterCore
 
-/// For each key, the part of its usage that is there only because a crashed owner may have handed it out without a
-/// bound. It drains first, and stays time under a slower rate (docs/internals/proof.md, "Rules that change").
-///
-/// It has only keys that were opened within six seconds of a crash, and only for that long.
+/// What a crash has cost keys, as far as that matters under a slower rate (docs/internals/proof.md, "Rules that
+/// change").
 struct CrashCosts {
-    private var ends: [BucketID: AxisTime] = [:]
-    private var lastEnd: AxisTime = .never
+    /// Where the part of a key's usage ends that a crashed owner may have handed out without a bound. It drains first,
+    /// and stays time. Only keys that were opened within six seconds of a crash are here, and only for that long.
+    private var slackEnds: [BucketID: AxisTime] = [:]
+    private var lastSlackEnd: AxisTime = .never
+    /// The keys for which a slower rate may have made tokens of the rest, and when those have drained.
+    private var slowed: [BucketID: AxisTime] = [:]
 
     func time(of id: BucketID, at axis: AxisTime) -> Int64 {
-        axis < lastEnd ? max(0, (ends[id] ?? axis) - axis) : 0
+        axis < lastSlackEnd ? max(0, (slackEnds[id] ?? axis) - axis) : 0
     }
 
     mutating func add(_ time: Int64, to id: BucketID, at axis: AxisTime) {
-        guard time > 0 else { return }
         let end: AxisTime = axis + self.time(of: id, at: axis) + time
-        (ends[id], lastEnd) = (end, max(lastEnd, end))
+        (slackEnds[id], lastSlackEnd) = (end, max(lastSlackEnd, end))
     }
 
-    mutating func shorten(of id: BucketID, to end: AxisTime) {
-        if let old = ends[id] { ends[id] = min(old, end) }
+    func hasTokens(of id: BucketID, at axis: AxisTime) -> Bool { !slowed.isEmpty && slowed[id] ?? axis > axis }
+
+    mutating func noteTokens(of id: BucketID, until end: AxisTime) {
+        if slowed.count < Handover.maximumPieces || slowed[id] != nil { slowed[id] = end }
     }
+
+    /// Moves a key's costs to where its usage now lies. Its slack ends by its start.
+    mutating func move(of id: BucketID, to usage: AxisSpan) {
+        if let old = slackEnds[id] { slackEnds[id] = min(old, usage.start) }
+        if slowed[id] != nil { slowed[id] = usage.end }
+    }
+
+    /// The keys that have tokens of a crash, for a release.
+    var slowedKeys: [Handover.Usage] { slowed.keys.sorted().map { Handover.Usage(key: $0, tat: slowed[$0]!) } }
 
     mutating func expire(at axis: AxisTime) {
-        if axis >= lastEnd { ends = [:] }
+        if axis >= lastSlackEnd { slackEnds = [:] }
+        if !slowed.isEmpty { slowed = slowed.filter { $0.value > axis } }
+    }
+}
+
+extension Tenure {
+    /// What a bucket's verdicts say of that. Holders of earlier formats can read only one value.
+    func crashCost(of bucket: OwnedBucket, in format: Format, axis: AxisTime) -> Verdict.CrashCost {
+        guard format >= .calls else { return .time }
+        return crashCosts.hasTokens(of: bucket.id, at: axis) ? .tokens : bucket.record.isEstimate ? .time : .nothing
     }
 }

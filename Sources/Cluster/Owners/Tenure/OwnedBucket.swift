@@ -38,9 +38,6 @@ struct BucketRecord: BitwiseCopyable, Sendable {
     var hasLent: Bool { loans != .nothing }
     var hearsOfSpending: Bool { loans == .reported }
 
-    /// The ``Verdict/isCertain`` of its verdicts. Holders of earlier formats cannot read that.
-    func isCertain(in format: Format) -> Bool { !isEstimate && format >= .calls }
-
     /// Whether its spent span is all that the key has used.
     func isAllSpent(at axis: AxisTime) -> Bool { tat <= axis || spentStart <= axis && spentEnd == tat }
 }

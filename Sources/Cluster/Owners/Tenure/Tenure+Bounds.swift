@@ -25,7 +25,10 @@ extension Tenure {
             bound = max(bound, min(queued, bucket.terms.emptyTat(at: axis)))
         }
         // Each cover wakes those that wait. If they all asked again, a backlog of bounds would never drain.
-        if isNew || bucket.record.proposed < end + ahead / 2 { propose(bound, for: &bucket) }
+        // Within the slack, a new horizon is enough. After a crash, a bound would count as used.
+        if isNew ? end > axis + parameters.slack(of: bucket.terms) : bucket.record.proposed < end + ahead / 2 {
+            propose(bound, for: &bucket)
+        }
         bucket.isAwaited = true
         if isCovered, bucket.terms.hasOneToken(in: ahead) { preparesUntil = axis + Tenure.preparingTime }
     }

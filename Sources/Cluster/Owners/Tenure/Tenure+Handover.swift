@@ -42,7 +42,9 @@ extension Tenure {
         }
         let room: Int = Handover.maximumReservations - handover.reservations.count
         handover.turns = turns.handover(of: named, limit: room, axis: axis)
-        handover.usage = Array(knownUsage(axis: axis).prefix(Handover.maximumPieces - handover.pieces.count))
+        let places: Int = Handover.maximumPieces - handover.pieces.count
+        handover.usage = Array(knownUsage(axis: axis).prefix(places))
+        handover.slowedKeys = Array(crashCosts.slowedKeys.prefix(places - handover.usage.count))
         return handover
     }
 
@@ -83,6 +85,7 @@ extension Tenure {
         reserved = ReservedTokens(handover?.reservations ?? [])
         let byKey: [BucketID: [Handover.Piece]] = Dictionary(grouping: handover?.pieces ?? [], by: \.key)
         for id in byKey.keys.sorted() { inherit(byKey[id]!, of: id, log: log, axis: axis) }
+        for slowed in handover?.slowedKeys ?? [] { crashCosts.noteTokens(of: slowed.key, until: slowed.tat) }
         for usage in handover?.usage ?? [] { inherit(usage, log: log, axis: axis) }
     }
 

@@ -7,8 +7,8 @@ import LimiterCore
 // (design, section 7).
 
 extension Tenure {
-    /// A bucket's usage without what a crash has cost, and where it begins at the rate of `tag`. A second of a fast rate
-    /// may be years of a slow one, so that cost takes no longer than before.
+    /// A bucket's usage without what a crash has cost, and where it begins at the rate of `tag`. A second of a fast
+    /// rate may be years of a slow one, so that cost takes no longer than before.
     private func usage(of bucket: OwnedBucket, at tag: LimitTag, axis: AxisTime) -> (start: AxisTime, time: Int64) {
         let all: Int64 = max(0, shownTat(of: bucket, axis: axis) - axis)
         let cost: Int64 = min(all, crashCosts.time(of: bucket.id, at: axis))
@@ -86,7 +86,10 @@ extension Tenure {
         if inherited[bucket.id] != nil {
             inherited[bucket.id] = new.spentEnd - tags[old.tag].convert(ownSpentTime(of: bucket, axis: axis), to: tag)
         }
-        crashCosts.shorten(of: bucket.id, to: start)
+        crashCosts.move(of: bucket.id, to: AxisSpan(start: start, end: lent.end))
+        // A crash's cost stays in a bucket until all that was in it has drained.
+        let mayHaveCost: Bool = old.isEstimate && (axis < crashedUntil || axis - log.floor <= old.tat - axis)
+        if mayHaveCost, lent.end > old.tat { crashCosts.noteTokens(of: bucket.id, until: lent.end) }
         reserveTurns(of: bucket.id, axis: axis) { _ in true }
         reserved.convert(of: bucket.id, from: tags[old.tag], to: tag, axis: axis)
         permitSpans.convert(of: bucket.id, from: tags[old.tag], to: tag, hasLent: old.hasLent, axis: axis)

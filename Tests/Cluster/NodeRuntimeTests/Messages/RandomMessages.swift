@@ -168,7 +168,7 @@ extension SplitMix64 {
             admitted: number(), axis: axis(), tat: tat)
         verdict.refusalTat = chance(oneIn: 2) ? tat : axis()
         verdict.epoch = chance(oneIn: 2) ? 0 : number()
-        verdict.isCertain = chance(oneIn: 2)
+        verdict.crashCost = [.time, .tokens, .nothing][Int(below(3))]
         return verdict
     }
 }
