@@ -308,8 +308,7 @@ package struct ScriptGenerator {
     private mutating func quotas() -> [Model.Quota] {
         (0..<pick([0, 0, 1, 1, 1, 2])).map { _ in
             let tokens: Int = chance(5) ? 0 : tokens()
-            // Up to 64 tokens, a sliding quota is exact.
-            guard chance(85) else { return Model.Quota(min(64, tokens), per: .sliding(pick([20, 7_200]))) }
+            guard chance(85) else { return Model.Quota(tokens, per: .sliding(pick([20, 7_200]))) }
             return Model.Quota(tokens, per: period(), countsRefused: chance(8))
         }
     }

@@ -5,7 +5,7 @@ import Testing
 @testable import Accounts
 
 struct SlidingQuotaTests {
-    @Test(arguments: [(5, 0), (64, 0), (400, hour / 64)] as [(Int64, Int64)])
+    @Test(arguments: [(5, 0), (64, 0), (129, 0), (400, hour / 64)] as [(Int64, Int64)])
     func noIntervalHasMoreAndNoTokenComesBackLate(tokens: Int64, lateness: Int64) throws {
         var ledger = Ledger(rule(quota(tokens, .sliding(hour))))
         var (random, times): (SplitMix64, [Int64]) = (SplitMix64(seed: 1), [])
@@ -19,5 +19,27 @@ struct SlidingQuotaTests {
         }
         let bytes = ledger.bytes.count
         #expect((900..<1_400).contains(times.count) && bytes < 1_700)
+    }
+
+    @Test func aBurstIsBackAPeriodAfterItsLastRequest() {
+        var ledger = Ledger(rule(quota(400, .sliding(hour))))
+        for _ in 0..<400 {
+            ledger.ask()
+            ledger.wait(second / 100)
+        }
+        ledger.wait(hour)
+        #expect(ledger.ask(cost: 400).admitted == 1)
+    }
+
+    @Test func returnedTokensLeaveTheTimesThatTheyWereJoinedTo() {
+        var ledger = Ledger(rule(quota(400, .sliding(hour))))
+        let answers = (0..<400).map { _ in
+            ledger.wait(second)
+            return ledger.ask()
+        }
+        for answer in answers.dropLast(10) { ledger.putBack(1, of: answer) }
+        #expect(ledger.look()[0].used == 10)
+        ledger.wait(hour - 7 * second / 2)
+        #expect(ledger.look()[0].used == 4)
     }
 }

@@ -53,7 +53,7 @@ struct WindowCounts {
     /// The tokens of a sliding quota that have not come back.
     private func usage(of quota: Quota, at request: SeenRequest) -> Int64 {
         let length: Int64 = quota.period.length
-        let late: Int64 = quota.tokens > SlidingUsage.parts ? length / SlidingUsage.parts : 0
+        let late: Int64 = quota.tokens > SlidingUsage.maximumCount ? length / SlidingUsage.parts : 0
         return slides[quota.period.counter, default: []].lazy.filter {
             doubt == .countAsUsed
                 ? $0.heard + length + late > request.asked

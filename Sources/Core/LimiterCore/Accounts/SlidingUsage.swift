@@ -2,7 +2,8 @@ package import Basics
 
 /// When the used tokens of a sliding quota come back, by the cluster's clock.
 ///
-/// The first 64 times are exact. Further ones are rounded up to a 64th of the period, so there are at most 129.
+/// It keeps 129 exact times. To make room for another, the oldest two that lie in the same 64th of the period become
+/// the later one. A period touches 65 of those parts, so the newest 64 times always stay exact.
 package struct SlidingUsage: Hashable, Sendable {
     private struct Entry: Hashable, Sendable {
         var end: Int64
@@ -13,8 +14,7 @@ package struct SlidingUsage: Hashable, Sendable {
     private var entries: [Entry] = []
 
     package static let parts: Int64 = 64
-    /// A step of the clock moves the rounded times off their grid, which can add some.
-    private static let maximumCount: Int = 256
+    package static let maximumCount: Int = 2 * Int(parts) + 1
 
     package init() {}
 
@@ -38,23 +38,19 @@ package struct SlidingUsage: Hashable, Sendable {
     }
 
     package mutating func take(_ tokens: Int64, at time: Int64, for length: Int64) {
-        let end: Int64 = entries.count < SlidingUsage.parts ? time + length : SlidingUsage.rounded(time, length)
-        let at: Int = entries.firstIndex { $0.end >= end } ?? entries.count
-        if entries.count < SlidingUsage.maximumCount, at == entries.count || entries[at].end > end {
-            entries.insert(Entry(end: end, tokens: tokens), at: at)
-        } else {
-            let next: Int = min(at, entries.count - 1)
-            entries[next] = Entry(
-                end: max(end, entries[next].end), tokens: (Amount(entries[next].tokens) + tokens).value)
-        }
+        entries.append(Entry(end: max(time + length, lastEnd ?? 0), tokens: tokens))
+        let last: Int = entries.count - 1
+        if last > 0, entries[last - 1].end == entries[last].end { return joinNext(last - 1) }
+        guard entries.count > SlidingUsage.maximumCount else { return }
+        let part: Int64 = length / SlidingUsage.parts
+        joinNext((0..<last).first { entries[$0].end / part == entries[$0 + 1].end / part } ?? 0)
     }
 
     /// Takes back tokens that were taken at `time`, unless they have come back by themselves.
     package mutating func giveBack(_ tokens: Int64, takenAt time: Int64, for length: Int64, now: Int64) {
-        guard now < time + length,
-            let at = entries.firstIndex(where: {
-                $0.end == time + length || $0.end == SlidingUsage.rounded(time, length)
-            })
+        let end: Int64 = time + length
+        guard now < end, let at = entries.firstIndex(where: { $0.end >= end }),
+            entries[at].end - end < length / SlidingUsage.parts
         else { return }
         entries[at].tokens -= tokens
         if entries[at].tokens <= 0 { entries.remove(at: at) }
@@ -64,9 +60,9 @@ package struct SlidingUsage: Hashable, Sendable {
         for i in entries.indices { entries[i].end = moved(entries[i].end) }
     }
 
-    private static func rounded(_ time: Int64, _ length: Int64) -> Int64 {
-        let part: Int64 = length / parts
-        return (time + length + part - 1) / part * part
+    private mutating func joinNext(_ at: Int) {
+        let tokens: Int64 = entries.remove(at: at).tokens
+        entries[at].tokens = (Amount(entries[at].tokens) + tokens).value
     }
 
     package func encode(into writer: inout ByteWriter) {
