@@ -65,11 +65,14 @@ extension Model {
             let whole: Range<Double> = period.window(at: now)
             (opened, end) = (now, whole.upperBound)
             guard let last else { return }
-            // The last one can be billed until the next one ends, which a sliver has joined.
-            let next: Double = period.window(at: last.end).upperBound
-            guard now < (10 * (next - last.end) < period.length ? period.window(at: next).upperBound : next) else {
-                return
-            }
+            // The last one can be billed until the next one ends, which a sliver has joined. Under another calendar,
+            // that may be over before anybody has used it, so the bill stays for a period.
+            let next: Range<Double> = period.window(at: last.end)
+            let isSliver: Bool = 10 * (next.upperBound - last.end) < period.length
+            guard
+                now < (isSliver ? period.window(at: next.upperBound) : next).upperBound
+                    || next.lowerBound < last.end && now < last.end + period.length
+            else { return }
             (previousUsed, previousOpened) =
                 now < last.end ? (last.previousUsed, last.previousOpened) : (last.used, last.opened)
             // It does not begin before the last one has ended, and has tokens in proportion to its length.
@@ -124,9 +127,10 @@ extension Model {
         }
 
         /// A reset leaves no window open. What the one before has used stays, for its bill.
-        func afterReset() -> Window? {
+        func afterReset(at now: Double) -> Window? {
             var window: Window = self
-            (window.used, window.fromCredits, window.granted, window.isReset) = (0, 0, 0, true)
+            window.set(used: 0, at: now)
+            (window.fromCredits, window.granted, window.isReset) = (0, 0, true)
             return previousUsed > 0 ? window : nil
         }
     }

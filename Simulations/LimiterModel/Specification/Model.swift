@@ -138,9 +138,8 @@ package struct Model {
                 self[name].windows[.calendar(.month)] = nil
             }
             for (period, tokens) in limits.periods {
-                self[name].windows[period.counter] = window(of: name, period, tokens: tokens).afterReset()
+                self[name].windows[period.counter] = window(of: name, period, tokens: tokens).afterReset(at: now)
             }
-            for id in reservations.keys where reservations[id]!.permit.name == name { reservations[id]!.windows = [:] }
         }
         return Answer(.ok, state: state(of: name, self.limits(of: name, plan: plan)!))
     }

@@ -122,17 +122,20 @@ extension AccountTable {
     private mutating func reset(_ customer: Customer, by limits: AccountLimits) -> [Quota] {
         let account: BucketID = customer.account
         store(nil as Block?, as: account)
-        reservations.update(of: account) { $0.forget(account) }
+        reservations.update(of: account) { $0.forgetRate(of: account) }
         let own: ShortList<CounterTerms> = allCounters(of: account, by: limits)
         for end in CallerWindow.endsInRules {
             let id: BucketID = CounterTerms(end.period!, quota: nil, of: account, limit: LimitNumber(limits)).id
-            if counters[id] != nil, !own.contains(where: { $0.id == id }) { store(nil as Counter?, as: id) }
+            guard !own.contains(where: { $0.id == id }) else { continue }
+            reservations.update(of: account) { $0.forget(counter: id, since: 0) }
+            if counters[id] != nil { store(nil as Counter?, as: id) }
         }
         var forgotten: [Quota] = []
         for terms in own where counter(terms.id, at: clock) != nil {
             var window: Window = window(terms, at: clock)
             var counter: Counter = window.counter
             if let usage = window.usage { forgotten.append(usage) }
+            reservations.update(of: account) { $0.forget(counter: terms.id, since: counter.start) }
             (counter.used, counter.granted, counter.start, counter.isReset) = (0, 0, clock.time, knowsCalls)
             if knowsCalls { counter.lentUntil = 0 }
             (window.counter, window.fromCredits) = (counter, 0)

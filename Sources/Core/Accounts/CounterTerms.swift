@@ -71,6 +71,13 @@ struct CounterTerms {
         return next - last < (period?.length ?? 0) / 10 ? end(ofWindowAt: next) : next
     }
 
+    /// Until when a window with this end is the previous one, if no other opens. Under another calendar, the next
+    /// window may be over already, and must not take the bill with it.
+    private func end(ofExportAfter last: Int64) -> Int64 {
+        let isOtherCalendar: Bool = period?.unit != nil && end(ofWindowAt: max(0, last - 1)) != last
+        return max(end(ofWindowAfter: last), isOtherCalendar ? last + period!.length : 0)
+    }
+
     /// The beginning of a whole window of a rule's period.
     func start(ofWindowEnding last: Int64) -> Int64 {
         guard period!.unit != nil else { return max(0, last - period!.length) }
@@ -116,7 +123,7 @@ struct CounterTerms {
         if let known, time < known.end, !known.isReset { return (known, true) }
         var new = Counter(start: time, end: end(ofWindowAt: time), limit: limit)
         guard let known, !limit.isOfCaller,
-            time < (keepsEnds ? end(ofWindowAfter: known.end) : end(ofWindowAt: known.end))
+            time < (keepsEnds ? end(ofExportAfter: known.end) : end(ofWindowAt: known.end))
         else { return (new, false) }
         new.previousUsed = time < known.end ? known.previousUsed : known.used
         if keepsEnds, !known.isReset { shorten(&new, toBeginAt: known.end) }

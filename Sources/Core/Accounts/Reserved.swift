@@ -68,10 +68,15 @@ public struct Reserved: Hashable, Sendable {
         }
     }
 
-    /// Notes that a key was reset, which has returned its tokens already.
-    mutating func forget(_ account: BucketID) {
-        for i in parts.indices where parts[i].account == account {
-            (parts[i].rate, parts[i].limits, parts[i].counters) = (nil, nil, [])
+    /// Notes that a key was reset, which has returned the tokens of its rate already.
+    mutating func forgetRate(of account: BucketID) {
+        for i in parts.indices where parts[i].account == account { parts[i].rate = nil }
+    }
+
+    /// Notes that a counter's usage since this time was replaced. An earlier window still gets its rest.
+    mutating func forget(counter: BucketID, since time: Int64) {
+        for i in parts.indices where parts[i].time >= time {
+            parts[i].counters = parts[i].counters.map { $0 == counter ? nil : $0 }
         }
     }
 }

@@ -98,6 +98,18 @@ struct ExportTests {
             ])
     }
 
+    @Test(arguments: [(5, false, 35), (20, true, 31)] as [(Int, Bool, Int64)])
+    func aLateChangeOfTheBillingDayNeitherLosesNorOverlapsTheLastBill(startDay: Int, resets: Bool, start: Int64) {
+        var ledger = Ledger(api)
+        ledger.take(50)
+        ledger.wait(36 * day)
+        ledger.change(.startDay(startDay))
+        if resets { ledger.change(.reset) }
+        ledger.take(1)
+        let lines = ledger.usage(.previous) + ledger.usage(.current)
+        #expect(lines.map { [($0.start - newYear) / day, $0.used] } == [[0, 50], [start, 1]])
+    }
+
     @Test func aFinalFigureNeverChanges() {
         var ledger = Ledger(api)
         ledger.wait(31 * day - second)

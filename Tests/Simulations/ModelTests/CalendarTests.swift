@@ -46,4 +46,18 @@ struct CalendarTests {
             #expect(run.look()?.quotas.first?.end == Double(february20 - 10) + 23 * hour)
         }
     }
+
+    @Test(arguments: [false, true])
+    func aCalendarWhoseFirstWindowIsOverKeepsTheLastBill(isUsed: Bool) {
+        let run = ModelRun(Model.Rule("r", quotas: monthly(100)), start: december29)
+        run.take(50)
+        run.perform(.wait(seconds: 7 * day))
+        run.change(.startDay(5))
+        if isUsed { #expect(run.take(100).status == .ok) }
+        let previous = [0, 25, 7].map { days in
+            run.perform(.wait(seconds: days * day))
+            return run.look()?.quotas[0].previousUsed
+        }
+        #expect(previous == [50, 50, isUsed ? 100 : 0] && run.disagreement == nil)
+    }
 }

@@ -115,4 +115,15 @@ struct ClusterReservationTests {
         run.call(.commit(id: 1, actual: 5))
         #expect(run.look()?.quotas.map { [$0.used, $0.previousUsed] } == [[70, 5]])
     }
+
+    @Test func aResetLeavesItsRestToTheWindowBefore() {
+        let run = ModelRun(Model.Rule("r", quotas: [Model.Quota(100, per: .calendar(.minute))]))
+        run.reserve(80, as: 1)
+        run.perform(.wait(seconds: 60))
+        run.reserve(30, as: 2)
+        run.change(.reset)
+        run.take(40)
+        for id in [1, 2] { run.call(.commit(id: id, actual: 10)) }
+        #expect(run.look()?.quotas.map { [$0.used, $0.previousUsed] } == [[40, 10]] && run.disagreement == nil)
+    }
 }

@@ -76,6 +76,8 @@ extension AccountTable {
         if clock.time < stored.end {
             if let known, !stored.isReset { bill.current.start = known.current.start }
             bill.previous = known?.previous ?? billed(Counter(start: 0, end: 0, limit: terms.limit), end: current.start)
+            // A reset may have brought another calendar, but no two bills overlap.
+            if stored.isReset, stored.previousUsed > 0 { bill.current.start = max(current.start, bill.previous.end) }
         } else {
             bill.previous = known?.current ?? billed(stored, end: stored.end)
             if terms.isFixed, clock.time < terms.end(ofWindowAfter: stored.end) { bill.current.start = stored.end }

@@ -65,12 +65,8 @@ extension AccountTable {
     /// back to it.
     mutating func setUsage(of customer: Customer, in terms: CounterTerms, to used: Int64) -> Quota? {
         var window: Window = window(terms, at: clock)
-        let (opened, replaced): (Int64, Quota?) = (window.counter.start, window.usage)
-        reservations.update(of: customer.account) { reserved in
-            for i in reserved.parts.indices where reserved.parts[i].time >= opened {
-                reserved.parts[i].counters = reserved.parts[i].counters.map { $0 == terms.id ? nil : $0 }
-            }
-        }
+        let replaced: Quota? = window.usage
+        reservations.update(of: customer.account) { $0.forget(counter: terms.id, since: window.counter.start) }
         // Credits have paid for the last tokens, so those go first.
         window.fromCredits = max(0, window.fromCredits - max(0, window.counter.used - used))
         (window.counter.used, window.counter.start) = (used, clock.time)
