@@ -91,7 +91,8 @@ extension Holder {
             conversations[i].waiting += 1
             deadlines.insert(ticket, at: waiting.deadline)
             let place = place(of: waiting.request, in: &items, now: now)
-            let mayRefund: Bool = waiting.request.gathers && waiting.step != nil && knowsCalls && !role.isClient
+            let needsSpan: Bool = waiting.request.gathers || waiting.request.maximumWait > 0
+            let mayRefund: Bool = needsSpan && waiting.step != nil && knowsCalls && !role.isClient
             items[place].add(waiting.request, ticket: ticket, reservation: waiting.reservation, mayRefund: mayRefund)
             guard var refund = waiting.step?.refund else { continue }
             refund.epoch = epochs[waiting.request.bucket.range.index]

@@ -52,6 +52,18 @@ import Testing
         }
     }
 
+    @Test func aRepeatedChargeTellsTheDebtOfItsRate() async throws {
+        try await run { (bench) async throws in
+            let limit = try Limit(tokens: 100, per: 86_400_000_000_000, burst: 100)
+            _ = try await bench.control.apply([Rule(name: "sold", limit: limit)], by: "test")
+            for _ in 0..<2 {
+                let answer = try await bench.call("POST", "/v1/charge", call(150), headers: ["Idempotency-Key: a"])
+                let debt = answer.body.firstMatch(of: #/"debtMs":(\d+)/#).flatMap { Int($0.1) } ?? 0
+                #expect((43_000_000...43_200_000).contains(debt), "\(answer)")
+            }
+        }
+    }
+
     @Test func aRepeatPassesAlthoughItsPlanIsGone() async throws {
         try await run { (bench) async throws in
             let rule = try Rule(name: "sold", limit: .unlimited)

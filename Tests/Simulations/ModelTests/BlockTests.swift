@@ -71,4 +71,13 @@ struct BlockTests {
         let answers = (0..<60).flatMap { _ in run.answers(to: one, at: 0) }
         #expect(answers.dropFirst(3).allSatisfy { (1_195...1_200).contains($0.retryAfter) })
     }
+
+    /// The fourteenth call would wait for half a second, and the later ones for longer.
+    @Test func callsThatLoseAtTheQuotaReturnTheirShortTurnsToo() {
+        var rule = Model.Rule("r", rate: .init(40, per: 10), quotas: monthly(4))
+        rule.delay = 3_600
+        let run = ModelRun(rule)
+        run.perform(.call(.acquire([Model.Permit("r", "k", cost: 3)]), node: 1, times: 30))
+        #expect(run.look()?.rateRemaining == 40 && run.disagreement == nil)
+    }
 }

@@ -61,7 +61,8 @@ extension Holder {
         case .reserve?: joint.reservation = earlier.firstResult
         case .end(_, let actual)?: joint.end = JointAnswer.End(max(0, actual), of: Int64(clamping: earlier.firstResult))
         case .acquire?, nil:
-            guard !isConflict, let view = call.steps.permits[0].account?.view else { break }
+            guard !isConflict, call.waiting.request.purpose != .charge, let view = call.steps.permits[0].account?.view
+            else { break }
             decision.dueIn = min(view.time(until: Int64(clamping: earlier.firstResult), now: now), Rule.maximumDelay)
             decision.noteTurn(now: now)
             call.firstResult = earlier.firstResult
@@ -95,7 +96,7 @@ extension Holder {
                     span, used: used, bucket: bucket, reservation: reservation,
                     isReported: store.withTable(for: bucket.id) { $0.isSettled(span, of: bucket.id) }))
         } else if knowsCalls, permit.taken != nil {
-            let hasTurn: Bool = permit.rate?.turn ?? .distantPast > .distantPast
+            let hasTurn: Bool = permit.takes && reservation == 0 && permit.rate?.dueIn ?? 0 > 0
             let id: UInt64 = hasTurn ? permit.admission?.value ?? 0 : reservation
             refund(part(for: permit), used: used, as: id, for: nil, store: store, now: now)
         }

@@ -103,6 +103,9 @@ struct PermitProgress {
     func replay(now: ClockTime) -> Decision {
         var look: Decision? = rate
         if look != nil { (look!.outcome, look!.retryAfter, look!.dueIn) = (.allowed, -1, 0) }
+        if request.purpose == .charge, let rate, let bucket {
+            look!.dueIn = Loans.wait(max(0, rate.resetAfter - bucket.room), borrowed: rate.borrowed)
+        }
         var decision: Decision =
             account?.view.decision(after: account!.spent, tokens: 0, rate: look, now: now)
             ?? Decision(outcome: .allowed, limit: request.bucket.burst)

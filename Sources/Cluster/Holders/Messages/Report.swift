@@ -13,7 +13,7 @@ public struct WaitingGroup: Hashable, Sendable, BitwiseCopyable {
     public var maximumWait: Int64
     /// Whether an admitted request gets its span, so that its holder can put it back among its allowances.
     public var gathers = false
-    /// Whether they can do without their spans, because their holder can return the tokens by a ``Refund``.
+    /// Whether their calls may yet be refused, and then return the tokens by a ``Refund``. They can do without spans.
     package var mayRefund: Bool = false
     public var priority: Priority
     /// The part of the bucket that they cannot use, in nanoseconds of virtual time. A node sets this for a client that

@@ -167,7 +167,9 @@ extension Owner {
             return false
         }
         var waiter: Tenure.Waiter = waiter
-        if waiter.group.mayRefund, !tenures[range].mayGather(waiter.group, axis: axis) { waiter.group.gathers = false }
+        if waiter.group.gathers, waiter.group.mayRefund {
+            waiter.group.gathers = tenures[range].mayGather(waiter.group, axis: axis)
+        }
         var rest = reuse(waiter, in: range, &bucket, closed: closed, state: state, now: now)
         var isAnyRefused = false
         let atOnce = tenures[range].dueAtOnce(rest.group, of: bucket, closed: closed, axis: axis)

@@ -65,7 +65,8 @@ extension Tenure {
             let due: AxisTime = end - bucket.terms.tolerance
             guard
                 due - axis > Decision.shortWait
-                    || due > axis && turns.hasRoomForShortWait && mayGetTimeBack(bucket, axis: axis)
+                    || due > axis && turns.hasRoomForShortWait
+                        && (waiter.group.mayRefund || mayGetTimeBack(bucket, axis: axis))
             else { continue }
             let id: AdmissionID = waiter.admission(Int(k), axis: axis)
             turns.add(Handover.Turn(key: bucket.id, id: id.value, start: end - waiter.group.time, end: end, due: due))
@@ -87,10 +88,12 @@ extension Tenure {
     }
 
     /// Counts all of a key's usage as spent if only turns that have come are missing. They drain before a reservation.
-    func spendDueTurns(of bucket: inout OwnedBucket, upTo end: AxisTime, axis: AxisTime) {
-        guard !bucket.record.mayFall, !bucket.record.hasLent, axis >= inheritedUntil, turns[bucket.id].isEmpty,
+    mutating func spendDueTurns(of bucket: inout OwnedBucket, upTo end: AxisTime, axis: AxisTime) {
+        guard !bucket.record.mayFall, !bucket.record.hasLent, axis >= inheritedUntil,
+            turns[bucket.id].allSatisfy({ $0.lag == 0 && $0.due <= axis }),
             inheritedSpans[bucket.id] == nil, returned.parts(of: bucket.id, at: axis).isEmpty
         else { return }
+        reserveTurns(of: bucket.id, axis: axis) { _ in true }
         (bucket.record.spentStart, bucket.record.spentEnd) = (axis, end)
     }
 
