@@ -105,14 +105,19 @@ extension NodeRuntime {
             "the memory for keys is used up, with \(state.accounts.counts.plans) stored plans: raise --key-memory")
     }
 
-    /// One of the token buckets of the request's key; nil if it can have none. They all share the owner's record.
+    /// One of the token buckets of the request's key; nil if it can have none. They all share the owner's record. That
+    /// of its own plan comes first, since a crash costs each rate another time.
     private func anyRate(for request: KeyRequest) -> RequestedBucket? {
         guard let directory, let place = directory.rules.place(ofRule: request.rule) else { return nil }
         let policy: AccountPolicy = directory.policies[place]
         // A reset must not happen by half, so what the log would refuse does not reach the owner.
         if let plan = request.plan, policy.index(of: PlanID(name: plan)) == nil { return nil }
         let hasOverrides: Bool = !directory.rules[place].rule.overrides.isEmpty
-        let tier: Int? = policy.tiers.firstIndex { $0.limit != nil } ?? (hasOverrides ? 0 : nil)
+        let own: Int? = bucket(of: request).flatMap {
+            state.accounts.storedPlan(of: $0.id).flatMap(policy.index) ?? policy.index(of: $0.plan)
+        }
+        let tiers: [Int] = [own ?? 0] + policy.tiers.indices
+        let tier: Int? = tiers.first { policy.tiers[$0].limit != nil } ?? (hasOverrides ? 0 : nil)
         return tier.map { directory.rate(ofRule: place, tier: $0, key: request.items[0].key) }
     }
 

@@ -190,8 +190,31 @@ struct PlanRateTests {
         run.take(1)
         run.perform(.crash([0, 1, 2]))
         run.change(.reset)
-        run.take(1)
-        run.perform(.wait(seconds: 3))
-        #expect(run.look()?.rateRemaining == 999 && run.disagreement == nil)
+        #expect(run.take(1).status == .ok && run.take(999).status == .ok && run.take(1).status == .refused)
+        #expect(run.disagreement == nil)
+    }
+
+    @Test func twoPlansWithOneRateAddNoUsage() {
+        let plans = ["a": Model.Plan(), "slow": Model.Plan(rate: daily(10))]
+        let run = ModelRun(seed: 43_396)
+        run.call(.put(Model.Rule("r", rate: .init(10, per: 10), plans: plans)), at: 1)
+        let start = run.now
+        run.take(10)
+        run.perform(.hurriedCall(.acquire([Model.Permit("r", "k", cost: 5, plan: "a")]), node: 0))
+        run.take(10)
+        let lacking = 5 - (run.now - start)
+        #expect(abs(run.take(5, plan: "slow").retryAfter / 8_640 - lacking) < 0.1)
+    }
+
+    @Test func anEarlierCrashForgivesNoDebtOfABusyKey() {
+        let run = ModelRun(
+            Model.Rule("r", rate: .init(10, per: 60, burst: 100), plans: ["slow": Model.Plan(rate: daily(20))]))
+        let start = run.now
+        run.take(20)
+        run.perform(.crash([0, 1, 2]))
+        run.perform(.hurriedCall(.acquire([Model.Permit("r", "k")]), node: 2, times: 15))
+        run.cluster.run(for: 2 * ModelRun.second)
+        let lacking = 16 - (run.now - start) / 6
+        #expect(run.take(1, plan: "slow").retryAfter / 4_320 > lacking - 0.02)
     }
 }

@@ -126,6 +126,7 @@ extension Tenure {
     mutating func boundsApplied(log: borrowing RangeState) {
         let applied = log.appliedBounds
         firstBounds.removeFirst(firstBounds.prefix { $0 < applied }.count)
+        if !renamingBounds.isEmpty { renamingBounds = renamingBounds.filter { $0.value >= applied } }
     }
 
     mutating func append(_ bound: AxisTime, of id: BucketID, _ record: inout BucketRecord) {

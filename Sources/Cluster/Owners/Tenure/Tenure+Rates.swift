@@ -24,10 +24,17 @@ extension Tenure {
         let (used, short): (Int64, UnreportedTime?) = (
             max(0, usage.time - time), unreportedTime(of: bucket, axis: axis)
         )
-        let doubtful: Int64 = short?.time ?? (bucket.record.isEstimate && bucket.record.hasLent ? HeldSpan.longLife : 0)
+        let doubtful: Int64 = short?.time ?? unsettledTime(in: usage.time, of: bucket, axis: axis)
         let least: AxisTime = usage.start + old.convert(max(0, used - doubtful), to: tag)
         if let short, axis >= short.until { return least }
         return max(least, min(usage.start + old.convert(used, to: tag), bucket.terms.emptyTat(at: axis)))
+    }
+
+    /// How much of a bucket's usage may be short allowances, where no reports tell.
+    private func unsettledTime(in usage: Int64, of bucket: OwnedBucket, axis: AxisTime) -> Int64 {
+        guard bucket.record.isEstimate, bucket.record.hasLent else { return 0 }
+        let known: Int64 = spentTime(of: bucket, axis: axis) + lentTime(of: bucket.id, axis: axis)
+        return min(max(0, usage - known), HeldSpan.longLife)
     }
 
     /// Where a bucket's allowances lie at the rate of `tag`: at the end of its usage.
@@ -67,7 +74,10 @@ extension Tenure {
         let old: UInt32 = bucket.record.tag
         bucket.record.tag = tags.add(tag)
         tags.remove(old)
-        if bucket.record.proposed > axis { append(bucket.record.proposed, of: bucket.id, &bucket.record) }
+        if bucket.record.proposed > axis {
+            renamingBounds[bucket.id] = proposedBounds
+            append(bucket.record.proposed, of: bucket.id, &bucket.record)
+        }
         buckets[buckets.find(bucket.id)!] = bucket.record
     }
 

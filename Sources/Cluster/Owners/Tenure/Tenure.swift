@@ -115,6 +115,8 @@ struct Tenure: ~Copyable {
     var proposedBounds: UInt64 = 0
     /// The numbers of those that are their keys' first, and are not applied yet. They will take places in the log.
     var firstBounds: [UInt64] = []
+    /// The number of each key's last bound that only names another plan, until it is applied. It may equal the log's.
+    var renamingBounds: [BucketID: UInt64] = [:]
     /// Until this axis time, slow buckets request the bound for their next token in advance.
     var preparesUntil = AxisTime.never
     var waiting: [Waiter] = []
