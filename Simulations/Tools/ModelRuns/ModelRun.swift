@@ -58,8 +58,21 @@ package final class ModelRun {
         guard var found = failure(of: generator.script(steps: steps, hasRaces: hasRaces(seed)), seed: seed) else {
             return nil
         }
-        if shrinks { found = failure(of: found.steps.shrunk { failure(of: $0, seed: seed) != nil }, seed: seed)! }
+        if shrinks, case let first = kind(of: found.reason) {
+            let steps = found.steps.shrunk { failure(of: $0, seed: seed).map { kind(of: $0.reason) } == first }
+            found = failure(of: steps, seed: seed)!
+        }
         return (["seed \(seed):"] + found.steps.map { "    \($0)" } + [found.reason]).joined(separator: "\n")
+    }
+
+    /// The words in which an answer differs from the model's, without their digits. A script must keep them while it
+    /// shrinks, or it may end as a look that only comes too soon to be exact.
+    static func kind(of reason: String) -> Set<String> {
+        let lines: [Set<Substring>] = reason.split(separator: "\n").map { line in
+            Set(line.drop { $0 != ":" }.split { $0 == " " || $0 == "," })
+        }
+        guard lines.count == 2, !lines[1].isEmpty else { return [] }
+        return Set(lines[0].symmetricDifference(lines[1]).map { String($0.filter { !$0.isNumber && $0 != "." }) })
     }
 
     /// Carries out a step and judges its answers.

@@ -97,4 +97,11 @@ struct GeneratedScriptTests {
         let script = generator.script(steps: 20) + [.wait(seconds: 7)] + generator.script(steps: 20)
         #expect(script.shrunk { $0.contains(.wait(seconds: 7)) } == [.wait(seconds: 7), script.last!])
     }
+
+    @Test func aWrongEndIsAnotherKindOfFailureThanAWrongCount() {
+        let kinds = ["9 used until @70", "7 used until @70", "5 used until @80"].map {
+            ModelRun.kind(of: "at @1, the answer is: ok, \($0)\nthe model says: ok, 5 used until @70")
+        }
+        #expect(kinds[0] == kinds[1] && kinds[0] != kinds[2])
+    }
 }
