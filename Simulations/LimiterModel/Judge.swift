@@ -27,6 +27,8 @@ package struct Judge {
     /// The fastest rate that each reservation's key has had since.
     private var fastest: [Int: Double] = [:]
     private var crashedAt: Double = -.infinity
+    /// The keys that were in use then, so that the log may have covered tokens ahead for them.
+    private var usedAtCrash: Set<Model.Name> = []
     /// The tokens that keys have taken of their rates.
     private var recent: [(name: Model.Name, tokens: Double, time: Double)] = []
     /// The calls of the last ``shortLife`` seconds that came one by one.
@@ -91,6 +93,7 @@ package struct Judge {
     package mutating func restarted(at time: Double, afterCrash: Bool) {
         // They went down soon after the last call.
         let recent = recent.filter { $0.time > model.now - 5 }
+        if afterCrash { usedAtCrash = Set(doubts.keys.filter { model[$0].bucket.used > 0 }) }
         for name in doubts.keys where afterCrash {
             let bucket: Model.Bucket = model[name].bucket
             let used: Double = min(bucket.used, Judge.slack * bucket.perSecond)
@@ -301,7 +304,8 @@ package struct Judge {
         for name in doubts.keys {
             let (old, new) = (before[name].bucket, model[name].bucket)
             if new.used > old.used, old.used > 0 { recent.append((name, new.used - old.used, model.now)) }
-            guard old.perSecond != new.perSecond, old.used + doubts[name]!.more > 0 else { continue }
+            let isCovered: Bool = doubts[name]!.seconds > 0 && usedAtCrash.contains(name)
+            guard old.perSecond != new.perSecond, old.used + doubts[name]!.more > 0 || isCovered else { continue }
             // Nobody knows which part of a crash's cost was real usage.
             let tokens: Double = precision * (old.perSecond + new.perSecond)
             doubts[name]!.fewer += tokens + doubts[name]!.unlogged

@@ -15,11 +15,11 @@ extension Model {
     /// A call that has succeeded under this id succeeds again, and changes nothing. Any other one gets 422.
     mutating func apply(_ call: Call, once id: String) -> Answer {
         var (trial, names, essence) = (self, names(of: call), call)
-        var (permits, isCritical, least): ([Permit], Bool, Double) = ([], false, 0)
+        var least: Double = 0
         func bare(_ permit: Permit) -> Permit { Permit(permit.rule, permit.key, cost: permit.cost) }
         switch call {
-        case .acquire(let all, let critical): (essence, permits, isCritical) = (.acquire(all.map(bare)), all, critical)
-        case .reserve(_, let permit, _): (essence, permits) = (.reserve(id: 0, bare(permit)), [permit])
+        case .acquire(let all, _): essence = .acquire(all.map(bare))
+        case .reserve(_, let permit, _): essence = .reserve(id: 0, bare(permit))
         case .charge(let permit): essence = .charge(bare(permit))
         case .key(let rule, let key, _, let change):
             (essence, least) = (.key(rule: rule, key: key, change), change == .reset ? 0 : 7 * 86_400)
@@ -34,7 +34,7 @@ extension Model {
         trial.countedIn = []
         let known: [Remembered] = earlier.filter { !$0.isGivenUp }
         let isSame: Bool = known.allSatisfy { $0.call == essence }
-        if !isKnown(call) || permits.contains(where: { rules[$0.rule]!.rejects($0, isCritical: isCritical) }) {
+        if !isValid(call) {
             // A call for tokens is replayed although its rule has since lost its plan, or room for its cost.
             if case .key = call { return answer }
             guard names.allSatisfy({ rules[$0.rule] != nil }), !known.isEmpty, isSame else { return answer }
@@ -65,11 +65,16 @@ extension Model {
         return answer
     }
 
-    /// Whether the rules have all that a call names.
-    private func isKnown(_ call: Call) -> Bool {
-        switch call {
-        case .acquire(let permits, _): permits.allSatisfy { limits(of: $0.name, plan: $0.plan) != nil }
-        case .reserve(_, let permit, _), .charge(let permit): limits(of: permit.name, plan: permit.plan) != nil
+    /// Whether the rules have all that a call names, and room for its cost.
+    private func isValid(_ call: Call) -> Bool {
+        func rule(of permit: Permit) -> Rule? {
+            limits(of: permit.name, plan: permit.plan) == nil ? nil : rules[permit.rule]
+        }
+        return switch call {
+        case .acquire(let permits, let isCritical):
+            permits.allSatisfy { rule(of: $0)?.rejects($0, isCritical: isCritical) == false }
+        case .reserve(_, let permit, _): rule(of: permit)?.rejects(permit, isCritical: false) == false
+        case .charge(let permit): rule(of: permit)?.rejects(charge: permit) == false
         case .key(let rule, let key, let plan, _): limits(of: Name(rule: rule, key: key), plan: plan) != nil
         default: true
         }

@@ -13,6 +13,10 @@ extension Model {
         }
 
         var perSecond: Double { Double(tokens) / Double(seconds) }
+        /// How long it can be in debt: for an hour of its refill, or for its burst if that is more.
+        var longestDebt: Double { max(3_600, Double(burst) / perSecond) }
+
+        func canOwe(_ cost: Int) -> Bool { Double(cost - burst) / perSecond <= longestDebt }
     }
 
     package enum Unit: String, CaseIterable, Sendable { case minute, hour, day, week, month, year }
@@ -163,6 +167,11 @@ extension Model {
         /// What a request may use of a burst. The part for critical ones is rounded up, but is never all of it.
         func burst(of rate: Rate, isCritical: Bool) -> Int {
             isCritical ? rate.burst : max(1, rate.burst - (rate.burst * criticalPercent + 99) / 100)
+        }
+
+        /// Whether a charge is too large, whatever its key's state is.
+        func rejects(charge permit: Permit) -> Bool {
+            !isShadow && !hasAccounts && !(overrides[permit.key] ?? rate!).canOwe(permit.cost)
         }
 
         /// A higher cost can never pass, whatever the key's plan is.

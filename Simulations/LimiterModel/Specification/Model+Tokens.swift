@@ -191,15 +191,16 @@ extension Model {
         return nil
     }
 
-    /// Counts tokens that were used without asking. A rate can owe an hour of its refill, or its burst if that is more.
+    /// Counts tokens that were used without asking.
     mutating func charge(_ permit: Permit) -> Answer {
         guard let limits = limits(of: permit.name, plan: permit.plan) else { return Answer(.invalid) }
         if let rate = limits.rate {
-            let debt: Double = max(3_600, Double(rate.burst) / rate.perSecond)
             let refusal = Answer(rules[permit.rule]!.isShadow ? .ok : .refused)
-            guard Double(permit.cost - rate.burst) / rate.perSecond <= debt else { return refusal }
+            guard rate.canOwe(permit.cost) else { return refusal }
             self[permit.name].bucket.follow(limits)
-            guard wait(of: permit.name, for: permit.cost, rate, burst: rate.burst) <= debt else { return refusal }
+            guard wait(of: permit.name, for: permit.cost, rate, burst: rate.burst) <= rate.longestDebt else {
+                return refusal
+            }
             self[permit.name].bucket.take(permit.cost, reserving: nil)
         }
         count(permit.cost, for: permit.name, limits)
