@@ -69,7 +69,7 @@ extension Holder {
             part.rate = Reserved.Rate(bucket: bucket, range: request.bucket.range, takenAt: .never, drainTime: 0)
             let rate = Reserved(id: admission.value, life: 0, caller: 0, cost: request.cost, parts: [part])
             let counted: AccountResult? = call?.steps.permits[0].account
-            let quotas: AccountReturn? = call?.id == nil ? nil : counted.flatMap { $0.view.returning($0.tokens) }
+            let quotas: AccountReturn? = call?.id == nil ? nil : counted?.undoing
             noted.givenUp.tokens = GivenUpTurn.Tokens(rate: rate, quotas: quotas)
             if call?.id == nil { noted.counted = counted }
         }
@@ -113,7 +113,7 @@ extension Holder {
         for var turn in ended.reversed() {
             if turn.endsAt == nil { turn.givenUp.stoppedAt = logTime }
             accounts.send(.giveUp(turn.givenUp), OpenAccounts.Asked(concernsLoan: true, since: now))
-            if let counted = turn.counted { accounts.unused.append((counted.view, counted.tokens)) }
+            if let counted = turn.counted { accounts.unused.append(counted) }
         }
         return !ended.isEmpty
     }

@@ -64,7 +64,14 @@ public struct AccountReturn: Hashable, Sendable {
     }
 
     /// Tokens that an answer has counted. `limits` are those of its request, which may have named another plan.
-    package init(_ tokens: Int64, of account: BucketID, _ limits: AccountLimits, countedBy answer: AccountAnswer) {
+    ///
+    /// One answer may count many calls, of which only the later ones pay credits. These tokens came after `before`
+    /// others; by default they were the last.
+    package init(
+        _ tokens: Int64, after before: Int64? = nil, of account: BucketID, _ limits: AccountLimits,
+        countedBy answer: AccountAnswer
+    ) {
+        let end: Amount = before.map { Amount($0) + tokens } ?? Amount(answer.counted)
         var limits: AccountLimits = limits
         if case .rule(let rule, _) = limits { limits = .rule(rule, plan: answer.plan) }
         self.init(account: account, limits: limits, tokens: tokens, time: answer.time)
@@ -73,7 +80,7 @@ public struct AccountReturn: Hashable, Sendable {
             let excess: Int64 = (Amount(window.used) - known.fromCredits - window.limit).value
             if known.credits > 0 { earlier.overdraft = max(0, excess) }
             if excess < 0 { earlier.fromCredits = max(earlier.fromCredits, known.fromCredits) }
-            paid = max(paid, min(tokens, known.credits, (Amount(answer.counted) + min(0, excess)).value))
+            paid = max(paid, min(tokens, known.credits, (end + min(0, excess)).value))
         }
     }
 }

@@ -264,6 +264,22 @@ struct GivenUpTurnTests {
         #expect(run.look()?.credits == 5 && run.disagreement == nil)
     }
 
+    /// The log counts the calls together, and they leave one by one.
+    @Test(arguments: [Model.Change.reset, .used(0, per: nil), .look], [false, true])
+    func eachTurnReturnsOnlyItsOwnCredits(change: Model.Change, isReversed: Bool) {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100), quotas: monthly(10))
+        rule.delay = 3_600
+        run.call(.put(rule))
+        run.change(.credit(5))
+        run.perform(.call(.acquire([Model.Permit("r", "k")]), times: 15))
+        #expect(run.change(change).state?.credits == 0 && run.turns.count == 14)
+        for turn in isReversed ? run.turns.reversed() : run.turns {
+            run.cluster.act(0) { runtime, now in runtime.abandon(turns: [turn.decision.turnNumber], now: now) }
+            run.cluster.run(for: 50_000_000)
+        }
+        #expect(run.look()?.credits == 5)
+    }
+
     enum Blocking: CaseIterable { case lockOutBeforeTheStop, lockOutAfterIt, operatorAfterIt }
 
     @Test(.slow, arguments: Blocking.allCases, [nil, "a"])

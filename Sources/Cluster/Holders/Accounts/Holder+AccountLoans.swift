@@ -83,9 +83,15 @@ extension Holder {
 
     /// Returns the tokens of calls that have not passed.
     mutating func sendUnused(store: some AllowanceStore, now: ClockTime) {
-        for (view, tokens) in accounts.unused.takeAll() {
-            let returned = store.withTable(for: view.account.id) { table in
-                table.accounts.putBack(tokens, of: view)
+        for unused in accounts.unused.takeAll() {
+            // The table would add up the tokens of several calls, and forget whose were paid with credits.
+            if let undoing = unused.undoing, unused.view.answer.particulars?.contains(where: { $0.credits > 0 }) == true
+            {
+                accounts.send(.putBack(undoing), OpenAccounts.Asked(concernsLoan: true, since: now))
+                continue
+            }
+            let returned = store.withTable(for: unused.view.account.id) { table in
+                table.accounts.putBack(unused.tokens, of: unused.view)
                 return table.accounts.returned.takeAll()
             }
             sendReturned(returned, now: now)
@@ -165,9 +171,9 @@ extension Holder {
 
 extension AccountView {
     /// What puts back tokens that its answer has counted; nil if the log need not hear of them.
-    func returning(_ tokens: Int64) -> AccountReturn? {
+    func returning(_ tokens: Int64, after before: Int64? = nil) -> AccountReturn? {
         guard tokens > 0 || answer.lent > 0, hasQuotas else { return nil }
-        return AccountReturn(tokens, of: account.id, account.accountLimits, countedBy: answer)
+        return AccountReturn(tokens, after: before, of: account.id, account.accountLimits, countedBy: answer)
     }
 }
 

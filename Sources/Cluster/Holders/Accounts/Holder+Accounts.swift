@@ -252,7 +252,9 @@ extension Holder {
             } else if isAdmitted, tokens > 0, waiting.request.purpose == .take, waiting.id == nil, !waiting.passesAlone
             {
                 // Its caller was not let through. A reservation in the log is ended as a whole.
-                if waiting.step?.call?.reservation == nil || !knowsCalls { accounts.unused.append((view, tokens)) }
+                if waiting.step?.call?.reservation == nil || !knowsCalls {
+                    accounts.unused.append(AccountResult(view: view, spent: before, tokens: tokens))
+                }
             }
         }
     }

@@ -61,7 +61,7 @@ struct OpenAccounts {
     /// When an answer last came.
     var heardAt = ClockTime(ns: .min)
     /// Tokens that were counted for calls that have not passed.
-    var unused: [(view: AccountView, tokens: Int64)] = []
+    var unused: [AccountResult] = []
     var waitingCount: Int = 0
     var loanCount: Int = 0
     var nextReview = ClockTime(ns: .min)

@@ -1,3 +1,4 @@
+import Accounts
 import LimiterCore
 
 /// What an account has said about one request.
@@ -10,6 +11,9 @@ struct AccountResult {
     var isRefused: Bool = false
     /// Whether an allowance has decided, and so has counted the request for the list of busy keys.
     var isLent: Bool = false
+
+    /// What puts its tokens back.
+    var undoing: AccountReturn? { view.returning(tokens, after: spent) }
 
     /// The decision about a request for `cost` tokens, together with its rate's.
     func decision(about cost: Int64, rate: Decision?, isBrief: Bool, now: ClockTime) -> Decision {

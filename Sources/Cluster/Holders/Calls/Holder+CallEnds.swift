@@ -86,7 +86,8 @@ extension Holder {
         let request: PendingRequest = permit.request
         guard request.purpose == .take || request.purpose == .charge else { return }
         if let account = permit.account, !account.isRefused, used < account.tokens {
-            accounts.unused.append((account.view, account.tokens - used))
+            accounts.unused.append(
+                AccountResult(view: account.view, spent: account.spent + used, tokens: account.tokens - used))
         }
         if let span = permit.taken?.span, let bucket = permit.bucket {
             HeldTokens(span, of: bucket, for: request, since: since)
