@@ -114,7 +114,7 @@ extension NodeRuntime {
         if let plan = request.plan, policy.index(of: PlanID(name: plan)) == nil { return nil }
         let hasOverrides: Bool = !directory.rules[place].rule.overrides.isEmpty
         let own: Int? = bucket(of: request).flatMap {
-            state.accounts.storedPlan(of: $0.id).flatMap(policy.index) ?? policy.index(of: $0.plan)
+            policy.index(of: state.accounts.tier(of: $0.id, in: policy, requested: $0.plan).tier.id)
         }
         let tiers: [Int] = [own ?? 0] + policy.tiers.indices
         let tier: Int? = tiers.first { policy.tiers[$0].limit != nil } ?? (hasOverrides ? 0 : nil)

@@ -167,7 +167,7 @@ extension AccountTable {
     }
 
     /// The plan that decides for a key. A stored plan that the rule no longer has is ignored.
-    func tier(
+    package func tier(
         of account: BucketID, in policy: AccountPolicy, requested: PlanID
     ) -> (tier: AccountPolicy.Tier, isStored: Bool) {
         let stored: Int? = storedPlan(of: account).flatMap(policy.index)
