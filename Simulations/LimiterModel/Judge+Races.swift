@@ -129,7 +129,7 @@ extension Judge {
         doubts.merge(other.doubts) {
             Doubt(
                 fewer: max($0.fewer, $1.fewer), more: max($0.more, $1.more), seconds: max($0.seconds, $1.seconds),
-                unlogged: max($0.unlogged, $1.unlogged))
+                unlogged: max($0.unlogged, $1.unlogged), hasGaps: $0.hasGaps || $1.hasGaps)
         }
         return true
     }

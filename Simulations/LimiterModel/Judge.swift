@@ -15,6 +15,8 @@ package struct Judge {
         /// The part of `more` that short allowances may have, and when a slower rate has got it back.
         var lent: Double = 0
         var returnsAt: Double = .infinity
+        /// Whether tokens have come back below turns, so that a later call may get an earlier one.
+        var hasGaps: Bool = false
     }
 
     var model = Model()
@@ -151,7 +153,7 @@ package struct Judge {
         if isAlone, answers.count == 1 { lastCalls += names(of: call).map { ($0, node, time) } }
         // Calls at once have no order, so the judge takes the one that is easiest to explain.
         let ordered: [Model.Answer] = answers.sorted {
-            $0.rank(hasID: call != call.plain) < $1.rank(hasID: call != call.plain)
+            ($0.rank(hasID: call != call.plain), $0.dueIn ?? 0) < ($1.rank(hasID: call != call.plain), $1.dueIn ?? 0)
         }
         for (number, answer) in ordered.enumerated() {
             var answer: Model.Answer = answer
@@ -220,6 +222,7 @@ package struct Judge {
         }
         guard let first = other ?? fitting.first,
             (left.min()! - lent...left.max()!).contains(answer.state?.rateRemaining ?? 0),
+            isOnTime(answer, to: call, by: readings.map(\.answer)),
             answer.status != .refused || answer == .bareRefusal
                 || (shortest...waits.max()! + 2 * precision + late).contains(answer.retryAfter)
         else { return readings[0].answer }
@@ -231,6 +234,16 @@ package struct Judge {
             doubts[name]!.fewer -= used.min()!
         }
         return nil
+    }
+
+    /// Whether a call's turn, or the end of its debt, is within those of the readings.
+    private func isOnTime(_ answer: Model.Answer, to call: Model.Call, by readings: [Model.Answer]) -> Bool {
+        let times: [Double] = readings.compactMap(\.dueIn)
+        guard let due = answer.dueIn, let first = times.min() else { return true }
+        // A reading that refuses the call sets no latest time.
+        let last: Double = times.count == readings.count ? times.max()! : .infinity
+        let hasGaps: Bool = names(of: call).contains { doubt(of: $0).hasGaps }
+        return due <= last + 2 * precision && (hasGaps || due >= first - 2 * precision)
     }
 
     private func isLateBlock(until end: Double) -> Bool { end > model.now && lateBlocks.contains(end) }
@@ -250,7 +263,7 @@ package struct Judge {
                 (0, 0, false), (-doubt.fewer - fastest * time, -precision, false),
                 (doubt.more + drained, precision, false),
             ]
-            let old: Double = model[name].bucket.perSecond
+            let logged: Double = Judge.loggedCost(of: doubt, to: model[name].bucket)
             // What a fault may have cost blocks nobody, even if it has cost nothing.
             if doubt.seconds > 0 { choices += [(0, 0, true), (doubt.more + drained, precision + doubt.seconds, true)] }
             return choices.flatMap { choice in
@@ -259,15 +272,20 @@ package struct Judge {
                     new.extraUsage = { other, rate in
                         guard other == name else { return reading.extraUsage(other, rate) }
                         let less: Double = choice.seconds < 0 && rate.perSecond < fastest ? doubt.unlogged : 0
-                        // What the log has of it counts as tokens.
-                        let worth: Double = choice.isSpared ? max(old, rate.perSecond) : rate.perSecond
-                        return choice.tokens + choice.seconds * worth - less
+                        let cost: Double = choice.seconds * rate.perSecond
+                        return choice.tokens + (choice.isSpared && cost > 0 ? max(cost, logged) : cost) - less
                     }
                     if choice.isSpared { new.sparedKeys.insert(name) }
                     return new
                 }
             }
         }
+    }
+
+    /// The tokens that the log may have covered ahead at a key's crashes. They stay used under a slower rate.
+    private static func loggedCost(of doubt: Doubt, to bucket: Model.Bucket) -> Double {
+        let each: Double = max(Double(bucket.burst) / 10, bucket.perSecond / 4)
+        return min(doubt.seconds * bucket.perSecond, (doubt.seconds / crashCost).rounded(.up) * each)
     }
 
     private func doubt(of name: Model.Name) -> Doubt {
@@ -295,7 +313,7 @@ package struct Judge {
                 seconds: max(0, doubt.seconds - max(0, spilled - doubt.more) / bucket.perSecond),
                 unlogged: max(0, doubt.unlogged - (time - model.now) * bucket.perSecond),
                 lent: isBack ? 0 : max(0, doubt.lent - spilled),
-                returnsAt: isBack ? .infinity : doubt.returnsAt)
+                returnsAt: isBack ? .infinity : doubt.returnsAt, hasGaps: doubt.hasGaps && spilled == 0)
         }
         model.advance(to: time)
     }
@@ -309,7 +327,7 @@ package struct Judge {
             // Nobody knows which part of a crash's cost was real usage.
             let tokens: Double = precision * (old.perSecond + new.perSecond)
             doubts[name]!.fewer += tokens + doubts[name]!.unlogged
-            doubts[name]!.more += tokens + doubts[name]!.seconds * old.perSecond
+            doubts[name]!.more += tokens + Judge.loggedCost(of: doubts[name]!, to: old)
             doubts[name]!.unlogged = 0
             // Of short allowances, only what the new rate refills in their lifetime may stay used.
             let mayLackCost: Bool = model.now < crashedAt + Judge.crashDoubt && doubt(of: name).seconds > 0
@@ -329,6 +347,7 @@ package struct Judge {
         guard case .commit(let id, _) = call.plain, let reservation = before.reservations[id] else { return }
         let name: Model.Name = reservation.permit.name
         guard var doubt = doubts[name] else { return }
+        if !model.turns(of: name).isEmpty { doubt.hasGaps = true }
         // What has drained of it depends on what was ahead of it.
         doubt.fewer += precision * fastest[id]! + doubt.more
         doubt.more += precision * fastest[id]!

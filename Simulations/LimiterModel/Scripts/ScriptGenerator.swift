@@ -67,7 +67,8 @@ package struct ScriptGenerator {
             .hurriedCall(pick(choices), node: pick([node, 0, 1, 2]))
         }
         let meanwhile: [ScriptStep] =
-            (chance(30) ? [step(pick([.plan, .change, .rule, .restart, .shortWait]))] : [])
+            (chance(30) ? [.call(choices[0], node: node, times: 3)] : [])
+            + (chance(30) ? [step(pick([.plan, .change, .rule, .restart, .shortWait]))] : [])
             + (chance(30) ? [.hangUp(node: pick([0, 1, 2]))] : [])
         let end: ScriptStep = pick([.restart([node]), .restart([0, 1, 2]), .shutDown(last: node), .hangUp(node: node)])
         let look: ScriptStep = .call(.key(rule: name, key: asked.key, plan: asked.plan, .look))
@@ -154,6 +155,11 @@ package struct ScriptGenerator {
             if case .key = call.plain { continue }
             if case .commit(let id, _) = call.plain, id > confirmed { continue }
             calls.append(call)
+        }
+        if chance(25), let copied = calls.first(where: \.mayRaceItself) {
+            repeatable.append(("id\(repeatable.count)", copied))
+            calls = Array(repeating: .once(id: repeatable.last!.id, copied), count: 3)
+            if chance(70) { calls[pick([0, 1, 2])] = copied }
         }
         let fault = ScriptStep.Fault(
             kind: pick(ScriptStep.Fault.Kind.allCases), node: pick([0, 1, 2]),
@@ -325,6 +331,16 @@ package struct ScriptGenerator {
     private mutating func chance(_ percent: Int) -> Bool { random.next(below: 100) < percent }
     private mutating func pick<Value>(_ values: [Value]) -> Value {
         values[Int(random.next(below: UInt64(values.count)))]
+    }
+}
+
+extension Model.Call {
+    /// Whether it takes tokens, and has neither an id nor the number of a reservation.
+    fileprivate var mayRaceItself: Bool {
+        switch self {
+        case .acquire, .charge: true
+        default: false
+        }
     }
 }
 

@@ -56,6 +56,9 @@ extension Model {
         package var retryAfter: Double
         /// For a refusal, whether the key of each permit is blocked; empty if the protocol does not say.
         package var blocked: [Bool] = []
+        /// How long a call that passes waits for its turn, or a charge leaves its key in debt. Nil for other calls, for
+        /// repeats, and if the protocol does not say.
+        package var dueIn: Double?
         package var state: State?
         package var isReplayed: Bool = false
         /// For an export, `used` and `fromCredits` of each line that has any usage.

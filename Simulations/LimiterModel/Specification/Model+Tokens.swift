@@ -11,6 +11,8 @@ extension Model {
         var block: Double = 0
         var quota: Double = 0
         var rate: Double = 0
+        /// The wait for its rate, if that is within the delay.
+        var turn: Double = 0
 
         var longest: Double { max(block, quota, rate) }
         /// A request that its account refuses does not reach its rate.
@@ -73,6 +75,7 @@ extension Model {
                 (self[name].blockedUntil, answer.retryAfter) = (now + time, max(answer.retryAfter, time))
             }
         }
+        if answer.status == .ok { answer.dueIn = enforced.first?.turn ?? 0 }
         if answer.status == .refused { answer.blocked = permits.map { self[$0.name].blockedUntil > now } }
         return answer
     }
@@ -93,6 +96,7 @@ extension Model {
             let burst: Int = rule.burst(of: rate, isCritical: isCritical)
             let wait: Double = wait(of: permit.name, for: permit.cost, rate, burst: burst)
             waits.rate = permit.cost > burst ? .infinity : wait > delay ? wait : 0
+            waits.turn = min(wait, delay)
         }
         return waits
     }
@@ -194,17 +198,17 @@ extension Model {
     /// Counts tokens that were used without asking.
     mutating func charge(_ permit: Permit) -> Answer {
         guard let limits = limits(of: permit.name, plan: permit.plan) else { return Answer(.invalid) }
+        var answer = Answer(.ok)
         if let rate = limits.rate {
             let refusal = Answer(rules[permit.rule]!.isShadow ? .ok : .refused)
             guard rate.canOwe(permit.cost) else { return refusal }
             self[permit.name].bucket.follow(limits)
-            guard wait(of: permit.name, for: permit.cost, rate, burst: rate.burst) <= rate.longestDebt else {
-                return refusal
-            }
+            answer.dueIn = wait(of: permit.name, for: permit.cost, rate, burst: rate.burst)
+            guard answer.dueIn! <= rate.longestDebt else { return refusal }
             self[permit.name].bucket.take(permit.cost, reserving: nil)
         }
         count(permit.cost, for: permit.name, limits)
-        return Answer(.ok)
+        return answer
     }
 
     /// `CL.THROTTLE`. The last call with a cost sets the key's rate. A negative cost gives tokens back.

@@ -4,12 +4,13 @@ extension Model {
         private(set) var used: Double = 0
         /// The rate in force, and the plan that it belongs to.
         private(set) var perSecond: Double = 0
+        private(set) var burst: Int = 0
         private(set) var plan: String?
         /// For each reservation, how many tokens must still drain until its own are gone.
         private var ends: [Int: Double] = [:]
 
         mutating func follow(_ limits: Limits) {
-            if let rate = limits.rate { (perSecond, plan) = (rate.perSecond, limits.plan) }
+            if let rate = limits.rate { (perSecond, burst, plan) = (rate.perSecond, rate.burst, limits.plan) }
         }
 
         mutating func drain(for seconds: Double) {

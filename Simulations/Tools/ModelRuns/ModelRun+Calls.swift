@@ -152,7 +152,9 @@ extension Model.Answer {
         case _ where decision.isConflict: self.init(.neverPasses)
         case (_, .notOpen?): self.init(.invalid)
         case (_, .exceeded?): self.init(.neverPasses)
-        case (.allowed, _): self.init(.ok)
+        case (.allowed, _):
+            self.init(.ok)
+            dueIn = Double(decision.dueIn) / 1e9
         case (.limited, _) where isOfCharge: self.init(.refused)
         case (.limited, _) where decision.retryAfter < 0: self.init(.neverPasses)
         case (.limited, _):
