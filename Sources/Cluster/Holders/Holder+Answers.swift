@@ -195,7 +195,10 @@ extension Holder {
                     waiting.notBefore = now + Holder.notOwnerPause
                     unrouted.append(waiting)
                     nextLook = min(nextLook, waiting.notBefore)
-                case .unknown:
+                case .copy where waiting.step?.kind == .take && waiting.claim != nil:
+                    waiting.step!.call!.steps.metCopy(isOverdue: waiting.deadline - now < requestTimeout / 2)
+                    calls.answered(waiting.step!)
+                case .unknown, .copy:
                     decideAlone(waiting, now: now)
                 }
             }

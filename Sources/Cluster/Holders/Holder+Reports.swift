@@ -93,7 +93,9 @@ extension Holder {
             let place = place(of: waiting.request, in: &items, now: now)
             let needsSpan: Bool = waiting.request.gathers || waiting.request.maximumWait > 0
             let mayRefund: Bool = needsSpan && waiting.step != nil && knowsCalls && !role.isClient
-            items[place].add(waiting.request, ticket: ticket, reservation: waiting.reservation, mayRefund: mayRefund)
+            items[place].add(
+                waiting.request, ticket: ticket, reservation: waiting.reservation, mayRefund: mayRefund,
+                claim: role.isClient ? nil : waiting.claim)
             guard var refund = waiting.step?.refund else { continue }
             refund.epoch = epochs[waiting.request.bucket.range.index]
             items[place].refunds.append(refund)
@@ -207,13 +209,15 @@ extension Holder {
 
 extension ReportItem {
     /// Adds a request to the last group if it matches. Otherwise starts a new group.
-    fileprivate mutating func add(_ request: PendingRequest, ticket: UInt64, reservation: UInt64, mayRefund: Bool) {
+    fileprivate mutating func add(
+        _ request: PendingRequest, ticket: UInt64, reservation: UInt64, mayRefund: Bool, claim: IdempotencyKey?
+    ) {
         let time = request.time ?? 0
         let longest = request.purpose == .charge ? request.bucket.terms.maximumDebt : Rule.maximumDelay
         let wait = request.bucket.mayWait ? min(max(0, request.maximumWait), longest) : 0
         if let last = waiting.last, last.time == time, last.maximumWait == wait, last.gathers == request.gathers,
             last.purpose == request.purpose, last.reservation == 0, reservation == 0, last.mayRefund == mayRefund,
-            last.priority == request.bucket.priority, last.closed == request.closed,
+            last.priority == request.bucket.priority, last.closed == request.closed, last.claim == nil, claim == nil,
             last.firstTicket + UInt64(last.count) == ticket
         {
             waiting[waiting.count - 1].count += 1
@@ -222,7 +226,7 @@ extension ReportItem {
                 firstTicket: ticket, count: 1, purpose: request.purpose, time: time, maximumWait: wait,
                 priority: request.bucket.priority)
             (group.gathers, group.mayRefund) = (request.gathers, mayRefund)
-            (group.closed, group.reservation) = (request.closed, reservation)
+            (group.closed, group.reservation, group.claim) = (request.closed, reservation, claim)
             waiting.append(group)
         }
     }

@@ -196,8 +196,11 @@ extension NodeRuntime {
                 guard case .ended(let ended?) = outcomes[i] else { break }
                 holder.expectRest(of: ended, store: store, now: now)
                 // The repeat of a call that was given up may come to any node, and must find its turn free.
-                let mayBeRepeated: Bool =
-                    if case .giveUp(let turn) = batch.operations[i] { turn.key != nil } else { false }
+                var mayBeRepeated: Bool = false
+                if case .giveUp(let turn) = batch.operations[i] {
+                    mayBeRepeated = turn.key != nil
+                    owner.endClaim(turn.key, to: turn.account, state: state)
+                }
                 guard callers.isEmpty, mayBeRepeated || batch.proposer.node == configuration.node else { break }
                 holder.repeatRefunds(of: ended, now: now)
             case .plain(let commands): applied(commands, now: now)

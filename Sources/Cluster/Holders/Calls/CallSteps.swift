@@ -4,7 +4,7 @@ import LimiterCore
 /// The order in which a call meets its limits (design, section 10):
 ///
 /// 1. Read each account: its plan, its block and its quotas.
-/// 2. Take each rate.
+/// 2. Take each rate, unless a copy of the call has done so.
 /// 3. Count all quotas and keep the reservation and the idempotency key, together or not at all.
 ///
 /// So the log decides last, and only a rate ever gets tokens back. The holder carries out the actions of
@@ -34,8 +34,10 @@ struct CallSteps {
 
     /// What it waits for.
     private enum Phase {
-        case start, reads, rates, counts, pauseBeforeCount, looks, pauseBeforeRecall, recall, pauseBeforeCheck, check,
-            replay
+        case start, reads, claim, rates, counts, pauseBeforeCount, looks, pauseBeforeRecall, recall, pauseBeforeCheck,
+            check, replay
+        /// A copy of the call has the rate's tokens.
+        case copy, recallOfCopy
     }
 
     private var phase: Phase = .start
@@ -55,6 +57,10 @@ struct CallSteps {
     private var isNew: Bool = false
     /// The log's answer, if that knew its idempotency key.
     private(set) var earlier: AccountAnswer?
+    /// The permit that takes its rate first, under the idempotency key.
+    private(set) var claimant: Int?
+    /// Whether it lets a copy go first. That ends if the copy takes too long, since its node may have crashed.
+    private var yieldsToCopy: Bool = true
     private let inPlace = InPlace()
 
     /// A call that keeps finding its tokens held by others is refused, and told to retry at once.
@@ -127,7 +133,10 @@ struct CallSteps {
         if !permits[i].isCounted { permits[i].account = AccountResult(view: view, spent: 0) }
     }
 
-    mutating func failedToRecall() { isNew = false }
+    mutating func failedToRecall() { (isNew, yieldsToCopy) = (false, false) }
+
+    /// The owner has given the tokens to a call with the same idempotency key. That does not count as an attempt.
+    mutating func metCopy(isOverdue: Bool) { (phase, attempts, yieldsToCopy) = (.copy, attempts - 1, !isOverdue) }
 
     /// The log could not be asked about an account.
     mutating func decidedAlone(_ i: Int, _ decision: Decision) {
@@ -193,8 +202,17 @@ struct CallSteps {
                     $0.need == .required && $0.bucket != nil && isKnownShort($0.bucket!, $0.request.cost)
                 }
             guard refusing.isEmpty, !isShort else { return refuse() }
+            if hasID, yieldsToCopy { claimant = permits.firstIndex { $0.needsRate && $0.request.cost > 0 } }
+            guard let claimant else { fallthrough }
+            phase = .claim
+            return [.take(claimant)]
+        case .claim:
             phase = .rates
-            return all { $0.bucket != nil && $0.outcome == .allowed }.mapped(Action.take)
+            return all(where: \.needsRate).mapped(Action.take)
+        case .copy:
+            phase = .recallOfCopy
+            return all(where: \.hasAccount).mapped(Action.recall)
+        case .recallOfCopy: return tryAgain() + [.pause]
         case .rates, .counts, .pauseBeforeCount:
             return refusing.isEmpty && verdict?.isAllowed != false ? count() : refuse()
         // Other calls may hold the tokens. They need a moment to reach the log, and another one to return them.
@@ -307,7 +325,7 @@ struct CallSteps {
         permits = permits.map {
             PermitProgress(request: $0.request, need: $0.need, blockFor: $0.blockFor, totalCost: $0.totalCost)
         }
-        (phase, hasCountedRequired, needsID, isNew) = (.start, false, hasID, false)
+        (phase, hasCountedRequired, needsID, isNew, claimant) = (.start, false, hasID, false, nil)
         return []
     }
 

@@ -153,4 +153,11 @@ extension Holder.Waiting {
     }
 
     var reservation: UInt64 { step?.reservation ?? 0 }
+
+    /// See ``WaitingGroup/claim``.
+    var claim: IdempotencyKey? {
+        guard let call = step?.call, let i = call.steps.claimant, i == step!.permit else { return nil }
+        let endsClaim: Bool = step!.kind == .look && call.steps.permit(i) { $0.admission != nil }
+        return step!.kind == .take || endsClaim ? call.id?.key : nil
+    }
 }

@@ -36,6 +36,8 @@ struct PermitProgress {
     var admitted: (AdmissionID, BucketID)? { admission.map { ($0, taken?.bucket ?? request.bucket.id) } }
     /// Whether it asks for tokens, and so can be over a limit.
     var takes: Bool { request.purpose == .take && request.cost > 0 }
+    /// Whether its rate has yet to be asked.
+    var needsRate: Bool { rate == nil && alone == nil && bucket != nil && outcome == .allowed }
     /// Whether its quotas have yet to count it.
     var needsCount: Bool {
         !isCounted && outcome == .allowed && account?.view.hasQuotas == true

@@ -131,11 +131,14 @@ extension ReportItem {
     private static let charges: UInt32 = 1 << 28
     /// Its requests give tokens back.
     private static let givesBack: UInt32 = 1 << 27
-    /// Its request makes a reservation, whose id comes last.
+    /// Its request makes a reservation, whose id follows.
     private static let reserves: UInt32 = 1 << 26
     /// Its requests can do without their spans.
     private static let mayRefund: UInt32 = 1 << 25
-    private static let groupFlags: UInt32 = gathers | critical | closed | charges | givesBack | reserves | mayRefund
+    /// Its request has an idempotency key, which comes last.
+    private static let claims: UInt32 = 1 << 24
+    private static let groupFlags: UInt32 =
+        gathers | critical | closed | charges | givesBack | reserves | mayRefund | claims
     fileprivate static let settledBytes = 24
 
     fileprivate func encode(into writer: inout ByteWriter) {
@@ -172,11 +175,13 @@ extension ReportItem {
                 if group.priority == .critical { bits |= Self.critical }
                 if group.closed != 0 { bits |= Self.closed }
                 if group.reservation != 0 { bits |= Self.reserves }
+                if group.claim != nil { bits |= Self.claims }
                 writer.write(bits)
                 writer.write(group.time)
                 writer.write(group.maximumWait)
                 if group.closed != 0 { writer.write(group.closed) }
                 if group.reservation != 0 { writer.write(group.reservation) }
+                group.claim?.encode(into: &writer)
             }
         }
         if let settlement {
@@ -290,6 +295,7 @@ extension ReportItem {
             (group.gathers, group.mayRefund) = (count & gathers != 0, count & mayRefund != 0)
             group.closed = count & closed != 0 ? try reader.read(Int64.self, otherThan: 0) : 0
             group.reservation = count & reserves != 0 ? try reader.read(UInt64.self, otherThan: 0) : 0
+            if count & claims != 0 { group.claim = try IdempotencyKey(from: &reader) }
             groups.append(group)
         }
         return groups

@@ -7,20 +7,23 @@ public struct WaitingGroup: Hashable, Sendable, BitwiseCopyable {
     public var firstTicket: UInt64
     public var count: UInt32
     public var purpose: Purpose
-    /// The virtual time that one of them takes; 0 for read-only requests.
-    public var time: Int64
-    /// How long they would wait for their turn, in nanoseconds.
-    public var maximumWait: Int64
     /// Whether an admitted request gets its span, so that its holder can put it back among its allowances.
     public var gathers = false
     /// Whether their calls may yet be refused, and then return the tokens by a ``Refund``. They can do without spans.
     package var mayRefund: Bool = false
     public var priority: Priority
+    /// The virtual time that one of them takes; 0 for read-only requests.
+    public var time: Int64
+    /// How long they would wait for their turn, in nanoseconds.
+    public var maximumWait: Int64
     /// The part of the bucket that they cannot use, in nanoseconds of virtual time. A node sets this for a client that
     /// has had more than its share while other clients are unsatisfied.
     public var closed: Int64 = 0
     /// The id of the reservation that a single request makes; 0 for none. From nodes only, and from log format 12 on.
     package var reservation: UInt64 = 0
+    /// The idempotency key for which a single request takes its tokens. With a look, its call has given them back. From
+    /// nodes only, and from log format 12 on.
+    package var claim: IdempotencyKey?
 
     public init(
         firstTicket: UInt64, count: UInt32, purpose: Purpose = .take, time: Int64, maximumWait: Int64,
@@ -239,6 +242,8 @@ public struct Verdict: Hashable, Sendable, BitwiseCopyable {
         case timeout = 5
         /// The node could not decide, because too many requests wait there.
         case overloaded = 6
+        /// A call with the same idempotency key has taken the tokens already.
+        case copy = 7
     }
 
     /// Whether a crash may have cost the bucket some of its tokens. The values are flags beside the outcome.

@@ -1,3 +1,4 @@
+import ClusterState
 import Holders
 import LimiterCore
 
@@ -7,13 +8,14 @@ extension Owner {
     /// Notes the first requests of a waiter, which are admitted. Their holder hears that they end at `end`.
     mutating func noteAdmitted(
         _ count: Int64, of waiter: Tenure.Waiter, upTo end: AxisTime, in range: RangeID, _ bucket: OwnedBucket,
-        now: ClockTime
+        state: borrowing ReplicatedState, now: ClockTime
     ) {
         let axis: AxisTime = tenures[range].axis(at: now)
         noteAdmitted(count, waiter.group, of: waiter.bucket, shown: end, in: range, now: now)
         nameAdmissions(Int(count), of: waiter, axis: axis)
         tenures[range].noteTurns(count, of: waiter, upTo: end, in: bucket, axis: axis)
         tenures[range].notePermits(count, of: waiter.group, upTo: end, in: bucket, axis: axis)
+        addClaim(of: waiter.group, to: bucket.id, state: state)
     }
 
     /// Counts the admitted requests of a group, and records them for the decision log. `shown` is the `tat` that their

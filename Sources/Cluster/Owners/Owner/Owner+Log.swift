@@ -18,6 +18,7 @@ extension Owner {
             repeatLostProposals(state: state, now: now)
             giveUpWaiters(now: now)
             servePostponed(state: state, now: now)
+            claims.expire(now: now)
             flushDeferred(now: now)
         }
         if dirtyRanges != 0, mayPropose(isTick: isTick) { proposeCovers(state: state, now: now) }

@@ -156,6 +156,11 @@ extension Owner {
             look.refusalTat = look.tat - tenures[range].borrowedTime(of: bucket.id, axis: axis)
             look.crashCost = tenures[range].crashCost(of: bucket, in: state.format, axis: axis)
             give(look, to: waiter.conversation)
+            endClaim(waiter.group.claim, to: bucket.id, state: state)
+            return false
+        }
+        guard !isCopy(waiter.group, of: bucket.id, state: state) else {
+            dismiss(waiter, .copy, in: range, now: now)
             return false
         }
         // A full bucket stores no more tokens, so it must not keep any from a request.
@@ -183,7 +188,7 @@ extension Owner {
         while rest.group.count > 0,
             let end = tenures[range].takeGap(for: rest.group, of: bucket, closed: closed, log: state[range], axis: axis)
         {
-            noteAdmitted(1, of: rest, upTo: end, in: range, bucket, now: now)
+            noteAdmitted(1, of: rest, upTo: end, in: range, bucket, state: state, now: now)
             give(rest.takeFirst(endingAt: end, axis: axis), to: rest.conversation)
         }
         return admit(rest, in: range, &bucket, closed: closed, state: state, now: now) || isAnyRefused
@@ -202,7 +207,9 @@ extension Owner {
         let shown = tenures[range].shownTat(of: bucket, axis: axis)
         let tat = group.needsOwnSpans && (ruling.admitted > 0 || !group.gathers) ? bucket.tat : shown
         let standing = group.gathers ? shown : tat
-        if ruling.admitted > 0 { noteAdmitted(ruling.admitted, of: waiter, upTo: tat, in: range, bucket, now: now) }
+        if ruling.admitted > 0 {
+            noteAdmitted(ruling.admitted, of: waiter, upTo: tat, in: range, bucket, state: state, now: now)
+        }
         if ruling.admitted > 0 || ruling.waiting == 0 {
             count { $0.refused += UInt64(ruling.waiting == 0 ? ruling.refused : 0) }
             // If some must wait for the log, those over the limit wait behind them. They may still pass by then.
@@ -256,6 +263,7 @@ extension Owner {
             trace(waiter.group.time, waiter.group, of: waiter.bucket, shown: shown, in: range, at: now)
             nameAdmissions(1, of: waiter, axis: axis)
             tenures[range].notePermits(1, of: waiter.group, upTo: end, in: bucket, axis: axis)
+            addClaim(of: waiter.group, to: bucket.id, state: state)
             // The spans may not be adjacent, so each gets its own verdict.
             var verdict: Verdict = waiter.takeFirst(endingAt: end, axis: axis)
             verdict.refusalTat = shown

@@ -46,6 +46,7 @@ public struct Owner: ~Copyable {
     /// Requests that wait for the holders' next reports: they give back more than is known to be spent, or lack tokens
     /// that permits hold.
     var postponed: [(range: RangeID, waiter: Tenure.Waiter)] = []
+    var claims = Claims()
     /// When the current stall began: proposals have been in flight since then, and none has been applied.
     var stalledSince: ClockTime?
     /// The maximum number of bounds in one command; smaller only in simulations.

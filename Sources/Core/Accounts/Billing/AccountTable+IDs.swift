@@ -1,9 +1,9 @@
-import LimiterCore
+package import LimiterCore
 
 // A call with an idempotency key counts once: the operation that counts it also remembers its key.
 
 extension AccountTable {
-    func identity(of key: IdempotencyKey, in scope: BucketID) -> BucketID {
+    package func identity(of key: IdempotencyKey, in scope: BucketID) -> BucketID {
         var state = SipState(hash.secret)
         state.absorb(scope.high)
         state.absorb(scope.low)
@@ -11,6 +11,11 @@ extension AccountTable {
         state.absorb(key.low)
         let (high, low) = state.finish128()
         return BucketID(high: high, low: low)
+    }
+
+    /// Whether a call with this identity has passed, and was not given up.
+    package func remembers(_ call: BucketID) -> Bool {
+        ids.entry(call, at: clock).map { $0.result != RememberedCalls.Entry.givenUp } ?? false
     }
 
     /// The answer to a call that must not be decided, because of its key; nil if it is new. `scope` is its account.

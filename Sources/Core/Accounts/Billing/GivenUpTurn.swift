@@ -14,7 +14,7 @@ public struct GivenUpTurn: Hashable, Sendable {
 
     /// Without one, the call has had no other caller.
     package let key: IdempotencyKey?
-    let account: BucketID
+    package let account: BucketID
     /// The call's ``AccountAnswer/firstResult``.
     let due: UInt64
     /// Only the node of the first caller knows them.

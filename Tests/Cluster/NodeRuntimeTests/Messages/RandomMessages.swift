@@ -135,8 +135,9 @@ extension SplitMix64 {
 
     mutating func group() -> WaitingGroup {
         var group = WaitingGroup(
-            firstTicket: number(), count: number(UInt32.self) & 0x01ff_ffff, purpose: pick(Purpose.allCases),
+            firstTicket: number(), count: number(UInt32.self) & 0x00ff_ffff, purpose: pick(Purpose.allCases),
             time: number(), maximumWait: number())
+        if chance(oneIn: 2) { group.claim = IdempotencyKey("\(below(1_000))") }
         (group.gathers, group.mayRefund) = (chance(oneIn: 2), chance(oneIn: 2))
         group.priority = chance(oneIn: 2) ? .critical : .normal
         group.closed = chance(oneIn: 2) ? 0 : number()
@@ -164,7 +165,7 @@ extension SplitMix64 {
     mutating func verdict() -> Verdict {
         let tat = axis()
         var verdict = Verdict(
-            firstTicket: number(), count: number(), outcome: Verdict.Outcome(rawValue: UInt8(below(7)))!,
+            firstTicket: number(), count: number(), outcome: Verdict.Outcome(rawValue: UInt8(below(8)))!,
             admitted: number(), axis: axis(), tat: tat)
         verdict.refusalTat = chance(oneIn: 2) ? tat : axis()
         verdict.epoch = chance(oneIn: 2) ? 0 : number()
