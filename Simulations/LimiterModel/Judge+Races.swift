@@ -12,7 +12,9 @@ extension Judge {
 
     /// The judges for one more call of a race; none if its answer is wrong here.
     func after(_ call: Histories.Concurrent, at time: Double) -> [Judge] {
-        guard let answer = call.answer else { return afterUnanswered(call.call) + [afterLostRace(call.call)] }
+        guard let answer = call.answer else {
+            return afterUnanswered(call.call).flatMap { [$0, $0.afterLostRace(call.call)] }
+        }
         var judge: Judge = self
         // A refusal looks for its id before it is counted, so another call may get that id in between.
         let unnamed: [Judge] =

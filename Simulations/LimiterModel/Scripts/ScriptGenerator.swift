@@ -28,7 +28,7 @@ package struct ScriptGenerator {
         let first: [ScriptStep] = ["r", "s"].map { .call(.put(rule($0))) }
         let looks: [ScriptStep] = ["r", "s"].map { .call(.key(rule: $0, key: "k", .look)) }
         let middle: [ScriptStep] = (0..<steps).flatMap { _ in
-            if hasRaces { return chance(12) ? [race()] + looks : [step(pick(kinds))] }
+            if hasRaces { return chance(12) ? (chance(20) ? contest() : [race()]) + looks : [step(pick(kinds))] }
             guard chance(18), !isInRealTime else {
                 let next: ScriptStep = step(pick(kinds))
                 guard !isInRealTime, case .call(let call, let node, 1) = next, chance(4) else { return [next] }
@@ -141,6 +141,20 @@ package struct ScriptGenerator {
             ]
             : [.hurriedCall(.delete(rule: rule.name), node: node)]
         return away + [.call(.put(last)), .call(.key(rule: rule.name, key: permit.key, plan: permit.plan, .look))]
+    }
+
+    /// Calls at all nodes that each need most of the same two rates.
+    private mutating func contest() -> [ScriptStep] {
+        let permits: [Model.Permit] = ["r", "s"].map {
+            Model.Permit($0, "k", cost: (rules[$0]!.limits(of: "k", plan: nil).rate?.burst ?? 0) / 2 + 1)
+        }
+        let calls: [Model.Call] = (0..<3).map { _ in
+            let call: Model.Call = .acquire(chance(50) ? permits : permits.reversed())
+            guard chance(40) else { return call }
+            repeatable.append(("id\(repeatable.count)", call))
+            return .once(id: repeatable.last!.id, call)
+        }
+        return permits.map { .call(.key(rule: $0.rule, key: $0.key, .reset)) } + [.race(calls, nil)]
     }
 
     private mutating func race() -> ScriptStep {

@@ -53,7 +53,7 @@ extension Model {
                 if waits.limits.rate != nil { self[name].bucket.take(cost, reserving: held?.id) }
                 windows = count(cost, for: name, waits.limits)
             } else if waits.quota > 0, waits.block == 0, reserving == nil, countsRefusal(of: name, waits.limits),
-                answer.status != .neverPasses || waits.quota == .infinity
+                answer.status != .neverPasses && waits.rate < .infinity || waits.quota == .infinity
             {
                 count(cost, for: name, waits.limits)
             }
@@ -200,7 +200,8 @@ extension Model {
         guard let limits = limits(of: permit.name, plan: permit.plan) else { return Answer(.invalid) }
         var answer = Answer(.ok)
         if let rate = limits.rate {
-            let refusal = Answer(rules[permit.rule]!.isShadow ? .ok : .refused)
+            var refusal = Answer(.refused)
+            if rules[permit.rule]!.isShadow { (refusal.status, refusal.dueIn) = (.ok, 0) }
             guard rate.canOwe(permit.cost) else { return refusal }
             self[permit.name].bucket.follow(limits)
             answer.dueIn = wait(of: permit.name, for: permit.cost, rate, burst: rate.burst)

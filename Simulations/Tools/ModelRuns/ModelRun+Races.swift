@@ -9,6 +9,7 @@ extension ModelRun {
 
     /// Makes a call at each node at once, lets the fault strike and end, and judges the answers.
     func race(_ calls: [Model.Call], _ fault: ScriptStep.Fault?) {
+        if fault != nil { catchUp() }
         while judge.isNearAnEnd(now) { wait(1) }
         let time: Double = now
         let begun: [Begun] = calls.enumerated().compactMap { begin($1, at: $0) }
