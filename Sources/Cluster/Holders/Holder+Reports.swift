@@ -91,11 +91,7 @@ extension Holder {
             conversations[i].waiting += 1
             deadlines.insert(ticket, at: waiting.deadline)
             let place = place(of: waiting.request, in: &items, now: now)
-            let needsSpan: Bool = waiting.request.gathers || waiting.request.maximumWait > 0
-            let mayRefund: Bool = needsSpan && waiting.step != nil && knowsCalls && !role.isClient
-            items[place].add(
-                waiting.request, ticket: ticket, reservation: waiting.reservation, mayRefund: mayRefund,
-                claim: role.isClient ? nil : waiting.claim)
+            items[place].add(WaitingGroup(waiting, ticket: ticket, knowsCalls: knowsCalls && !role.isClient))
             guard var refund = waiting.step?.refund else { continue }
             refund.epoch = epochs[waiting.request.bucket.range.index]
             items[place].refunds.append(refund)
@@ -154,7 +150,9 @@ extension Holder {
     mutating func expectedSpending(of id: BucketID, _ terms: BucketTerms, now: ClockTime) -> Double? {
         let figures = keys.update(id) { entry in
             entry.refresh(now: now)
-            return (entry.demand.isBusy ? Double(entry.demand.level) : 0, entry.traffic.spending)
+            // A turn cannot come earlier when borrowed tokens return. So a key whose callers wait borrows little.
+            let spending: Double = entry.bucket.maximumWait > Loans.returningTime ? 0 : entry.traffic.spending
+            return (entry.demand.isBusy ? Double(entry.demand.level) : 0, spending)
         }
         guard let (demand, spending) = figures else { return nil }
         // In a small bucket, the axis would overtake a long-lived allowance.
@@ -207,28 +205,30 @@ extension Holder {
     }
 }
 
+extension WaitingGroup {
+    /// A group of one. `knowsCalls` says whether its owner may hear of the call that the request is a step of.
+    fileprivate init(_ waiting: Holder.Waiting, ticket: UInt64, knowsCalls: Bool) {
+        let longest: Int64 =
+            waiting.request.purpose == .charge ? waiting.request.bucket.terms.maximumDebt : Rule.maximumDelay
+        self.init(
+            firstTicket: ticket, count: 1, purpose: waiting.request.purpose, time: waiting.request.time ?? 0,
+            maximumWait: waiting.request.bucket.mayWait ? min(max(0, waiting.request.maximumWait), longest) : 0,
+            priority: waiting.request.bucket.priority)
+        (gathers, closed, reservation) = (waiting.request.gathers, waiting.request.closed, waiting.reservation)
+        guard knowsCalls, waiting.step != nil else { return }
+        mayRefund = gathers || waiting.request.maximumWait > 0
+        (claim, isCheck) = (waiting.claim, waiting.step!.call?.steps.isChecking == true)
+    }
+}
+
 extension ReportItem {
     /// Adds a request to the last group if it matches. Otherwise starts a new group.
-    fileprivate mutating func add(
-        _ request: PendingRequest, ticket: UInt64, reservation: UInt64, mayRefund: Bool, claim: IdempotencyKey?
-    ) {
-        let time = request.time ?? 0
-        let longest = request.purpose == .charge ? request.bucket.terms.maximumDebt : Rule.maximumDelay
-        let wait = request.bucket.mayWait ? min(max(0, request.maximumWait), longest) : 0
-        if let last = waiting.last, last.time == time, last.maximumWait == wait, last.gathers == request.gathers,
-            last.purpose == request.purpose, last.reservation == 0, reservation == 0, last.mayRefund == mayRefund,
-            last.priority == request.bucket.priority, last.closed == request.closed, last.claim == nil, claim == nil,
-            last.firstTicket + UInt64(last.count) == ticket
-        {
-            waiting[waiting.count - 1].count += 1
-        } else {
-            var group = WaitingGroup(
-                firstTicket: ticket, count: 1, purpose: request.purpose, time: time, maximumWait: wait,
-                priority: request.bucket.priority)
-            (group.gathers, group.mayRefund) = (request.gathers, mayRefund)
-            (group.closed, group.reservation, group.claim) = (request.closed, reservation, claim)
-            waiting.append(group)
+    fileprivate mutating func add(_ request: WaitingGroup) {
+        guard var last = waiting.last, request.reservation == 0, request.claim == nil else {
+            return waiting.append(request)
         }
+        (last.firstTicket, last.count) = (last.firstTicket + UInt64(last.count), 1)
+        if last == request { waiting[waiting.count - 1].count += 1 } else { waiting.append(request) }
     }
 }
 

@@ -98,5 +98,6 @@ extension Holder.Waiting {
     /// Whether the owner should have all that this holder has borrowed of its bucket.
     fileprivate var needsLoanBack: Bool {
         request.purpose == .giveBack || request.purpose == .charge || reservation != 0 || endsLoan
+            || request.cost > 1 && request.maximumWait > Loans.returningTime
     }
 }

@@ -39,10 +39,10 @@ extension NodeRuntime {
         // covers. Usually it takes two or three rounds. The limit only keeps a bug from hanging the node.
         for round in 0..<64 {
             var didSomething = advanceRaft(now: now)
+            didSomething = giveUpTurns(now: now) || didSomething
             // The leader works in the first round, so that its proposals leave with this batch and not at the next
             // tick.
             if round == 0, isTick { didSomething = lead(now: now) || didSomething }
-            didSomething = holder.giveUpTurns(logTime: state.accounts.clock.time, now: now) || didSomething
             didSomething = proposeAccounts(now: now, isTick: isTick && round == 0) || didSomething
             didSomething = exchangeReports(now: now) || didSomething
             didSomething = flushOwner(now: now, isTick: isTick && round == 0) || didSomething

@@ -26,6 +26,13 @@ extension NodeRuntime {
     /// Gives up the turns of callers that have disconnected.
     package mutating func abandon(turns numbers: [UInt64], now: ClockTime) { holder.abandon(turns: numbers, now: now) }
 
+    /// Returns whether it has given up any.
+    mutating func giveUpTurns(now: ClockTime) -> Bool {
+        guard holder.giveUpTurns(logTime: state.accounts.clock.time, now: now) else { return false }
+        if isDraining { owner.expectRepeats(now: now) }
+        return true
+    }
+
     var isDraining: Bool { drainsSince != nil }
 
     /// Whether this node has returned its allowances, and given away all ranges and, if another node can take it, the

@@ -8,6 +8,24 @@ import Testing
 
 /// Tokens that a node has borrowed are back within two seconds, so they cause no longer wait.
 struct BorrowedTokenTests {
+    @Test(arguments: [0, 1])
+    func theyMakeNoTurnLate(node: Int) {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 90, burst: 100))
+        rule.delay = 600
+        let run = ModelRun(rule)
+        run.perform(.hurriedCall(.acquire([Model.Permit("r", "k")]), node: 0, times: 15))
+        #expect(run.take(85, at: node).dueIn == 0)
+    }
+
+    @Test func theyGoBackBeforeTheirNodeAsksForATurn() throws {
+        let run = ModelRun(Model.Rule("r", rate: Model.Rate(1, per: 90, burst: 100)))
+        run.perform(.hurriedCall(.acquire([Model.Permit("r", "k")]), node: 0, times: 15))
+        let bucket = try #require(run.cluster.bucket(0, rule: "r", key: "k"))
+        let call = Call(taking: 85, from: bucket, key: Array("k".utf8), within: 600_000_000_000)
+        let decision = run.cluster.answers(to: [call], at: 0)[0].decision
+        #expect(decision.isAllowed && decision.dueIn == 0)
+    }
+
     private func permit(_ cost: Int, of rule: String = "r") -> Model.Permit { Model.Permit(rule, "k", cost: cost) }
 
     /// A node has taken 15 of 100 tokens, and holds some more.

@@ -1,7 +1,5 @@
 import LimiterCore
 import LimiterModel
-import NodeRuntime
-import Owners
 import Testing
 
 @testable import ModelRuns
@@ -86,27 +84,4 @@ struct CopyTests {
 
 extension Decision {
     fileprivate var hundredsOfSeconds: Int { Int((Double(dueIn) / 1e11).rounded()) }
-}
-
-extension ModelRun {
-    fileprivate var admissions: Int {
-        cluster.living.reduce(0) { $0 + Int(cluster.nodes[$1].process!.runtime.ownerCounters.admitted) }
-    }
-
-    fileprivate func owner() throws -> Int {
-        try #require(cluster.bucket(0, rule: "r", key: "k").flatMap { cluster.owner(of: $0.range) })
-    }
-
-    fileprivate func begin(_ call: Model.Call, as number: Int, at node: Int) throws {
-        cluster.begin([try request(for: call, in: cluster.nodes[node].process!.directory!)], from: number, at: node)
-    }
-
-    fileprivate func waitForAdmission() {
-        for _ in 0..<5_000 where admissions == 0 { cluster.run(for: 20_000) }
-    }
-
-    fileprivate func decisions(_ count: Int) -> [Decision] {
-        _ = cluster.run(atMost: 2_000_000_000) { $0.scriptAnswers!.decided.count == count }
-        return (0..<count).compactMap { cluster.scriptAnswers!.decided.removeValue(forKey: $0)?.decision }
-    }
 }

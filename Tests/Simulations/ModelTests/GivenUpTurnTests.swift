@@ -42,6 +42,17 @@ struct GivenUpTurnTests {
         #expect(try turns(at: [third, third, other, third, other]) == [1, 2, 4, 6, 7])
     }
 
+    @Test func aPromptRepeatGetsItsTurnFromTheOwnerThatStops() throws {
+        put(burst: 1, per: 3)
+        let (owner, call) = (try run.owner(), Model.Call.acquire([Model.Permit("r", "k")]))
+        let other = (owner + 1) % 3
+        try turns(at: [other, owner, other])
+        for node in run.cluster.nodes { node.stall = 20_000_000 }
+        run.cluster.stop([owner])
+        run.cluster.run(for: 350_000_000)
+        #expect((2...3).contains(try #require(run.answers(to: call, at: other)[0].dueIn)))
+    }
+
     /// No node knows how far the axis has fallen back while all were down.
     @Test func noGapIsUsedOnceTheAxisMayHaveFallenBack() throws {
         put(burst: 1)

@@ -1,5 +1,7 @@
+import LimiterCore
 import LimiterModel
 import NodeRuntime
+import Owners
 import Raft
 import Testing
 
@@ -55,4 +57,28 @@ extension ModelRun {
     }
 
     func look(plan: String? = nil) -> Model.State? { change(.look, plan: plan).state }
+}
+
+/// Calls at the same time, without the judge.
+extension ModelRun {
+    var admissions: Int {
+        cluster.living.reduce(0) { $0 + Int(cluster.nodes[$1].process!.runtime.ownerCounters.admitted) }
+    }
+
+    func owner() throws -> Int {
+        try #require(cluster.bucket(0, rule: "r", key: "k").flatMap { cluster.owner(of: $0.range) })
+    }
+
+    func begin(_ call: Model.Call, as number: Int, at node: Int) throws {
+        cluster.begin([try request(for: call, in: cluster.nodes[node].process!.directory!)], from: number, at: node)
+    }
+
+    func waitForAdmission() {
+        for _ in 0..<5_000 where admissions == 0 { cluster.run(for: 20_000) }
+    }
+
+    func decisions(_ count: Int) -> [Decision] {
+        _ = cluster.run(atMost: 2_000_000_000) { $0.scriptAnswers!.decided.count == count }
+        return (0..<count).compactMap { cluster.scriptAnswers!.decided.removeValue(forKey: $0)?.decision }
+    }
 }

@@ -34,8 +34,8 @@ struct CallSteps {
 
     /// What it waits for.
     private enum Phase {
-        case start, reads, claim, rates, counts, pauseBeforeCount, looks, pauseBeforeRecall, recall, pauseBeforeCheck,
-            check, replay
+        case start, reads, rates, counts, pauseBeforeCount, looks, pauseBeforeRecall, recall, pauseBeforeCheck,
+            check, recallAfterCheck, replay
         /// A copy of the call has the rate's tokens.
         case copy, recallOfCopy
     }
@@ -49,6 +49,11 @@ struct CallSteps {
     /// When its rates were last asked.
     private(set) var askedAt = ClockTime(ns: 0)
     private var attempts: Int = 0
+    /// Whether this attempt has asked a rate for tokens.
+    private var hasAskedRates: Bool = false
+    /// Whether it asks for one key's rate after the other, in the same order as all other calls. It does once it has
+    /// met others, so that two calls do not keep refusing each other.
+    private var goesInOrder: Bool = false
     private var hasCountedRequired: Bool = false
     private let hasID: Bool
     /// Whether the log has yet to keep its idempotency key.
@@ -99,6 +104,9 @@ struct CallSteps {
 
     /// Whether it would be refused, although it may be the repeat of a call that has passed.
     var isInDoubt: Bool { hasID && !isNew && refusing.contains { permits[$0].outcome == .limited } }
+
+    /// Whether its looks check a refusal.
+    var isChecking: Bool { phase == .check }
 
     /// How long it must still wait for its turn, in nanoseconds.
     func waitForTurn(now: ClockTime) -> Int64 { permits.count == 1 ? permit(0) { $0.waitForTurn(now: now) } : 0 }
@@ -168,8 +176,8 @@ struct CallSteps {
         guard look.isAllowed, !look.isIsolated else { return }
         let judged: Decision = permits[i].judged(by: look)
         if phase == .check, let refusal = permits[i].rate {
-            // Only tokens that have come back clear a refusal. The refill of the pause does not.
-            guard judged.isAllowed, look.resetAfter < refusal.resetAfter - 2 * (time - askedAt) else { return }
+            // Only tokens that have come back clear or shorten a refusal. The refill of the pause does not.
+            guard look.resetAfter < refusal.resetAfter - 2 * (time - askedAt) else { return }
         }
         // A rate that has admitted the request was not over its limit.
         let hasAdmitted: Bool = sharingKey(with: i).allSatisfy { permits[$0].rate?.isAllowed == true }
@@ -202,16 +210,17 @@ struct CallSteps {
                     $0.need == .required && $0.bucket != nil && isKnownShort($0.bucket!, $0.request.cost)
                 }
             guard refusing.isEmpty, !isShort else { return refuse() }
-            if hasID, yieldsToCopy { claimant = permits.firstIndex { $0.needsRate && $0.request.cost > 0 } }
-            guard let claimant else { fallthrough }
-            phase = .claim
-            return [.take(claimant)]
-        case .claim:
-            phase = .rates
-            return all(where: \.needsRate).mapped(Action.take)
+            (phase, hasAskedRates) = (.rates, true)
+            let claims: Bool = hasID && yieldsToCopy
+            let first: ShortList<Int> = claims || goesInOrder ? nextInOrder : all(where: \.needsRate)
+            if claims { claimant = first.first { permits[$0].request.cost > 0 } }
+            return first.mapped(Action.take)
+        case .rates where permits.count > 1 && permits.contains(where: \.needsRate):
+            guard goesInOrder else { return all(where: \.needsRate).mapped(Action.take) }
+            return refusing.isEmpty ? nextInOrder.mapped(Action.take) : refuse()
         case .copy:
-            phase = .recallOfCopy
-            return all(where: \.hasAccount).mapped(Action.recall)
+            (phase, hasAskedRates) = (.recallOfCopy, false)
+            return returns + all(where: \.hasAccount).mapped(Action.recall)
         case .recallOfCopy: return tryAgain() + [.pause]
         case .rates, .counts, .pauseBeforeCount:
             return refusing.isEmpty && verdict?.isAllowed != false ? count() : refuse()
@@ -223,18 +232,27 @@ struct CallSteps {
         case .looks where !suspects.isEmpty, .recall where !suspects.isEmpty:
             phase = .pauseBeforeCheck
             return [.pause]
-        case .pauseBeforeCheck:
+        // Its own tokens are back by now. So of two calls that have refused each other, one sees that.
+        case .looks where !contested.isEmpty, .pauseBeforeCheck:
             phase = .check
             // Those calls may also have used up a quota meanwhile.
-            return suspects.mapped(Action.look)
+            return (suspects.isEmpty ? contested : suspects).mapped(Action.look)
                 + all { $0.account?.view.hasQuotas == true && !$0.account!.isRefused }.mapped(Action.read)
-        case .looks, .recall, .check: return refusing.isEmpty ? tryAgain() : finish()
+        // A copy may have got the tokens that another call had held.
+        case .check where hasID && permits.count > 1 && !refusing.isEmpty: return recall(as: .recallAfterCheck)
+        case .looks, .recall, .check, .recallAfterCheck: return refusing.isEmpty ? tryAgain() : finish()
         }
     }
 
-    private mutating func recall() -> ShortList<Action> {
-        (phase, isNew) = (.recall, true)
+    private mutating func recall(as next: Phase = .recall) -> ShortList<Action> {
+        (phase, isNew) = (next, true)
         return all(where: \.hasAccount).mapped(Action.recall)
+    }
+
+    /// The permits of the first key whose rate has yet to be asked.
+    private var nextInOrder: ShortList<Int> {
+        let key: BucketID? = all(where: \.needsRate).lazy.map { permit($0) { $0.request.bucket.id } }.min()
+        return all { $0.needsRate && $0.request.bucket.id == key }
     }
 
     /// A permit, and the others that must fit together with it.
@@ -315,6 +333,13 @@ struct CallSteps {
         }
     }
 
+    /// Refusals of one permit among several, unless the tokens will have refilled in a moment. Its owner did not wait
+    /// for the calls that hold them, since those might be waiting for this one.
+    private var contested: ShortList<Int> {
+        guard permits.count > 1, hasAskedRates else { return [] }
+        return all { $0.need != .optional && $0.isOverRate && $0.rate!.retryAfter > OpenCalls.pause }
+    }
+
     private mutating func tryAgain() -> ShortList<Action> {
         guard attempts < CallSteps.maximumAttempts else {
             var refusal: Decision = permits[0].decision(now: askedAt)
@@ -326,6 +351,7 @@ struct CallSteps {
             PermitProgress(request: $0.request, need: $0.need, blockFor: $0.blockFor, totalCost: $0.totalCost)
         }
         (phase, hasCountedRequired, needsID, isNew, claimant) = (.start, false, hasID, false, nil)
+        (goesInOrder, hasAskedRates) = (goesInOrder || hasAskedRates, false)
         return []
     }
 
@@ -338,7 +364,7 @@ struct CallSteps {
             if permit.isOverQuota, !permit.isCounted, permit.request.isDemand, let account = permit.account,
                 account.view.countsRefused, case let left = account.view.remaining(after: account.spent), left > 0,
                 permit.totalCost - left > account.view.answer.borrowed,
-                isValid || account.view.neverAdmits(permit.totalCost)
+                isValid && !permit.neverPasses || account.view.neverAdmits(permit.totalCost)
             {
                 permits[i].account!.tokens = permit.request.cost
                 if sharingKey(with: i).last == i { actions.append(.drain(i)) }

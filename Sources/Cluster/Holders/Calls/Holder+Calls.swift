@@ -258,7 +258,7 @@ extension Holder {
         case .look:
             let permit: PermitProgress = call.steps.permits[i]
             let isDoubtful: Bool = doubts(permit.judged(by: decision), in: permit.request.bucket.range, of: step)
-            call.steps.looked(i, decision, isDoubtful: isDoubtful, at: step.since)
+            call.steps.looked(i, decision, isDoubtful: isDoubtful, at: max(step.since, step.heard))
         case .reservation: call.steps.reserved(decision)
         case .refund: break
         }

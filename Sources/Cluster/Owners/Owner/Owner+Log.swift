@@ -248,8 +248,14 @@ extension Owner {
     /// The number of buckets in the releases in flight.
     private var releasedBuckets: Int { releases.values.flatMap(\.chunks).reduce(0) { $0 + $1.tats.count } }
 
+    /// Notes that this node has given up turns because it stops. Their callers will repeat their calls elsewhere, and
+    /// only the tenure that has set a turn knows its time exactly enough to hand it out again.
+    package mutating func expectRepeats(now: ClockTime) {
+        if keepsTurnsUntil == .distantPast { keepsTurnsUntil = now + Owner.repeatTime }
+    }
+
     /// Stops granting in a range for good, and proposes its exact state. Returns false if this process does not serve
-    /// the range, if too much is in flight, or if holders are about to return allowances. The leader will ask again.
+    /// the range, if too much is in flight, or if it awaits allowances or repeats. The leader will ask again.
     @discardableResult
     public mutating func release(_ range: RangeID, state: borrowing ReplicatedState, now: ClockTime) -> Bool {
         guard tenures[range].phase == .serving else { return false }
@@ -258,6 +264,7 @@ extension Owner {
         guard releasedBuckets < Owner.maximumReleasedBuckets, !tenures[range].awaitsReturns(at: axis) else {
             return false
         }
+        guard now >= keepsTurnsUntil || tenures[range].turns.isEmpty else { return false }
         tenures[range].phase = .releasing
         stopServing(range)
         let (tats, floors) = tenures[range].exactState(log: state[range], axis: axis)

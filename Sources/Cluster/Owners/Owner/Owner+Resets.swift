@@ -20,6 +20,7 @@ extension Tenure {
         reserved.forget(bucket.id)
         turns.update(bucket.id) { $0.removeAll() }
         permitSpans.forget(bucket.id)
+        undecided.forget(bucket.id)
         inherited[bucket.id] = nil
         unwatch(bucket.id)
         let legacy: [BucketID] = ([named.id] + named.predecessors.map(\.id)).filter { log.bounds.bound($0) > axis }

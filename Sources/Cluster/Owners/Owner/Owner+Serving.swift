@@ -105,6 +105,7 @@ extension Owner {
         }
         // If the rate has changed and changed back, these places belong to other tokens.
         for span in settled where hasKeptRate { tenures[range].takeBack(span, to: &bucket, axis: axis) }
+        tenures[range].undecided.settle(settled, of: bucket.id)
         var turn = tenures[range].shares.begin(item, of: bucket.id, for: conversation, now: now)
         let closed = turn.share.closed
         let before = tenures[range].shownTat(of: bucket, axis: axis)
@@ -143,15 +144,23 @@ extension Owner {
             reset(waiter, in: range, &bucket, state: state, now: now)
             return false
         }
+        let waited: Int64 = now - waiter.since
         if waiter.group.purpose == .giveBack {
             let given = (Amount(waiter.group.time) * Int64(waiter.group.count)).value
-            if tenures[range].awaitsSpending(given, of: bucket, axis: axis), postpone(waiter, in: range, now: now) {
+            if waited < Owner.longestPostponement, tenures[range].awaitsSpending(given, of: bucket, axis: axis),
+                postpone(waiter, in: range)
+            {
                 return false
             }
             let taken = tenures[range].takeBack(min(given, bucket.terms.tolerance), to: &bucket, axis: axis)
             if taken > 0 { trace(-taken, waiter.group, of: waiter.bucket, shown: axis, in: range, at: now) }
         }
         guard waiter.group.time > 0, waiter.group.purpose != .giveBack else {  // read-only
+            if waiter.group.isCheck, tenures[range].undecided.time(of: bucket.id, waited: waited, axis: axis) > 0,
+                postpone(waiter, in: range)
+            {
+                return false
+            }
             var look = Verdict(looking: waiter.group, at: axis, tat: tenures[range].shownTat(of: bucket, axis: axis))
             look.refusalTat = look.tat - tenures[range].borrowedTime(of: bucket.id, axis: axis)
             look.crashCost = tenures[range].crashCost(of: bucket, in: state.format, axis: axis)
@@ -166,8 +175,8 @@ extension Owner {
         // A full bucket stores no more tokens, so it must not keep any from a request.
         let spare = max(0, bucket.terms.room(for: waiter.group.priority) - waiter.group.time)
         let closed = min(closed + waiter.group.closed, spare)
-        if tenures[range].awaitsReturns(for: waiter.group, of: bucket, closed: closed, axis: axis),
-            postpone(waiter, in: range, now: now)
+        if tenures[range].awaitsReturns(for: waiter.group, of: bucket, closed: closed, waited: waited, axis: axis),
+            postpone(waiter, in: range)
         {
             return false
         }
@@ -365,10 +374,8 @@ extension Owner {
     }
 
     /// Lets requests wait for the holders' next reports. Returns false if they must be decided now.
-    private mutating func postpone(_ waiter: Tenure.Waiter, in range: RangeID, now: ClockTime) -> Bool {
-        guard now - waiter.since < Owner.longestPostponement, postponed.count < Owner.maximumPostponed else {
-            return false
-        }
+    private mutating func postpone(_ waiter: Tenure.Waiter, in range: RangeID) -> Bool {
+        guard postponed.count < Owner.maximumPostponed else { return false }
         postponed.append((range, waiter))
         return true
     }
@@ -392,7 +399,8 @@ extension Owner {
         guard isCurrent(waiter.bucket, in: range, state: state) else {
             return dismiss(waiter, .notOwner, in: range, now: now)
         }
-        let opening = open(waiter.bucket, in: range, to: .change, state: state, axis: axis)
+        let intent: Tenure.Intent = waiter.group.isCheck && waiter.group.time == 0 ? .look : .change
+        let opening = open(waiter.bucket, in: range, to: intent, state: state, axis: axis)
         guard case .open(var bucket)? = opening else { return turnAway(waiter, opening, in: range, now: now) }
         _ = decide(waiter, in: range, &bucket, closed: 0, state: state, now: now)
         tenures[range].update(bucket, axis: axis)

@@ -47,6 +47,8 @@ public struct Owner: ~Copyable {
     /// that permits hold.
     var postponed: [(range: RangeID, waiter: Tenure.Waiter)] = []
     var claims = Claims()
+    /// Until then, it releases no range in which requests wait for their turn.
+    var keepsTurnsUntil: ClockTime = .distantPast
     /// When the current stall began: proposals have been in flight since then, and none has been applied.
     var stalledSince: ClockTime?
     /// The maximum number of bounds in one command; smaller only in simulations.
@@ -136,7 +138,7 @@ public struct Owner: ~Copyable {
     public static let maximumWaiting = 65_536
     /// The maximum number of groups in ``postponed``. Further ones are decided at once.
     static let maximumPostponed = 1_024
-    /// How long they wait, in nanoseconds. Holders report what they have spent within two ticks and a round trip.
+    /// How long they wait for reports on allowances, in nanoseconds. Those come within two ticks and a round trip.
     static let longestPostponement: Int64 = 50_000_000
     /// The maximum number of verdicts kept for a holder that does not acknowledge them.
     public static let maximumUnseen = VerdictBatch.maximumVerdicts
@@ -147,6 +149,8 @@ public struct Owner: ~Copyable {
     /// No further release begins while those in flight have this many buckets. Releasing all full ranges at once would
     /// stall the node for seconds, and none of them would serve meanwhile.
     static let maximumReleasedBuckets = 65_536
+    /// How long a stopping node waits for the repeats of calls whose turns it has given up, in nanoseconds.
+    static let repeatTime: Int64 = 500_000_000
     /// For how long a holder may refuse requests by a `tat` without asking again, in nanoseconds.
     static let longestRefusal: Int64 = 1_000_000_000
     /// The maximum number of cover batches in flight.

@@ -14,10 +14,6 @@ struct PermitSpans {
         var takenAt: AxisTime
         /// Set by a conversion: the axis time from which they would have drained at the rate in force.
         var drainsSince: AxisTime?
-        /// How much of it calls may hold that are not decided yet.
-        var undecided: Int64
-
-        func isUndecided(at axis: AxisTime) -> Bool { axis < takenAt + PermitSpans.callTime }
     }
 
     fileprivate var byKey: [BucketID: [Held]] = [:]
@@ -27,16 +23,13 @@ struct PermitSpans {
     private static let maximumRates: Int = 4
     /// Longer than a call takes, in nanoseconds.
     private static let life: Int64 = 2_000_000_000
-    /// How long a call usually takes, at most.
-    private static let callTime: Int64 = 25_000_000
 
     fileprivate mutating func add(_ span: AxisSpan, of key: BucketID, at rate: LimitTag, axis: AxisTime) {
         guard byKey.count < PermitSpans.maximumKeys || byKey[key] != nil else { return }
-        var held = Held(span: span, rate: rate, takenAt: axis, undecided: span.length)
+        var held = Held(span: span, rate: rate, takenAt: axis)
         var list: [Held] = byKey.removeValue(forKey: key) ?? []
         if list.last?.drainsSince == nil, let known = list.popLast() {
             held.span = AxisSpan(start: min(known.span.start, span.start), end: max(known.span.end, span.end))
-            if known.isUndecided(at: axis) { held.undecided = min(held.span.length, known.undecided + span.length) }
         }
         if list.count == PermitSpans.maximumRates { list.removeFirst() }
         list.append(held)
@@ -72,15 +65,8 @@ extension Tenure {
         // A receipt ends before the axis.
         guard group.gathers, group.mayRefund, end > axis else { return }
         let span = AxisSpan(start: end - count * group.time, end: end)
+        undecided.add(span, of: bucket.id, axis: axis)
         permitSpans.add(span, of: bucket.id, at: LimitTag(rule: 0, terms: bucket.terms), axis: axis)
-    }
-
-    /// How much of a key's usage calls hold that are not decided yet.
-    func undecidedTime(of id: BucketID, axis: AxisTime) -> Int64 {
-        guard !permitSpans.byKey.isEmpty, let held = permitSpans.byKey[id]?.last, held.isUndecided(at: axis),
-            held.drainsSince == nil
-        else { return 0 }
-        return held.undecided
     }
 
     /// Takes back what is left of permits' spans from before a conversion. Returns the spans that are none of those.

@@ -36,15 +36,18 @@ extension Tenure {
 
     /// Whether a group would be refused for tokens that may be about to come back: from other calls, or from the
     /// allowances of an earlier rate.
-    func awaitsReturns(for group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, axis: AxisTime) -> Bool {
+    func awaitsReturns(for group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, waited: Int64, axis: AxisTime)
+        -> Bool
+    {
         let lent: Int64 =
-            earlierLoans.isEmpty || earlierLoans[bucket.id] == nil ? 0 : lentTime(of: bucket.id, axis: axis)
-        let returning: Int64 = lent + (group.gathers ? 0 : undecidedTime(of: bucket.id, axis: axis))
+            earlierLoans.isEmpty || earlierLoans[bucket.id] == nil || waited >= Owner.longestPostponement
+            ? 0 : lentTime(of: bucket.id, axis: axis)
+        let returning: Int64 = lent + (group.gathers ? 0 : undecided.time(of: bucket.id, waited: waited, axis: axis))
         guard returning > 0, group.purpose == .take else { return false }
         let allowed: AxisTime = allowedEnd(
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
         let room: Int64 = allowed - max(shownTat(of: bucket, axis: axis), axis)
-        return room / group.time < Int64(group.count) && room + returning >= group.time
+        return room / group.time < Int64(group.count) && returning >= group.time - room
     }
 
     /// How much of a bucket's usage is known to be spent, so that no holder has it.
@@ -69,6 +72,7 @@ extension Tenure {
         reserved.expire(at: axis)
         spendPassedTurns(axis: axis)
         permitSpans.expire(at: axis)
+        undecided.expire(at: axis)
         expireReportedUsage(axis: axis)
         if axis >= inheritsAt { inherited = [:] }
         crashCosts.expire(at: axis)

@@ -16,6 +16,7 @@ struct Turns {
     /// Further turns of a range stay used if they are given up.
     private static let maximumCount: Int = Handover.maximumReservations
 
+    var isEmpty: Bool { count == 0 }
     /// Short waits leave room for those that can be given up.
     var hasRoomForShortWait: Bool { count < Turns.maximumCount / 2 }
 

@@ -100,6 +100,7 @@ struct Tenure: ~Copyable {
     /// When a span was last handed out that the release waits for.
     var gatheredAt: AxisTime = .never
     var permitSpans = PermitSpans()
+    var undecided = UndecidedSpans()
     /// When ``activities`` are reviewed next.
     var nextReview = AxisTime.never
     /// When the leader last asked for the range.

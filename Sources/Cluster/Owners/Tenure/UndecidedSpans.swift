@@ -1,0 +1,53 @@
+import Holders
+import LimiterCore
+
+/// The spans of permits whose calls may yet be refused. Requests that lack them wait (design, section 10).
+struct UndecidedSpans {
+    private struct Held {
+        var span: AxisSpan
+        /// How much of it is not settled.
+        var time: Int64
+        var takenAt: AxisTime
+        var until: AxisTime
+    }
+
+    private var byKey: [BucketID: [Held]] = [:]
+
+    private static let maximumKeys: Int = 4_096
+    /// A key keeps its latest ones.
+    private static let maximumSpans: Int = 16
+    /// How long a call usually takes at most, in nanoseconds. Nobody reports that a short span was spent.
+    private static let callTime: Int64 = 25_000_000
+    /// How long the settlement of a long span is awaited.
+    private static let settlingTime: Int64 = 250_000_000
+
+    mutating func add(_ span: AxisSpan, of key: BucketID, axis: AxisTime) {
+        guard byKey.count < Self.maximumKeys || byKey[key] != nil else { return }
+        let life: Int64 = span.isLong(at: axis + Self.settlingTime) ? Self.settlingTime : Self.callTime
+        if byKey[key]?.count == Self.maximumSpans { byKey[key]!.removeFirst() }
+        byKey[key, default: []].append(Held(span: span, time: span.length, takenAt: axis, until: axis + life))
+    }
+
+    mutating func settle(_ spans: [SettledSpan], of key: BucketID) {
+        guard !spans.isEmpty, !byKey.isEmpty, var list = byKey.removeValue(forKey: key) else { return }
+        for span in spans {
+            for i in list.indices {
+                list[i].time -= max(0, min(span.end, list[i].span.end) - max(span.start, list[i].span.start))
+            }
+        }
+        byKey[key] = list.filter { $0.time > 0 }
+    }
+
+    /// How much a request should wait for that has `waited` already. Later calls must not keep it waiting.
+    func time(of key: BucketID, waited: Int64, axis: AxisTime) -> Int64 {
+        guard !byKey.isEmpty, let list = byKey[key] else { return 0 }
+        let awaited: [Held] = list.filter { axis < $0.until && $0.takenAt < axis - waited + Self.callTime }
+        return awaited.reduce(0) { min($0 + $1.time, Limit.maximumTolerance) }
+    }
+
+    mutating func forget(_ key: BucketID) { if !byKey.isEmpty { byKey[key] = nil } }
+
+    mutating func expire(at axis: AxisTime) {
+        if !byKey.isEmpty { byKey = byKey.filter { $0.value.contains { axis < $0.until } } }
+    }
+}

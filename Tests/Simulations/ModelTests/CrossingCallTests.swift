@@ -1,0 +1,37 @@
+import LimiterCore
+import LimiterModel
+import Testing
+
+@testable import ModelRuns
+@testable import Simulator
+
+/// Calls at several nodes at once that each need the last tokens of the same two rates.
+struct CrossingCallTests {
+    @Test(arguments: [[nil, nil, nil], ["a", "b", "c"], ["a", nil, "a"]] as [[String?]], [nil, hour])
+    func exactlyOnePasses(ids: [String?], blockFor: Double?) throws {
+        let run = ModelRun(
+            Model.Rule("r", rate: daily(1), quotas: blockFor == nil ? [] : monthly(9), blockFor: blockFor),
+            Model.Rule("s", rate: daily(1), blockFor: blockFor))
+        for key in 0..<12 {
+            for node in run.cluster.nodes { node.stall = key < 6 ? 0 : 15_000_000 }
+            for (node, id) in ids.enumerated() {
+                let call = Model.Call.acquire(
+                    (node == 1 ? ["r", "s"] : ["s", "r"]).map { Model.Permit($0, "\(key)") })
+                try run.begin(id.map { .once(id: $0, call) } ?? call, as: node, at: node)
+            }
+            let decisions = run.decisions(3)
+            #expect(decisions.count { $0.isAllowed && !$0.isReplayed } == 1, "key \(key)")
+            #expect(ids[2] != "a" || decisions[0].outcome == decisions[2].outcome, "key \(key)")
+        }
+    }
+
+    @Test func aRefusalDoesNotNameTheWaitForTokensThatOthersHold() throws {
+        let run = ModelRun(Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 8)))
+        for key in ["a", "b", "c", "d"] {
+            run.call(.acquire([Model.Permit("r", key, cost: 4)]))
+            let call = Model.Call.acquire([3, 2].map { Model.Permit("r", key, cost: $0) })
+            for node in 0..<3 { try run.begin(node == 0 ? call : .once(id: "a", call), as: node, at: node) }
+            #expect(run.decisions(3).map { (Double($0.retryAfter) / 1e11).rounded() } == [1, 1, 1])
+        }
+    }
+}
