@@ -24,12 +24,16 @@ extension Judge {
         guard answer.status == .refused else {
             return [judge] + unnamed + (hasNewRival(call.call) ? [judge.afterLostRace(call.call)] : [])
         }
-        // A refusal does not wait until the log has its block. So other calls may put their plans in force after it.
-        var early: Judge = judge
+        // A refusal does not wait until the log has its block. So others may pass or put plans in force after it.
+        var (early, pending): (Judge, Judge) = (judge, judge)
         for name in names(of: call.call) where answer.blocked.contains(true) {
             early.model[name].bucket = model[name].bucket
+            guard judge.model[name].blockedUntil > model[name].blockedUntil else { continue }
+            pending.pendingBlocks[name] = judge.model[name].blockedUntil
+            pending.model[name].blockedUntil = model[name].blockedUntil
         }
-        return [judge, early, judge.afterLostRace(call.call)] + (call.metFault ? afterUnanswered(call.call) : [])
+        return [judge, early, pending, judge.afterLostRace(call.call)]
+            + (call.metFault ? afterUnanswered(call.call) : [])
     }
 
     /// Whether a different call of this race has passed with the call's id.
@@ -83,8 +87,14 @@ extension Judge {
                             credits: window.fromCredits - (before?.fromCredits ?? 0)))
                 }
             }
+            // A shadow rule counts last.
+            var enforced: Judge = done
+            for name in names(of: call) where model.rules[name.rule]?.isShadow == true && call == call.plain {
+                enforced.model[name] = uncounted.model[name]
+                enforced.lateReturns = enforced.lateReturns.filter { $0.name != name }
+            }
             return [self]
-                + [done, uncounted, returned].map { judge in
+                + [done, uncounted, returned, enforced].map { judge in
                     var judge: Judge = judge
                     for name in names(of: call) {
                         judge.doubts[name, default: Doubt()].fewer += max(
@@ -98,7 +108,8 @@ extension Judge {
     /// The judges for the end of a race: the tokens of its unanswered calls have stayed, or have come back since.
     func afterLateReturns() -> [Judge] {
         var kept: Judge = self
-        kept.lateReturns = []
+        (kept.lateReturns, kept.pendingBlocks) = ([], [:])
+        for (name, end) in pendingBlocks { kept.model[name].blockedUntil = end }
         var returned: Judge = kept
         for late in lateReturns {
             returned.model[late.name].windows[late.counter]?
@@ -125,7 +136,7 @@ extension Judge {
     mutating func merge(_ other: Judge) -> Bool {
         guard model.reservations.mapValues(\.callers) == other.model.reservations.mapValues(\.callers),
             model.reservations.mapValues(\.credits) == other.model.reservations.mapValues(\.credits),
-            lateReturns == other.lateReturns,
+            lateReturns == other.lateReturns, pendingBlocks == other.pendingBlocks,
             Set(model.keys.keys).union(other.model.keys.keys).allSatisfy({ model[$0] == other.model[$0] })
         else { return false }
         doubts.merge(other.doubts) {
