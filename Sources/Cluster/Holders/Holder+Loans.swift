@@ -94,8 +94,7 @@ extension Holder {
 
     /// Whether owners have heard of all loans, reservations and turns that have ended, and no allowance is coming.
     package var hasReturnedAll: Bool {
-        loans.isEmpty && !hasAccountLoans && accounts.asked.keys(where: \.concernsLoan).isEmpty
-            && !turns.areEnding && !hasOpenRefunds
+        loans.isEmpty && !hasAccountLoans && hasReturnedTurns
             && conversations.allSatisfy { conversation in
                 conversation.settled.isEmpty
                     && conversation.outstanding?.items.contains { $0.settlement != nil || $0.want > 0 } != true

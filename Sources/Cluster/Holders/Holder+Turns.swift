@@ -83,6 +83,11 @@ extension Holder {
     /// Gives up all turns after `last`, also those of later requests. The front ends must know that already.
     package mutating func endTurns(after last: ClockTime) { turns.last = last }
 
+    /// Whether the log and the owners have heard of all turns that were given up.
+    package var hasReturnedTurns: Bool {
+        !turns.areEnding && accounts.asked.keys(where: \.concernsLoan).isEmpty && !hasOpenRefunds
+    }
+
     /// Takes the turns whose callers have disconnected.
     package mutating func abandon(turns numbers: [UInt64], now: ClockTime) {
         guard !numbers.isEmpty else { return }

@@ -33,6 +33,9 @@ extension NodeRuntime {
         return true
     }
 
+    /// Whether it stops, and the tokens of the turns that it has given up are back.
+    package var hasReturnedTurns: Bool { isDraining && holder.hasReturnedTurns }
+
     var isDraining: Bool { drainsSince != nil }
 
     /// Whether this node has returned its allowances, and given away all ranges and, if another node can take it, the

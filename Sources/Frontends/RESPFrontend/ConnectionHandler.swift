@@ -15,6 +15,8 @@ final class ConnectionHandler: ChannelDuplexHandler {
     typealias OutboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
+    private struct TurnGivenUp {}
+
     private var session: Session
     let number: UInt32
     private let mailbox: ConnectionMailbox
@@ -104,7 +106,10 @@ final class ConnectionHandler: ChannelDuplexHandler {
         }
         context = nil
         turn?.cancel()
-        for waiting in due.values { session.path.abandon(turn: waiting.number) }
+        for waiting in due.values {
+            session.path.watch(waiting.turn, number: waiting.number, wake: nil)
+            session.path.abandon(turn: waiting.number)
+        }
         due = [:]
         idleCheck?.cancel()
     }
@@ -121,6 +126,9 @@ final class ConnectionHandler: ChannelDuplexHandler {
             turn.take()?.cancel()
             withdrawSlots()
             if isClosing { context.close(promise: nil) } else { proceed() }
+        } else if event is TurnGivenUp {
+            turn.take()?.cancel()
+            proceed()
         } else if event is Dismissal, session.isSettled, !isClosing {
             context.writeAndFlush(wrapOutboundOut(ByteBuffer(string: Gate.refusal)), promise: nil)
         }
@@ -237,9 +245,13 @@ final class ConnectionHandler: ChannelDuplexHandler {
                     turn = nil
                     proceed()
                 }
+                session.path.watch(time, number: number) { [pipeline = context?.pipeline] in
+                    pipeline?.fireUserInboundEventTriggered(TurnGivenUp())
+                }
                 if isInputClosed, number != 0, !hasBegunReply { beginReply() }
                 return
             }
+            session.path.watch(time, number: number, wake: nil)
             due[first] = nil
             if due.isEmpty { due = [:] }  // frees its memory
             if isGivenUp { session.giveUp(first) } else { session.due(first) }

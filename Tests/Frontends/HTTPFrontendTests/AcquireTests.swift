@@ -203,6 +203,19 @@ import Testing
         }
     }
 
+    @Test func aTurnThatIsGivenUpIsAnsweredBeforeTheServerStops() async throws {
+        try await Bench.run { bench in
+            bench.sleeper.sleepForEver()
+            _ = try await bench.acquire(#"{"rule":"api","key":"k","cost":4}"#)
+            bench.path.endTurns()
+            let ticks = Task {
+                while (try? await Task.sleep(for: .milliseconds(10))) != nil { bench.path.wakeGivenUpTurns() }
+            }
+            defer { ticks.cancel() }
+            #expect(try await bench.acquire(#"{"rule":"api","key":"k","cost":4,"waitMs":5000}"#).status == 503)
+        }
+    }
+
     @Test func requestsStopWaitingWhenTheServerStops() async throws {
         try await Bench.run { bench in
             bench.sleeper.sleepForEver()

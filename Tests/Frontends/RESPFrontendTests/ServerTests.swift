@@ -301,6 +301,25 @@ import Testing
             await late.receiveToEnd().hasSuffix("-CLUSTERDOWN this node is stopping; ask another node\r\n+PONG\r\n"))
     }
 
+    @Test func aTurnThatIsGivenUpIsAnsweredBeforeTheServerStops() async throws {
+        let (node, second) = (try TestNode(), Int64(1_000_000_000))
+        try node.limiter.put([
+            Rule(name: "q", limit: Limit(tokens: 1, per: 900 * second, burst: 1), onLimit: .delay(3_600 * second))
+        ])
+        let server = try await RunningServer(node)
+        let client = try await TestClient(server.address)
+        try await client.send("MR.ACQUIRE q k 1\r\nMR.ACQUIRE q k 1\r\n")
+        #expect(await client.receive("*5\r\n:0\r\n:1\r\n:0\r\n:-1\r\n:900\r\n").hasSuffix(":900\r\n"))
+        node.path.endTurns()
+        let ticks = Task {
+            while (try? await Task.sleep(for: .milliseconds(10))) != nil { node.path.wakeGivenUpTurns() }
+        }
+        defer { ticks.cancel() }
+        let error = "-CLUSTERDOWN this node is stopping; ask another node\r\n"
+        #expect(await client.receive(error) == error)
+        await server.stop()
+    }
+
     @Test func stoppingHasATimeLimit() async throws {
         let node = try TestNode()
         node.limiter.isHolding = true

@@ -111,6 +111,8 @@ public final class SharedAllowances: Sendable {
     private let directoryGeneration: Atomic<Int>
     private let lastTurn = Atomic<Int64>(ClockTime.distantFuture.ns)
     private let abandonedTurns = Mutex<[UInt64]>([])
+    /// By the number of the turn. A connection has at most one.
+    private let sleepers = Mutex<[UInt64: (turn: ClockTime, wake: @Sendable () -> Void)]>([:])
     private let observer: (any AdmissionObserver)?
     /// Checking the optional existential would cost a quarter of a decision; a flag does not.
     private let hasObserver: Bool
@@ -155,6 +157,17 @@ public final class SharedAllowances: Sendable {
 
     /// Whether the request with this ``Decision/turn`` must get an error. Ask when its wait is over.
     package func hasGivenUp(_ turn: ClockTime) -> Bool { turn.ns > lastTurn.load(ordering: .sequentiallyConsistent) }
+
+    /// Sets what ends the wait for a turn if that is given up. Nil removes it.
+    package func watch(_ turn: ClockTime, number: UInt64, wake: (@Sendable () -> Void)?) {
+        guard number != 0, turn != .distantPast else { return }
+        sleepers.withLock { $0[number] = wake.map { (turn, $0) } }
+    }
+
+    /// Ends the waits for turns that were given up. Their tokens should be back, since their callers will ask again.
+    package func wakeGivenUpTurns() {
+        for sleeper in sleepers.withLock({ $0.values.filter { hasGivenUp($0.turn) } }) { sleeper.wake() }
+    }
 
     /// A node knows at least so many of its latest turns.
     package static let maximumTurns: Int = 32_768

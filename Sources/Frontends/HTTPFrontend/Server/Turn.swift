@@ -20,6 +20,7 @@ struct Turn: Sendable {
         // A separate task, so that it can be cancelled. It is always awaited below.
         let sleeper = Task { try await sleep(ns) }
         InboundCloseWatcher.set(channel) { sleeper.cancel() }
+        path.watch(turn, number: decision.turnNumber) { sleeper.cancel() }
         let result = await withTaskCancellationHandler {
             await withGracefulShutdownHandler {
                 await sleeper.result
@@ -30,6 +31,7 @@ struct Turn: Sendable {
             sleeper.cancel()
         }
         InboundCloseWatcher.set(channel, nil)
+        path.watch(turn, number: decision.turnNumber, wake: nil)
         if path.hasGivenUp(turn) { return .serverStopping }
         if case .success = result { return .come }
         path.abandon(turn: decision.turnNumber)

@@ -234,6 +234,7 @@ final class NodeDriver: @unchecked Sendable {
             finish(now)
             due -= 1
         } while due > 0 && ticker.isResting
+        if runtime.hasReturnedTurns { path.wakeGivenUpTurns() }
         publishState(now)
         observer.tick(&runtime, log: wal, transport: transport, now: now)
         recorder.tick(transport, now: now)
