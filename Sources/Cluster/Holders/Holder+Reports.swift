@@ -217,7 +217,7 @@ extension WaitingGroup {
         (gathers, closed, reservation) = (waiting.request.gathers, waiting.request.closed, waiting.reservation)
         guard knowsCalls, waiting.step != nil else { return }
         mayRefund = gathers || waiting.request.maximumWait > 0
-        (claim, isCheck) = (waiting.claim, waiting.step!.call?.steps.isChecking == true)
+        (claim, awaitsCalls) = (waiting.claim, waiting.step!.call?.steps.awaitsCalls(waiting.step!.permit) == true)
     }
 }
 

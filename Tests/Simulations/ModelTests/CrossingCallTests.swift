@@ -25,6 +25,20 @@ struct CrossingCallTests {
         }
     }
 
+    @Test(arguments: [false, true])
+    func theWinnerTakesBothRatesAndTheOthersHearTheLongerWait(isShadow: Bool) throws {
+        var fast = Model.Rule("s", rate: Model.Rate(1, per: 3_600))
+        fast.isShadow = isShadow
+        let run = ModelRun(Model.Rule("r", rate: daily(1)), fast)
+        for key in 0..<12 {
+            let call = Model.Call.acquire(["r", "s"].map { Model.Permit($0, "\(key)") })
+            for node in 0..<3 { try run.begin(node == key % 4 ? .once(id: "a", call) : call, as: node, at: node) }
+            let waits = run.decisions(3).filter { !$0.isAllowed }.map { (Double($0.retryAfter) / 1e9 / hour).rounded() }
+            let look = run.answers(to: .key(rule: "s", key: "\(key)", .look), at: 0)[0]
+            #expect(waits == [24, 24] && look.state?.rateRemaining == 0, "key \(key)")
+        }
+    }
+
     @Test func aRefusalDoesNotNameTheWaitForTokensThatOthersHold() throws {
         let run = ModelRun(Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 8)))
         for key in ["a", "b", "c", "d"] {

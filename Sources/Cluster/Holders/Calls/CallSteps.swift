@@ -35,7 +35,7 @@ struct CallSteps {
     /// What it waits for.
     private enum Phase {
         case start, reads, rates, counts, pauseBeforeCount, looks, pauseBeforeRecall, recall, pauseBeforeCheck,
-            check, recallAfterCheck, replay
+            check, lastLooks, replay
         /// A copy of the call has the rate's tokens.
         case copy, recallOfCopy
     }
@@ -54,6 +54,8 @@ struct CallSteps {
     /// Whether it asks for one key's rate after the other, in the same order as all other calls. It does once it has
     /// met others, so that two calls do not keep refusing each other.
     private var goesInOrder: Bool = false
+    /// Whether another call has taken the tokens that this one returned, so that its refusal lacks a wait or a block.
+    private var isOvertaken: Bool = false
     private var hasCountedRequired: Bool = false
     private let hasID: Bool
     /// Whether the log has yet to keep its idempotency key.
@@ -105,8 +107,12 @@ struct CallSteps {
     /// Whether it would be refused, although it may be the repeat of a call that has passed.
     var isInDoubt: Bool { hasID && !isNew && refusing.contains { permits[$0].outcome == .limited } }
 
-    /// Whether its looks check a refusal.
-    var isChecking: Bool { phase == .check }
+    /// Whether a permit's request should wait at its owner for the calls that hold tokens. A check holds none itself.
+    /// An optional permit gets no check, since its call goes on without it.
+    func awaitsCalls(_ i: Int) -> Bool {
+        guard phase == .rates, permit(i, { $0.need == .optional }) else { return phase == .check }
+        return all { $0.request.bucket.id == permits[i].request.bucket.id }.count == 1
+    }
 
     /// How long it must still wait for its turn, in nanoseconds.
     func waitForTurn(now: ClockTime) -> Int64 { permits.count == 1 ? permit(0) { $0.waitForTurn(now: now) } : 0 }
@@ -175,6 +181,10 @@ struct CallSteps {
     mutating func looked(_ i: Int, _ look: Decision, isDoubtful: Bool, at time: ClockTime) {
         guard look.isAllowed, !look.isIsolated else { return }
         let judged: Decision = permits[i].judged(by: look)
+        guard phase != .lastLooks else {
+            isOvertaken = isOvertaken || !judged.isAllowed && judged.retryAfter > OpenCalls.pause
+            return
+        }
         if phase == .check, let refusal = permits[i].rate {
             // Only tokens that have come back clear or shorten a refusal. The refill of the pause does not.
             guard look.resetAfter < refusal.resetAfter - 2 * (time - askedAt) else { return }
@@ -238,14 +248,18 @@ struct CallSteps {
             // Those calls may also have used up a quota meanwhile.
             return (suspects.isEmpty ? contested : suspects).mapped(Action.look)
                 + all { $0.account?.view.hasQuotas == true && !$0.account!.isRefused }.mapped(Action.read)
-        // A copy may have got the tokens that another call had held.
-        case .check where hasID && permits.count > 1 && !refusing.isEmpty: return recall(as: .recallAfterCheck)
-        case .looks, .recall, .check, .recallAfterCheck: return refusing.isEmpty ? tryAgain() : finish()
+        // The call that has won may have taken the other rates since, and may be a copy.
+        case .check where permits.count > 1 && !refusing.isEmpty:
+            let recalls: ShortList<Action> = hasID ? recall() : []
+            phase = .lastLooks
+            return recalls + all { $0.need == .required && $0.fitsByLook }.mapped(Action.look)
+        case .lastLooks: return isOvertaken && attempts < CallSteps.maximumAttempts - 1 ? tryAgain() : finish()
+        case .looks, .recall, .check: return refusing.isEmpty ? tryAgain() : finish()
         }
     }
 
-    private mutating func recall(as next: Phase = .recall) -> ShortList<Action> {
-        (phase, isNew) = (next, true)
+    private mutating func recall() -> ShortList<Action> {
+        (phase, isNew) = (.recall, true)
         return all(where: \.hasAccount).mapped(Action.recall)
     }
 
@@ -351,7 +365,7 @@ struct CallSteps {
             PermitProgress(request: $0.request, need: $0.need, blockFor: $0.blockFor, totalCost: $0.totalCost)
         }
         (phase, hasCountedRequired, needsID, isNew, claimant) = (.start, false, hasID, false, nil)
-        (goesInOrder, hasAskedRates) = (goesInOrder || hasAskedRates, false)
+        (goesInOrder, hasAskedRates, isOvertaken) = (goesInOrder || hasAskedRates, false, false)
         return []
     }
 

@@ -137,10 +137,10 @@ extension ReportItem {
     private static let mayRefund: UInt32 = 1 << 25
     /// Its request has an idempotency key, which comes last.
     private static let claims: UInt32 = 1 << 24
-    /// Its looks check a refusal.
-    private static let checks: UInt32 = 1 << 23
+    /// Its requests wait for calls that hold tokens.
+    private static let awaitsCalls: UInt32 = 1 << 23
     private static let groupFlags: UInt32 =
-        gathers | critical | closed | charges | givesBack | reserves | mayRefund | claims | checks
+        gathers | critical | closed | charges | givesBack | reserves | mayRefund | claims | awaitsCalls
     fileprivate static let settledBytes = 24
 
     fileprivate func encode(into writer: inout ByteWriter) {
@@ -178,7 +178,7 @@ extension ReportItem {
                 if group.closed != 0 { bits |= Self.closed }
                 if group.reservation != 0 { bits |= Self.reserves }
                 if group.claim != nil { bits |= Self.claims }
-                if group.isCheck { bits |= Self.checks }
+                if group.awaitsCalls { bits |= Self.awaitsCalls }
                 writer.write(bits)
                 writer.write(group.time)
                 writer.write(group.maximumWait)
@@ -299,7 +299,7 @@ extension ReportItem {
             group.closed = count & closed != 0 ? try reader.read(Int64.self, otherThan: 0) : 0
             group.reservation = count & reserves != 0 ? try reader.read(UInt64.self, otherThan: 0) : 0
             if count & claims != 0 { group.claim = try IdempotencyKey(from: &reader) }
-            group.isCheck = count & checks != 0
+            group.awaitsCalls = count & awaitsCalls != 0
             groups.append(group)
         }
         return groups

@@ -24,9 +24,9 @@ public struct WaitingGroup: Hashable, Sendable, BitwiseCopyable {
     /// The idempotency key for which a single request takes its tokens. With a look, its call has given them back. From
     /// nodes only, and from log format 12 on.
     package var claim: IdempotencyKey?
-    /// Whether they are looks that check a refusal, and so wait for the calls that hold tokens. From nodes only, and
+    /// Whether they wait for undecided calls that hold tokens, although they only look or gather. From nodes only, and
     /// from log format 12 on.
-    package var isCheck: Bool = false
+    package var awaitsCalls: Bool = false
 
     public init(
         firstTicket: UInt64, count: UInt32, purpose: Purpose = .take, time: Int64, maximumWait: Int64,

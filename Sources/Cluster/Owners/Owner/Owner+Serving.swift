@@ -156,7 +156,7 @@ extension Owner {
             if taken > 0 { trace(-taken, waiter.group, of: waiter.bucket, shown: axis, in: range, at: now) }
         }
         guard waiter.group.time > 0, waiter.group.purpose != .giveBack else {  // read-only
-            if waiter.group.isCheck, tenures[range].undecided.time(of: bucket.id, waited: waited, axis: axis) > 0,
+            if waiter.group.awaitsCalls, tenures[range].undecided.time(of: bucket.id, waited: waited, axis: axis) > 0,
                 postpone(waiter, in: range)
             {
                 return false
@@ -399,7 +399,7 @@ extension Owner {
         guard isCurrent(waiter.bucket, in: range, state: state) else {
             return dismiss(waiter, .notOwner, in: range, now: now)
         }
-        let intent: Tenure.Intent = waiter.group.isCheck && waiter.group.time == 0 ? .look : .change
+        let intent: Tenure.Intent = waiter.group.awaitsCalls && waiter.group.time == 0 ? .look : .change
         let opening = open(waiter.bucket, in: range, to: intent, state: state, axis: axis)
         guard case .open(var bucket)? = opening else { return turnAway(waiter, opening, in: range, now: now) }
         _ = decide(waiter, in: range, &bucket, closed: 0, state: state, now: now)

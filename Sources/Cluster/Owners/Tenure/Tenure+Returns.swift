@@ -42,11 +42,14 @@ extension Tenure {
         let lent: Int64 =
             earlierLoans.isEmpty || earlierLoans[bucket.id] == nil || waited >= Owner.longestPostponement
             ? 0 : lentTime(of: bucket.id, axis: axis)
-        let returning: Int64 = lent + (group.gathers ? 0 : undecided.time(of: bucket.id, waited: waited, axis: axis))
+        let returning: Int64 =
+            lent + (group.gathers && !group.awaitsCalls ? 0 : undecided.time(of: bucket.id, waited: waited, axis: axis))
         guard returning > 0, group.purpose == .take else { return false }
         let allowed: AxisTime = allowedEnd(
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
         let room: Int64 = allowed - max(shownTat(of: bucket, axis: axis), axis)
+        // A flood on a shadow rule must not slow its callers down.
+        if group.gathers, lent == 0, group.time - room <= UndecidedSpans.callTime { return false }
         return room / group.time < Int64(group.count) && returning >= group.time - room
     }
 

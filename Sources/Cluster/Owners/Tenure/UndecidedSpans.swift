@@ -17,7 +17,7 @@ struct UndecidedSpans {
     /// A key keeps its latest ones.
     private static let maximumSpans: Int = 16
     /// How long a call usually takes at most, in nanoseconds. Nobody reports that a short span was spent.
-    private static let callTime: Int64 = 25_000_000
+    static let callTime: Int64 = 25_000_000
     /// How long the settlement of a long span is awaited.
     private static let settlingTime: Int64 = 250_000_000
 

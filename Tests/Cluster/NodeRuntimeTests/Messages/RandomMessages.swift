@@ -138,7 +138,7 @@ extension SplitMix64 {
             firstTicket: number(), count: number(UInt32.self) & 0x007f_ffff, purpose: pick(Purpose.allCases),
             time: number(), maximumWait: number())
         if chance(oneIn: 2) { group.claim = IdempotencyKey("\(below(1_000))") }
-        (group.gathers, group.mayRefund, group.isCheck) = (chance(oneIn: 2), chance(oneIn: 2), chance(oneIn: 2))
+        (group.gathers, group.mayRefund, group.awaitsCalls) = (chance(oneIn: 2), chance(oneIn: 2), chance(oneIn: 2))
         group.priority = chance(oneIn: 2) ? .critical : .normal
         group.closed = chance(oneIn: 2) ? 0 : number()
         group.reservation = chance(oneIn: 2) ? 0 : number()
