@@ -57,9 +57,11 @@ struct CopyTests {
         #expect(answer.status == .ok && !answer.isReplayed)
     }
 
-    @Test func theRepeatOfARefusedCallWaitsForNobody() throws {
-        let run = ModelRun(Model.Rule("r", rate: daily(9)), Model.Rule("s", rate: daily(1)))
-        run.call(.acquire([Model.Permit("s", "k")]))
+    /// Either key may be the one that is claimed.
+    @Test(arguments: ["r", "s"])
+    func theRepeatOfARefusedCallWaitsForNobody(empty: String) throws {
+        let run = ModelRun(Model.Rule("r", rate: daily(1)), Model.Rule("s", rate: daily(1)))
+        run.call(.acquire([Model.Permit(empty, "k")]))
         let call = Model.Call.once(id: "a", .acquire([Self.permit, Model.Permit("s", "k")]))
         #expect(run.answers(to: call, at: 1)[0].status == .refused && run.admissions == 2)
         try run.begin(call, as: 0, at: 2)

@@ -41,10 +41,11 @@ struct CrossingCallTests {
 
     @Test func aRefusalDoesNotNameTheWaitForTokensThatOthersHold() throws {
         let run = ModelRun(Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 8)))
-        for key in ["a", "b", "c", "d"] {
-            run.call(.acquire([Model.Permit("r", key, cost: 4)]))
+        for node in run.cluster.nodes { node.stall = 5_000_000 }
+        for key in (0..<12).map({ "\($0)" }) {
+            _ = run.answers(to: .acquire([Model.Permit("r", key, cost: 4)]), at: 0)
             let call = Model.Call.acquire([3, 2].map { Model.Permit("r", key, cost: $0) })
-            for node in 0..<3 { try run.begin(node == 0 ? call : .once(id: "a", call), as: node, at: node) }
+            for node in 0..<3 { try run.begin(node < 2 ? call : .once(id: "a", call), as: node, at: node) }
             #expect(run.decisions(3).map { (Double($0.retryAfter) / 1e11).rounded() } == [1, 1, 1])
         }
     }
