@@ -54,10 +54,14 @@ final class OwnerBench {
         tick()
     }
 
-    func handOver() {
-        precondition(owner.release(range, state: state, now: now))
+    func handOver() { precondition(handOverIfReady()) }
+
+    @discardableResult
+    func handOverIfReady() -> Bool {
+        guard owner.release(range, state: state, now: now) else { return false }
         tick()
         assign()
+        return true
     }
 
     private func id(_ key: UInt64) -> BucketID { BucketID(high: SplitMix64.mix(key + 1), low: SplitMix64.mix(~key)) }

@@ -76,7 +76,7 @@ extension Tenure {
             let held = permitSpans.byKey[id]?.first(where: { $0.rate.hasSameRate(as: rate) }),
             let since = held.drainsSince, var bucket = storedBucket(id)
         else { return spans }
-        var (others, unused): ([SettledSpan], Int64) = ([], 0)
+        var (others, unused): ([SettledSpan], Amount) = ([], .zero)
         for span in spans {
             guard span.start < held.span.end, held.span.start < span.end else {
                 others.append(span)
@@ -84,7 +84,8 @@ extension Tenure {
             }
             unused += max(0, min(span.end, held.span.end) - max(span.start + span.used, held.span.start))
         }
-        let due: Int64 = rate.convert(unused, to: tags[bucket.record.tag]) - (axis - since)
+        let due: Int64 =
+            rate.convert(min(unused.value, held.span.length), to: tags[bucket.record.tag]) - (axis - since)
         guard due > 0 else { return others }
         _ = freeOwn(due, of: &bucket, axis: axis)
         buckets[buckets.find(id)!] = bucket.record

@@ -21,7 +21,7 @@ extension Tenure {
             return nil
         }
         let tag: LimitTag = tags[bucket.record.tag]
-        func time(of tokens: Int64) -> Int64 { (Amount(tokens / tag.unit) * tag.emissionInterval).value }
+        func time(of tokens: Int64) -> Int64 { (Amount(max(0, tokens) / tag.unit) * tag.emissionInterval).value }
         let unused: Int64 = time(of: refund.unused)
         if let freed = giveUpTurn(refund.reservation, of: &bucket, axis: axis) {
             update(bucket, axis: axis)
@@ -29,7 +29,7 @@ extension Tenure {
         }
         let known: Int64? = reserved.end(refund, unused: unused, axis: axis)
         // If nobody knows what was ahead of them, they count as the first to drain.
-        let drainTime: Int64 = min(refund.drainTime, time(of: refund.cost))
+        let drainTime: Int64 = min(max(0, refund.drainTime), time(of: refund.cost))
         let left: Int64 = max(0, drainTime - max(0, axis - refund.takenAt))
         let due: Int64 = known ?? min(unused, Amount(time(of: refund.cost)).share(left, of: max(1, drainTime)))
         settleInherited(for: due, of: &bucket, axis: axis)

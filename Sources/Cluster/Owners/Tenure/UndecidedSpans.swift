@@ -32,7 +32,8 @@ struct UndecidedSpans {
         guard !spans.isEmpty, !byKey.isEmpty, var list = byKey.removeValue(forKey: key) else { return }
         for span in spans {
             for i in list.indices {
-                list[i].time -= max(0, min(span.end, list[i].span.end) - max(span.start, list[i].span.start))
+                let overlap: Int64 = min(span.end, list[i].span.end) - max(span.start, list[i].span.start)
+                list[i].time -= min(max(0, overlap), list[i].time)
             }
         }
         byKey[key] = list.filter { $0.time > 0 }
