@@ -3,7 +3,7 @@ extension Mutant {
     private static let accountChanges = "Sources/Core/Accounts/AccountTable+Changes.swift"
     private static let accountImage = "Sources/Core/Accounts/AccountImage.swift"
     private static let accountLoans = "Sources/Cluster/Holders/Accounts/Holder+AccountLoans.swift"
-    private static let callSteps = "Sources/Cluster/Holders/Calls/CallSteps.swift"
+    private static let callAnswers = "Sources/Cluster/Holders/Calls/CallSteps+Answers.swift"
     private static let accountTable = "Sources/Core/Accounts/AccountTable.swift"
     private static let clusterClock = "Sources/Core/Accounts/ClusterClock.swift"
     private static let nodeAccounts = "Sources/Cluster/NodeRuntime/NodeRuntime+Accounts.swift"
@@ -135,6 +135,6 @@ extension Mutant {
             "A request that the rate refuses goes on to its quotas.",
             .insert(
                 "if permits[i].needsCount { return }",
-                before: "(permits[i].rate, permits[i].isDoubtful) = (decision, isDoubtful)", in: callSteps)),
+                before: "(permits[i].rate, permits[i].isDoubtful) = (decision, isDoubtful)", in: callAnswers)),
     ]
 }

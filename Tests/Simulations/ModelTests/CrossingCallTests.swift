@@ -35,7 +35,7 @@ struct CrossingCallTests {
             for node in 0..<3 { try run.begin(node == key % 4 ? .once(id: "a", call) : call, as: node, at: node) }
             let waits = run.decisions(3).filter { !$0.isAllowed }.map { (Double($0.retryAfter) / 1e9 / hour).rounded() }
             let look = run.answers(to: .key(rule: "s", key: "\(key)", .look), at: 0)[0]
-            #expect(waits == [24, 24] && look.state?.rateRemaining == 0, "key \(key)")
+            #expect(waits == [24, 24] && look.state?.rateRemaining == 0, "key \(key): \(waits)")
         }
     }
 

@@ -101,9 +101,6 @@ struct PermitProgress {
         return refusal
     }
 
-    /// Whether the last look has found its tokens in its rate.
-    var fitsByLook: Bool { rate.map { judged(by: $0).isAllowed } ?? false }
-
     /// What the repeat of a call that has passed is told: where the key stands today.
     func replay(now: ClockTime) -> Decision {
         var look: Decision? = rate

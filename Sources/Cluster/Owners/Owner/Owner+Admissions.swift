@@ -14,7 +14,7 @@ extension Owner {
         noteAdmitted(count, waiter.group, of: waiter.bucket, shown: end, in: range, now: now)
         nameAdmissions(Int(count), of: waiter, axis: axis)
         tenures[range].noteTurns(count, of: waiter, upTo: end, in: bucket, axis: axis)
-        tenures[range].notePermits(count, of: waiter.group, upTo: end, in: bucket, axis: axis)
+        tenures[range].notePermits(count, of: waiter, upTo: end, in: bucket, now: now)
         addClaim(of: waiter.group, to: bucket.id, state: state)
     }
 

@@ -106,6 +106,8 @@ extension Owner {
         // If the rate has changed and changed back, these places belong to other tokens.
         for span in settled where hasKeptRate { tenures[range].takeBack(span, to: &bucket, axis: axis) }
         tenures[range].undecided.settle(settled, of: bucket.id)
+        // They come first, or a stream of calls that are refused elsewhere would keep taking the tokens.
+        if !settled.isEmpty { servePostponed(for: named, in: range, &bucket, state: state, now: now) }
         var turn = tenures[range].shares.begin(item, of: bucket.id, for: conversation, now: now)
         let closed = turn.share.closed
         let before = tenures[range].shownTat(of: bucket, axis: axis)
@@ -129,13 +131,14 @@ extension Owner {
         tenures[range].update(bucket, axis: axis)
         // A key may be reset or get a faster limit at any time. Holders must not refuse it for long after that.
         let mayFall = bucket.record.mayFall || item.key != nil && shown - axis > Owner.longestRefusal
+        // Nor must they refuse it for tokens that calls may return.
+        let tat: AxisTime = allowance == nil ? tenures[range].withoutHeld(shown, of: bucket.id, axis: axis) : shown
         return AnswerItem(
-            range: range, id: item.id, tat: shown + turn.share.shownClosed,
-            mayFall: mayFall, allowance: allowance)
+            range: range, id: item.id, tat: tat + turn.share.shownClosed, mayFall: mayFall, allowance: allowance)
     }
 
     /// Decides a group of requests, and queues those that must wait for the log. Returns whether any were refused.
-    private mutating func decide(
+    mutating func decide(
         _ waiter: Tenure.Waiter, in range: RangeID, _ bucket: inout OwnedBucket, closed: Int64,
         state: borrowing ReplicatedState, now: ClockTime
     ) -> Bool {
@@ -156,12 +159,14 @@ extension Owner {
             if taken > 0 { trace(-taken, waiter.group, of: waiter.bucket, shown: axis, in: range, at: now) }
         }
         guard waiter.group.time > 0, waiter.group.purpose != .giveBack else {  // read-only
-            if waiter.group.awaitsCalls, tenures[range].undecided.time(of: bucket.id, waited: waited, axis: axis) > 0,
+            if tenures[range].heldTime(of: bucket.id, for: waiter.group, waited: waited, axis: axis) > 0,
                 postpone(waiter, in: range)
             {
                 return false
             }
             var look = Verdict(looking: waiter.group, at: axis, tat: tenures[range].shownTat(of: bucket, axis: axis))
+            // What later calls hold must not uphold a refusal either.
+            if waiter.group.awaitsCalls { look.tat = tenures[range].withoutHeld(look.tat, of: bucket.id, axis: axis) }
             look.refusalTat = look.tat - tenures[range].borrowedTime(of: bucket.id, axis: axis)
             look.crashCost = tenures[range].crashCost(of: bucket, in: state.format, axis: axis)
             give(look, to: waiter.conversation)
@@ -271,7 +276,7 @@ extension Owner {
             count { $0.admitted += 1 }
             trace(waiter.group.time, waiter.group, of: waiter.bucket, shown: shown, in: range, at: now)
             nameAdmissions(1, of: waiter, axis: axis)
-            tenures[range].notePermits(1, of: waiter.group, upTo: end, in: bucket, axis: axis)
+            tenures[range].notePermits(1, of: waiter, upTo: end, in: bucket, now: now)
             addClaim(of: waiter.group, to: bucket.id, state: state)
             // The spans may not be adjacent, so each gets its own verdict.
             var verdict: Verdict = waiter.takeFirst(endingAt: end, axis: axis)
@@ -373,25 +378,7 @@ extension Owner {
         spareWaiters = waiting
     }
 
-    /// Lets requests wait for the holders' next reports. Returns false if they must be decided now.
-    private mutating func postpone(_ waiter: Tenure.Waiter, in range: RangeID) -> Bool {
-        guard postponed.count < Owner.maximumPostponed else { return false }
-        postponed.append((range, waiter))
-        return true
-    }
-
-    /// Serves the requests that were waiting for the holders' next reports.
-    mutating func servePostponed(state: borrowing ReplicatedState, now: ClockTime) {
-        for (range, waiter) in postponed.takeAll() {
-            if isServing(range) {
-                decideAgain(waiter, in: range, state: state, now: now)
-            } else {
-                give(Verdict(.notOwner, for: waiter.group), to: waiter.conversation)
-            }
-        }
-    }
-
-    private mutating func decideAgain(
+    mutating func decideAgain(
         _ waiter: Tenure.Waiter, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime
     ) {
         if waiter.reset != nil { return confirmReset(waiter, in: range, state: state, now: now) }

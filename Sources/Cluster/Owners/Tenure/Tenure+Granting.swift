@@ -81,14 +81,15 @@ extension Tenure {
             end: min(allowed, start + (fitting * group.time - free)))
     }
 
-    /// The ``Verdict/refusalTat`` for requests that a bucket with this `tat` has refused. Like what is borrowed, the
-    /// part that is `closed` to their holder may soon be theirs.
+    /// The ``Verdict/refusalTat`` for requests that a bucket with this `tat` has refused. Like what is borrowed or
+    /// held, the part that is `closed` to their holder may soon be theirs.
     func refusalTat(_ tat: AxisTime, closed: Int64, for group: WaitingGroup, of bucket: OwnedBucket, axis: AxisTime)
         -> AxisTime
     {
         let tat: AxisTime = max(.never, tat + closed - (group.purpose == .charge ? bucket.terms.maximumDebt : 0))
         let wait: Int64 = (Amount(tat - axis) + group.time - bucket.terms.room(for: group.priority)).value
-        return tat - (wait - Loans.wait(wait, borrowed: closed + borrowedTime(of: bucket.id, axis: axis)))
+        let held: Int64 = heldTime(of: bucket.id, for: group, axis: axis)
+        return tat - (wait - Loans.wait(wait, borrowed: closed + held + borrowedTime(of: bucket.id, axis: axis)))
     }
 
     // MARK: Allowances

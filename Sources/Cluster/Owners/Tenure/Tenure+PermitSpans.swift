@@ -58,14 +58,14 @@ struct PermitSpans {
 }
 
 extension Tenure {
-    /// Notes the first requests of a group, which were just admitted. The span of the last one ends at `end`.
+    /// Notes the first requests of a waiter, which were just admitted. The span of the last one ends at `end`.
     mutating func notePermits(
-        _ count: Int64, of group: WaitingGroup, upTo end: AxisTime, in bucket: OwnedBucket, axis: AxisTime
+        _ count: Int64, of waiter: Waiter, upTo end: AxisTime, in bucket: OwnedBucket, now: ClockTime
     ) {
         // A receipt ends before the axis.
-        guard group.gathers, group.mayRefund, end > axis else { return }
-        let span = AxisSpan(start: end - count * group.time, end: end)
-        undecided.add(span, of: bucket.id, axis: axis)
+        guard waiter.group.gathers, waiter.group.mayRefund, case let axis = axis(at: now), end > axis else { return }
+        let span = AxisSpan(start: end - count * waiter.group.time, end: end)
+        undecided.add(span, of: bucket.id, waited: now - waiter.since, axis: axis)
         permitSpans.add(span, of: bucket.id, at: LimitTag(rule: 0, terms: bucket.terms), axis: axis)
     }
 

@@ -42,8 +42,7 @@ extension Tenure {
         let lent: Int64 =
             earlierLoans.isEmpty || earlierLoans[bucket.id] == nil || waited >= Owner.longestPostponement
             ? 0 : lentTime(of: bucket.id, axis: axis)
-        let returning: Int64 =
-            lent + (group.gathers && !group.awaitsCalls ? 0 : undecided.time(of: bucket.id, waited: waited, axis: axis))
+        let returning: Int64 = lent + heldTime(of: bucket.id, for: group, waited: waited, axis: axis)
         guard returning > 0, group.purpose == .take else { return false }
         let allowed: AxisTime = allowedEnd(
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
@@ -51,6 +50,18 @@ extension Tenure {
         // A flood on a shadow rule must not slow its callers down.
         if group.gathers, lent == 0, group.time - room <= UndecidedSpans.callTime { return false }
         return room / group.time < Int64(group.count) && returning >= group.time - room
+    }
+
+    /// What undecided calls hold of a bucket, if they came before a request that has `waited`. A plain look counts it as
+    /// used. So does a permit whose call holds other tokens, since two such calls would wait for each other.
+    func heldTime(of id: BucketID, for group: WaitingGroup, waited: Int64 = 0, axis: AxisTime) -> Int64 {
+        guard group.awaitsCalls || group.purpose == .take && group.time > 0 && !group.gathers else { return 0 }
+        return undecided.time(of: id, waited: waited, axis: axis)
+    }
+
+    /// What a bucket's `tat` would be if all undecided calls were refused.
+    func withoutHeld(_ tat: AxisTime, of id: BucketID, axis: AxisTime) -> AxisTime {
+        tat - min(undecided.time(of: id, waited: 0, axis: axis), max(0, tat - axis))
     }
 
     /// How much of a bucket's usage is known to be spent, so that no holder has it.

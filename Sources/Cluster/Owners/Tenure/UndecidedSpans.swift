@@ -7,7 +7,8 @@ struct UndecidedSpans {
         var span: AxisSpan
         /// How much of it is not settled.
         var time: Int64
-        var takenAt: AxisTime
+        /// When its request reached the owner.
+        var askedAt: AxisTime
         var until: AxisTime
     }
 
@@ -21,11 +22,11 @@ struct UndecidedSpans {
     /// How long the settlement of a long span is awaited.
     private static let settlingTime: Int64 = 250_000_000
 
-    mutating func add(_ span: AxisSpan, of key: BucketID, axis: AxisTime) {
+    mutating func add(_ span: AxisSpan, of key: BucketID, waited: Int64, axis: AxisTime) {
         guard byKey.count < Self.maximumKeys || byKey[key] != nil else { return }
         let life: Int64 = span.isLong(at: axis + Self.settlingTime) ? Self.settlingTime : Self.callTime
         if byKey[key]?.count == Self.maximumSpans { byKey[key]!.removeFirst() }
-        byKey[key, default: []].append(Held(span: span, time: span.length, takenAt: axis, until: axis + life))
+        byKey[key, default: []].append(Held(span: span, time: span.length, askedAt: axis - waited, until: axis + life))
     }
 
     mutating func settle(_ spans: [SettledSpan], of key: BucketID) {
@@ -39,10 +40,11 @@ struct UndecidedSpans {
         byKey[key] = list.filter { $0.time > 0 }
     }
 
-    /// How much a request should wait for that has `waited` already. Later calls must not keep it waiting.
+    /// How much a request should wait for that has `waited` already. Later calls must not keep it waiting, and
+    /// neither must a long queue of earlier ones.
     func time(of key: BucketID, waited: Int64, axis: AxisTime) -> Int64 {
-        guard !byKey.isEmpty, let list = byKey[key] else { return 0 }
-        let awaited: [Held] = list.filter { axis < $0.until && $0.takenAt < axis - waited + Self.callTime }
+        guard !byKey.isEmpty, waited < Self.callTime + Self.settlingTime, let list = byKey[key] else { return 0 }
+        let awaited: [Held] = list.filter { axis < $0.until && $0.askedAt < axis - waited + Self.callTime }
         return awaited.reduce(0) { min($0 + $1.time, Limit.maximumTolerance) }
     }
 

@@ -1,0 +1,188 @@
+import Basics
+import LimiterCore
+
+// Chooses a call's next actions.
+
+extension CallSteps {
+    /// A call that keeps finding its tokens held by others is refused, and told to retry at once.
+    private static let maximumAttempts: Int = 4
+
+    /// What to do next. `isKnownShort` says whether the holder has heard that a bucket lacks so many tokens.
+    mutating func next(isKnownShort: (RequestedBucket, Int64) -> Bool, now: ClockTime) -> ShortList<Action> {
+        if hasID, earlier != nil, phase != .replay {
+            phase = .replay
+            return returns + all { $0.bucket != nil }.mapped(Action.look)
+        }
+        switch phase {
+        case .replay: return [.finish]
+        case .start where onlyRecalls: return recall()
+        case .recall where onlyRecalls:
+            verdict = isNew ? Decision(outcome: .limited, limit: 0) : .unavailable(.timeout, limit: 0)
+            return [.finish]
+        case .start:
+            (phase, attempts) = (.reads, attempts + 1)
+            return all(where: \.hasAccount).mapped(Action.read)
+        case .reads:
+            askedAt = now
+            // A flood on one permit must not keep the tokens of the others held.
+            let isShort: Bool =
+                permits.count > 1 && attempts == 1
+                && permits.contains {
+                    $0.need == .required && $0.bucket != nil && isKnownShort($0.bucket!, $0.request.cost)
+                }
+            guard refusing.isEmpty, !isShort else { return refuse() }
+            (phase, hasAskedRates) = (.rates, true)
+            let claims: Bool = hasID && yieldsToCopy
+            let first: ShortList<Int> = claims || goesInOrder ? nextInOrder : all(where: \.needsRate)
+            if claims { claimant = first.first { permits[$0].request.cost > 0 } }
+            return first.mapped(Action.take)
+        case .rates where permits.count > 1 && permits.contains(where: \.needsRate):
+            guard goesInOrder else { return all(where: \.needsRate).mapped(Action.take) }
+            return refusing.isEmpty ? nextInOrder.mapped(Action.take) : refuse()
+        case .copy:
+            (phase, hasAskedRates) = (.recallOfCopy, false)
+            return returns + all(where: \.hasAccount).mapped(Action.recall)
+        case .recallOfCopy: return tryAgain() + [.pause]
+        case .rates, .counts, .pauseBeforeCount:
+            return refusing.isEmpty && verdict?.isAllowed != false ? count() : refuse()
+        // Other calls may hold the tokens. They need a moment to reach the log, and another one to return them.
+        case .looks where !suspects.isEmpty && permits.contains(where: \.hasAccount):
+            phase = .pauseBeforeRecall
+            return [.pause]
+        case .looks where hasID, .pauseBeforeRecall: return recall()
+        case .looks where !suspects.isEmpty, .recall where !suspects.isEmpty:
+            phase = .pauseBeforeCheck
+            return [.pause]
+        // Its own tokens are back by now. So of two calls that have refused each other, one sees that.
+        case .looks where !contested.isEmpty, .pauseBeforeCheck:
+            phase = .check
+            // Those calls may also have used up a quota meanwhile.
+            return (suspects.isEmpty ? contested : suspects).mapped(Action.look)
+                + all { $0.account?.view.hasQuotas == true && !$0.account!.isRefused }.mapped(Action.read)
+        // The call that has won may have taken the other rates since, and may be a copy.
+        case .check where permits.count > 1 && !refusing.isEmpty:
+            let recalls: ShortList<Action> = hasID ? recall() : []
+            phase = isOvertaken ? .lastRecall : .lastLooks
+            guard !isOvertaken else { return recalls }
+            askedAt = now
+            return recalls + all { $0.need == .required && $0.rate?.isAllowed == true }.mapped(Action.look)
+        case .lastLooks where isOvertaken:
+            phase = .looks
+            return []
+        case .looks, .recall, .check, .lastLooks, .lastRecall: return refusing.isEmpty ? tryAgain() : finish()
+        }
+    }
+
+    private mutating func recall() -> ShortList<Action> {
+        (phase, isNew) = (.recall, true)
+        return all(where: \.hasAccount).mapped(Action.recall)
+    }
+
+    /// The permits of the first key whose rate has yet to be asked.
+    private var nextInOrder: ShortList<Int> {
+        let key: BucketID? = all(where: \.needsRate).lazy.map { permit($0) { $0.request.bucket.id } }.min()
+        return all { $0.needsRate && $0.request.bucket.id == key }
+    }
+
+    private mutating func count() -> ShortList<Action> {
+        var due: ShortList<Int> = all(where: \.needsCount)
+        // A reservation or an id stands for all that its call has counted, so the log gets them together.
+        let optionalsWait: Bool = !needsReservation && !hasID
+        // Otherwise optional permits count last, or their calls would be overtaken by those that they refuse.
+        if due.count > 1, optionalsWait {
+            let deciding: ShortList<Int> = all { $0.need != .optional && $0.needsCount }
+            if !deciding.isEmpty { due = deciding }
+        }
+        // The call may pass without these, so each counts by itself.
+        var apart = ShortList<Int>()
+        for i in due where permit(i, { $0.need == .alternative || $0.need == .optional && optionalsWait }) {
+            apart.append(i)
+        }
+        if needsReservation, permits.contains(where: { $0.alone != nil }) { needsReservation = false }
+        guard !due.isEmpty || needsReservation || needsID else {
+            return all { $0.outcome != .allowed && $0.taken != nil }.mapped(Action.giveBack) + finish()
+        }
+        // The log has withheld them, because a window cannot open yet or an optional permit has lost a race.
+        if hasCountedRequired, phase == .counts, apart.isEmpty {
+            phase = .pauseBeforeCount
+            return [.pause]
+        }
+        (phase, hasCountedRequired) = (.counts, apart.isEmpty)
+        guard apart.isEmpty else { return apart.mapped(Action.count) }
+        if permits.count == 1, due.count == 1, !needsReservation { return [.count(0)] }
+        return [.countTogether(due, remembers: all { needsID && !$0.needsCount }, reserves: needsReservation)]
+    }
+
+    private var returns: ShortList<Action> { all { $0.taken != nil || $0.isCounted }.mapped(Action.giveBack) }
+
+    /// Returns what the call holds, and looks at its rates: for their waits, and so that the tokens are back before its
+    /// caller can ask again.
+    private mutating func refuse() -> ShortList<Action> {
+        phase = .looks
+        guard verdict == nil, permits.allSatisfy({ $0.alone == nil }) else { return returns + finish() }
+        let looks: ShortList<Int> = all {
+            $0.bucket != nil && ($0.rate?.outcome != .limited || $0.totalCost > $0.request.cost)
+        }
+        // The log has refused these on top of their key's earlier permits, which it has then taken back.
+        let stale: ShortList<Int> = all { $0.isCounted && $0.totalCost > $0.request.cost && $0.outcome == .limited }
+        defer { for i in stale { permits[i].isCounted = false } }
+        return returns + looks.mapped(Action.look) + stale.mapped(Action.read)
+    }
+
+    /// Refusals that would block a key, lengthen the wait or hit a copy, and that other calls may have caused.
+    private var suspects: ShortList<Int> {
+        guard !isShadowed else { return [] }
+        // The number of such calls that the quotas have room for. Further ones hold their rates in vain.
+        let room: Int64? = permits.compactMap { permit in
+            permit.takes ? permit.account.map { $0.view.remaining(after: $0.spent) / permit.request.cost } : nil
+        }.min()
+        let hasOthers: Bool = refusing.count > 1
+        return all { permit in
+            guard permit.isOverRate, permit.account?.isRefused != true else { return false }
+            return permit.deservesBlock || hasOthers || hasID
+                || room ?? .max <= permit.rate!.limit / permit.request.cost
+        }
+    }
+
+    /// Refusals of one permit among several, unless the tokens will have refilled in a moment. Its owner did not wait
+    /// for the calls that hold them, since those might be waiting for this one.
+    private var contested: ShortList<Int> {
+        guard permits.count > 1, hasAskedRates else { return [] }
+        return all { $0.need != .optional && $0.isOverRate && $0.rate!.retryAfter > OpenCalls.pause }
+    }
+
+    private mutating func tryAgain() -> ShortList<Action> {
+        guard attempts < CallSteps.maximumAttempts else {
+            var refusal: Decision = permits[0].decision(now: askedAt)
+            (refusal.outcome, refusal.retryAfter) = (.limited, OpenCalls.pause)
+            verdict = refusal
+            return [.finish]
+        }
+        permits = permits.map {
+            PermitProgress(request: $0.request, need: $0.need, blockFor: $0.blockFor, totalCost: $0.totalCost)
+        }
+        (phase, hasCountedRequired, needsID, isNew, claimant) = (.start, false, hasID, false, nil)
+        (goesInOrder, hasAskedRates, isOvertaken) = (goesInOrder || hasAskedRates, false, false)
+        return []
+    }
+
+    private mutating func finish() -> ShortList<Action> {
+        guard !isInDoubt, !all(where: { $0.outcome != .allowed }).isEmpty else { return [.finish] }
+        var actions: ShortList<Action> = []
+        let isValid: Bool = !permits.contains { $0.need == .required && $0.neverPasses }
+        for (i, permit) in permits.enumerated() {
+            permits[i].isBlocking = isValid && permit.deservesBlock
+            if permit.isOverQuota, !permit.isCounted, permit.request.isDemand, let account = permit.account,
+                account.view.countsRefused, case let left = account.view.remaining(after: account.spent), left > 0,
+                permit.totalCost - left > account.view.answer.borrowed,
+                isValid && !permit.neverPasses || account.view.neverAdmits(permit.totalCost)
+            {
+                permits[i].account!.tokens = permit.request.cost
+                if sharingKey(with: i).last == i { actions.append(.drain(i)) }
+            } else if permits[i].isBlocking {
+                actions.append(.block(i))
+            }
+        }
+        return actions + [.finish]
+    }
+}

@@ -1,0 +1,57 @@
+import LimiterCore
+import LimiterModel
+import TestSupport
+import Testing
+
+@testable import ModelRuns
+@testable import Simulator
+
+/// A stream of calls that each take a token of a site, and return it because their users have none.
+struct RefusedStreamTests {
+    private static let users = 300
+
+    /// The rule `r` limits the sites, and `s` the users.
+    private func cluster(tokens: Int, blockFor: Double? = nil) throws -> ModelRun {
+        let run = ModelRun(Model.Rule("r", rate: daily(tokens), blockFor: blockFor), Model.Rule("s", rate: daily(1)))
+        for user in 0..<Self.users { try run.begin(.acquire([Model.Permit("s", "user \(user)")]), as: user, at: 0) }
+        try #require(run.decisions(Self.users).filter { $0.isAllowed }.count == Self.users)
+        return run
+    }
+
+    /// Makes a call in the midst of the stream for a site, and returns its decision.
+    private func decide(_ call: Model.Call, site: Int, in run: ModelRun) throws -> Decision {
+        // The nodes forget which users they have refused.
+        run.cluster.run(for: 2_000_000_000)
+        for user in 0..<Self.users {
+            let permits = [Model.Permit("r", "\(site)"), Model.Permit("s", "user \(user)")]
+            try run.begin(.acquire(permits), as: user, at: user % 3)
+            if user == 30 { try run.begin(call, as: Self.users, at: site % 3) }
+            run.cluster.run(for: 500_000)
+        }
+        let decisions = run.decisions(Self.users + 1)
+        try #require(decisions.count == Self.users + 1)
+        #expect(decisions.dropLast().filter { $0.outcome != .limited }.isEmpty, "site \(site)")
+        return decisions[Self.users]
+    }
+
+    @Test(.slow, arguments: [["r"], ["r", "s"]], [nil, "a"])
+    func aCallerWithinItsLimitsGetsTheLastToken(rules: [String], id: String?) throws {
+        let run = try cluster(tokens: 1)
+        for site in 0..<6 {
+            let call = Model.Call.acquire(rules.map { Model.Permit($0, "\(site)") })
+            let decision = try decide(id.map { .once(id: $0, call) } ?? call, site: site, in: run)
+            #expect(decision.isAllowed, "site \(site): \(decision.retryAfter)")
+        }
+    }
+
+    @Test(.slow, arguments: [["r"], ["r", "s"]], [nil, hour])
+    func aCallerOfAllTokensGetsNeitherALongWaitNorABlock(rules: [String], blockFor: Double?) throws {
+        let run = try cluster(tokens: 8, blockFor: blockFor)
+        for site in 0..<6 {
+            let call = Model.Call.acquire(rules.map { Model.Permit($0, "\(site)", cost: $0 == "r" ? 8 : 1) })
+            let decision = try decide(call, site: site, in: run)
+            #expect(decision.retryAfter < 1_000_000_000, "site \(site)")
+            if !decision.isAllowed { #expect(run.answers(to: call, at: 0)[0].status == .ok, "site \(site)") }
+        }
+    }
+}
