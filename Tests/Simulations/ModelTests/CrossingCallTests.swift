@@ -49,4 +49,14 @@ struct CrossingCallTests {
             #expect(run.decisions(3).map { (Double($0.retryAfter) / 1e11).rounded() } == [1, 1, 1])
         }
     }
+
+    /// The first spans of a full bucket are short, and nobody reports that they were spent.
+    @Test(arguments: 0..<3)
+    func aRefusalDoesNotAwaitTheShortSpansOfABurst(node: Int) throws {
+        let run = ModelRun(Model.Rule("r", rate: daily(99)), Model.Rule("s", rate: Model.Rate(10, per: 10)))
+        for i in 0..<12 { try run.begin(.acquire(["r", "s"].map { Model.Permit($0, "k") }), as: i, at: node) }
+        let start = run.cluster.time
+        #expect(run.decisions(12).count(where: \.isAllowed) == 10)
+        #expect(run.cluster.time - start < 150_000_000)
+    }
 }

@@ -65,7 +65,7 @@ extension Tenure {
         // A receipt ends before the axis.
         guard waiter.group.gathers, waiter.group.mayRefund, case let axis = axis(at: now), end > axis else { return }
         let span = AxisSpan(start: end - count * waiter.group.time, end: end)
-        undecided.add(span, of: bucket.id, waited: now - waiter.since, axis: axis)
+        undecided.add(span, each: waiter.group.time, of: bucket.id, waited: now - waiter.since, axis: axis)
         permitSpans.add(span, of: bucket.id, at: LimitTag(rule: 0, terms: bucket.terms), axis: axis)
     }
 

@@ -22,11 +22,19 @@ struct UndecidedSpans {
     /// How long the settlement of a long span is awaited.
     private static let settlingTime: Int64 = 250_000_000
 
-    mutating func add(_ span: AxisSpan, of key: BucketID, waited: Int64, axis: AxisTime) {
+    /// Adds adjacent spans of `time` each. The first ones may be short, although the last one is long.
+    mutating func add(_ all: AxisSpan, each time: Int64, of key: BucketID, waited: Int64, axis: AxisTime) {
         guard byKey.count < Self.maximumKeys || byKey[key] != nil else { return }
-        let life: Int64 = span.isLong(at: axis + Self.settlingTime) ? Self.settlingTime : Self.callTime
-        if byKey[key]?.count == Self.maximumSpans { byKey[key]!.removeFirst() }
-        byKey[key, default: []].append(Held(span: span, time: span.length, askedAt: axis - waited, until: axis + life))
+        func add(_ span: AxisSpan, for life: Int64) {
+            guard span.length > 0 else { return }
+            if byKey[key]?.count == Self.maximumSpans { byKey[key]!.removeFirst() }
+            let held = Held(span: span, time: span.length, askedAt: axis - waited, until: axis + life)
+            byKey[key, default: []].append(held)
+        }
+        let short: Int64 = min(max(0, axis + Self.settlingTime + HeldSpan.longLife - all.start), all.length)
+        let border: AxisTime = all.start + short / time * time
+        add(AxisSpan(start: all.start, end: border), for: Self.callTime)
+        add(AxisSpan(start: border, end: all.end), for: Self.settlingTime)
     }
 
     mutating func settle(_ spans: [SettledSpan], of key: BucketID) {
