@@ -224,7 +224,7 @@ package struct Judge {
         }
         guard let first = other ?? fitting.first,
             (left.min()! - lent...left.max()!).contains(answer.state?.rateRemaining ?? 0),
-            isOnTime(answer, to: call, by: readings.map(\.answer)),
+            isOnTime(answer, to: call, by: readings),
             answer.status != .refused || answer == .bareRefusal
                 || (shortest...waits.max()! + 2 * precision + late).contains(answer.retryAfter)
         else { return readings[0].answer }
@@ -239,11 +239,15 @@ package struct Judge {
     }
 
     /// Whether a call's turn, or the end of its debt, is within those of the readings.
-    private func isOnTime(_ answer: Model.Answer, to call: Model.Call, by readings: [Model.Answer]) -> Bool {
-        let times: [Double] = readings.compactMap(\.dueIn)
+    private func isOnTime(
+        _ answer: Model.Answer, to call: Model.Call, by readings: [(model: Model, answer: Model.Answer)]
+    ) -> Bool {
+        let times: [Double] = readings.compactMap(\.answer.dueIn)
         guard let due = answer.dueIn, let first = times.min() else { return true }
-        // A reading that refuses the call sets no latest time.
-        let last: Double = times.count == readings.count ? times.max()! : .infinity
+        // A reading that refuses the call sets no latest time. A shadow rule shows that only by taking no tokens.
+        let usages: Set<[Double]> = Set(
+            readings.map { reading in names(of: call).map { reading.model[$0].bucket.used } })
+        let last: Double = times.count == readings.count && usages.count == 1 ? times.max()! : .infinity
         let hasGaps: Bool = names(of: call).contains { doubt(of: $0).hasGaps }
         return due <= last + 2 * precision && (hasGaps || due >= first - 2 * precision)
     }
@@ -323,7 +327,9 @@ package struct Judge {
     mutating func addDoubts(after call: Model.Call, before: Model) {
         for name in doubts.keys {
             let (old, new) = (before[name].bucket, model[name].bucket)
-            if new.used > old.used, old.used > 0 { recent.append((name, new.used - old.used, model.now)) }
+            // Two permits for one key reach its owner as two requests.
+            let isBusy: Bool = old.used > 0 || model.names(of: call).count { $0 == name } > 1
+            if new.used > old.used, isBusy { recent.append((name, new.used - old.used, model.now)) }
             let isCovered: Bool = doubts[name]!.seconds > 0 && usedAtCrash.contains(name)
             guard old.perSecond != new.perSecond, old.used + doubts[name]!.more > 0 || isCovered else { continue }
             // Nobody knows which part of a crash's cost was real usage.
