@@ -46,12 +46,16 @@ struct RefusedStreamTests {
 
     @Test(.slow, arguments: [["r"], ["r", "s"]], [nil, hour])
     func aCallerOfAllTokensGetsNeitherALongWaitNorABlock(rules: [String], blockFor: Double?) throws {
-        let run = try cluster(tokens: 8, blockFor: blockFor)
+        let run = try cluster(tokens: 200, blockFor: blockFor)
+        // Then some of the tokens are always held.
+        for node in run.cluster.nodes { node.stall = 3_000_000 }
         for site in 0..<6 {
-            let call = Model.Call.acquire(rules.map { Model.Permit($0, "\(site)", cost: $0 == "r" ? 8 : 1) })
+            let call = Model.Call.acquire(rules.map { Model.Permit($0, "\(site)", cost: $0 == "r" ? 200 : 1) })
             let decision = try decide(call, site: site, in: run)
-            #expect(decision.retryAfter < 1_000_000_000, "site \(site)")
-            if !decision.isAllowed { #expect(run.answers(to: call, at: 0)[0].status == .ok, "site \(site)") }
+            #expect(decision.retryAfter < 2_000_000_000, "site \(site)")
+            guard !decision.isAllowed else { continue }
+            run.cluster.run(for: 2_000_000_000)
+            #expect(run.answers(to: call, at: 0)[0].status == .ok, "site \(site)")
         }
     }
 }

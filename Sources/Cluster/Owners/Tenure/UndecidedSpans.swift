@@ -16,7 +16,7 @@ struct UndecidedSpans {
 
     private static let maximumKeys: Int = 4_096
     /// A key keeps its latest ones.
-    private static let maximumSpans: Int = 16
+    private static let maximumSpans: Int = 256
     /// How long a call usually takes at most, in nanoseconds. Nobody reports that a short span was spent.
     static let callTime: Int64 = 25_000_000
     /// How long the settlement of a long span is awaited.
@@ -25,6 +25,7 @@ struct UndecidedSpans {
     /// Adds adjacent spans of `time` each. The first ones may be short, although the last one is long.
     mutating func add(_ all: AxisSpan, each time: Int64, of key: BucketID, waited: Int64, axis: AxisTime) {
         guard byKey.count < Self.maximumKeys || byKey[key] != nil else { return }
+        byKey[key]?.removeAll { $0.until <= axis }
         func add(_ span: AxisSpan, for life: Int64) {
             guard span.length > 0 else { return }
             if byKey[key]?.count == Self.maximumSpans { byKey[key]!.removeFirst() }
@@ -52,7 +53,7 @@ struct UndecidedSpans {
     /// neither must a long queue of earlier ones.
     func time(of key: BucketID, waited: Int64, axis: AxisTime) -> Int64 {
         guard !byKey.isEmpty, waited < Self.callTime + Self.settlingTime, let list = byKey[key] else { return 0 }
-        let awaited: [Held] = list.filter { axis < $0.until && $0.askedAt < axis - waited + Self.callTime }
+        let awaited = list.lazy.filter { axis < $0.until && $0.askedAt < axis - waited + Self.callTime }
         return awaited.reduce(0) { min($0 + $1.time, Limit.maximumTolerance) }
     }
 
