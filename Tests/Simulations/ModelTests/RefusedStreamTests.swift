@@ -19,13 +19,13 @@ struct RefusedStreamTests {
     }
 
     /// Makes a call in the midst of the stream for a site, and returns its decision.
-    private func decide(_ call: Model.Call, site: Int, in run: ModelRun) throws -> Decision {
+    private func decide(_ call: Model.Call, site: Int, after earlier: Int = 30, in run: ModelRun) throws -> Decision {
         // The nodes forget which users they have refused.
         run.cluster.run(for: 2_000_000_000)
         for user in 0..<Self.users {
             let permits = [Model.Permit("r", "\(site)"), Model.Permit("s", "user \(user)")]
             try run.begin(.acquire(permits), as: user, at: user % 3)
-            if user == 30 { try run.begin(call, as: Self.users, at: site % 3) }
+            if user == earlier { try run.begin(call, as: Self.users, at: site % 3) }
             run.cluster.run(for: 500_000)
         }
         let decisions = run.decisions(Self.users + 1)
@@ -40,6 +40,18 @@ struct RefusedStreamTests {
         for site in 0..<6 {
             let call = Model.Call.acquire(rules.map { Model.Permit($0, "\(site)") })
             let decision = try decide(id.map { .once(id: $0, call) } ?? call, site: site, in: run)
+            #expect(decision.isAllowed, "site \(site): \(decision.retryAfter)")
+        }
+    }
+
+    /// A larger bucket has a part that is closed to nodes over their share, while others lack tokens.
+    @Test(.slow, arguments: [["r"], ["r", "s"]])
+    func theLastTokenIsNotKeptForNodesThatWouldReturnIt(rules: [String]) throws {
+        let run = try cluster(tokens: 20)
+        for site in 0..<9 {
+            _ = run.answers(to: .acquire([Model.Permit("r", "\(site)", cost: 19)]), at: 0)
+            let call = Model.Call.acquire(rules.map { Model.Permit($0, "\(site)") })
+            let decision = try decide(call, site: site, after: 200, in: run)
             #expect(decision.isAllowed, "site \(site): \(decision.retryAfter)")
         }
     }

@@ -113,7 +113,7 @@ extension Owner {
         let before = tenures[range].shownTat(of: bucket, axis: axis)
         for group in item.waiting {
             let isAnyRefused = decide(waiter(group), in: range, &bucket, closed: closed, state: state, now: now)
-            turn.isRefused = turn.isRefused || isAnyRefused
+            if isAnyRefused, !tenures[range].mayHaveRoom(for: group, in: bucket, axis: axis) { turn.isRefused = true }
         }
         var allowance: Allowance?
         if item.want > 0, bucket.record.lendingPause > 0 {

@@ -64,6 +64,16 @@ extension Tenure {
         tat - min(undecided.time(of: id, waited: 0, axis: axis), max(0, tat - axis))
     }
 
+    /// Whether a refused permit is no sign that its bucket is short, since undecided calls may only be passing the
+    /// tokens around. A fast bucket has some held at all times, so there each refusal counts.
+    func mayHaveRoom(for group: WaitingGroup, in bucket: OwnedBucket, axis: AxisTime) -> Bool {
+        guard group.gathers, group.mayRefund, bucket.terms.emissionInterval > UndecidedSpans.callTime else {
+            return false
+        }
+        let tat: AxisTime = withoutHeld(shownTat(of: bucket, axis: axis), of: bucket.id, axis: axis)
+        return tat + group.time <= axis + bucket.terms.room(for: group.priority)
+    }
+
     /// How much of a bucket's usage is known to be spent, so that no holder has it.
     func spentTime(of bucket: OwnedBucket, axis: AxisTime) -> Int64 {
         var spent: Int64 = max(0, bucket.record.spentEnd - max(bucket.record.spentStart, axis))
