@@ -52,8 +52,8 @@ extension Tenure {
         return room / group.time < Int64(group.count) && returning >= group.time - room
     }
 
-    /// What undecided calls hold of a bucket, if they came before a request that has `waited`. A plain look counts it as
-    /// used. So does a permit whose call holds other tokens, since two such calls would wait for each other.
+    /// What undecided calls hold of a bucket, if they came before a request that has `waited`. A plain look counts it
+    /// as used. So does a permit whose call holds other tokens, since two such calls would wait for each other.
     func heldTime(of id: BucketID, for group: WaitingGroup, waited: Int64 = 0, axis: AxisTime) -> Int64 {
         guard group.awaitsCalls || group.purpose == .take && group.time > 0 && !group.gathers else { return 0 }
         return undecided.time(of: id, waited: waited, axis: axis)
