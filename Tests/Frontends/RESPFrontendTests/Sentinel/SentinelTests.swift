@@ -1,4 +1,5 @@
 import NIOCore
+import NIOEmbedded
 import RESPFrontend
 import TestSupport
 import Testing
@@ -106,17 +107,22 @@ import Testing
         #expect(conversation.session.announce(try Self.move()) == false)
     }
 
-    @Test("A subscriber is never idle, and hears of a new primary", .inRealTime)
+    @Test(arguments: [("SUBSCRIBE +switch-master", true), ("PING", false)])
+    func aSubscriberIsNeverIdle(command: String, staysOpen: Bool) throws {
+        let channel = try VirtualConnection(.init(idleTimeout: .seconds(1))).channel
+        try channel.connect(to: SocketAddress(ipAddress: "127.0.0.1", port: 1)).wait()
+        try channel.writeInbound(ByteBuffer(string: command + "\r\n"))
+        channel.embeddedEventLoop.advanceTime(by: .seconds(10))
+        #expect(channel.isActive == staysOpen)
+    }
+
+    @Test("A subscriber hears of a new primary", .inRealTime)
     func overASocket() async throws {
-        let server = try await RunningServer(try TestNode()) {
-            $0.topology = .three(leader: 2)
-            $0.idleTimeout = .seconds(1)
-        }
+        let server = try await RunningServer(try TestNode()) { $0.topology = .three(leader: 2) }
         let confirmation = "*3\r\n$9\r\nsubscribe\r\n$14\r\n+switch-master\r\n:1\r\n"
         let subscriber = try await TestClient(server.address)
         try await subscriber.send("SUBSCRIBE +switch-master\r\n")
         #expect(await subscriber.receive(confirmation) == confirmation)
-        for _ in 0..<3 { #expect(try await TestClient(server.address).receiveToEnd() == "") }
         server.update(.three(leader: 3))
         let expected = "*3\r\n$7\r\nmessage\r\n$14\r\n+switch-master\r\n$24\r\nmillrace n2 7002 n3 7003\r\n"
         #expect(await subscriber.receive(expected) == expected)
