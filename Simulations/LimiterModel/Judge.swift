@@ -244,10 +244,12 @@ package struct Judge {
     ) -> Bool {
         let times: [Double] = readings.compactMap(\.answer.dueIn)
         guard let due = answer.dueIn, let first = times.min() else { return true }
-        // A reading that refuses the call sets no latest time. A shadow rule shows that only by taking no tokens.
-        let usages: Set<[Double]> = Set(
-            readings.map { reading in names(of: call).map { reading.model[$0].bucket.used } })
-        let last: Double = times.count == readings.count && usages.count == 1 ? times.max()! : .infinity
+        // A reading that refuses the call sets no latest time. A shadow rule refuses a charge by taking no tokens.
+        var mayBeRefused: Bool = times.count < readings.count
+        if case .charge(let permit) = call.plain, Set(readings.map { $0.model[permit.name].bucket.used }).count > 1 {
+            mayBeRefused = true
+        }
+        let last: Double = mayBeRefused ? .infinity : times.max()!
         let hasGaps: Bool = names(of: call).contains { doubt(of: $0).hasGaps }
         return due <= last + 2 * precision && (hasGaps || due >= first - 2 * precision)
     }
