@@ -39,6 +39,23 @@ struct CrossingCallTests {
         }
     }
 
+    /// The winner spends credits that the cost needs. A call that can never pass blocks nobody.
+    @Test(arguments: [nil, "a"], 0..<3)
+    func aRefusalSeesWhatASlowWinnerHasCounted(id: String?, slow: Int) throws {
+        let run = ModelRun(Model.Rule("r", rate: daily(1), blockFor: hour), Model.Rule("s", quotas: monthly(40)))
+        for key in (0..<6).map({ "\($0)" }) {
+            _ = run.answers(to: .key(rule: "s", key: key, .credit(15)), at: 0)
+            run.cluster.run(for: 200_000_000)
+            run.cluster.nodes[slow].stall = 80_000_000
+            let call = Model.Call.acquire([Model.Permit("r", key), Model.Permit("s", key, cost: 51)])
+            try run.begin(call, as: 0, at: slow)
+            run.cluster.run(for: 85_000_000)
+            try run.begin(id.map { .once(id: $0, call) } ?? call, as: 1, at: (slow + 1) % 3)
+            #expect(run.decisions(2).filter { !$0.isAllowed }.map(\.retryAfter) == [-1], "key \(key)")
+            run.cluster.nodes[slow].stall = 0
+        }
+    }
+
     @Test func aRefusalDoesNotNameTheWaitForTokensThatOthersHold() throws {
         let run = ModelRun(Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 8)))
         for node in run.cluster.nodes { node.stall = 5_000_000 }

@@ -56,20 +56,20 @@ extension CallSteps {
         // Its own tokens are back by now. So of two calls that have refused each other, one sees that.
         case .looks where !contested.isEmpty, .pauseBeforeCheck:
             phase = .check
-            // Those calls may also have used up a quota meanwhile.
             return (suspects.isEmpty ? contested : suspects).mapped(Action.look)
+        // The call that has won is decided by now. It may have used up a quota or another rate, and may be a copy.
+        case .check where !refusing.isEmpty:
+            let accounts: ShortList<Action> =
+                (hasID && permits.count > 1 ? recall() : [])
                 + all { $0.account?.view.hasQuotas == true && !$0.account!.isRefused }.mapped(Action.read)
-        // The call that has won may have taken the other rates since, and may be a copy.
-        case .check where permits.count > 1 && !refusing.isEmpty:
-            let recalls: ShortList<Action> = hasID ? recall() : []
-            phase = isOvertaken ? .lastRecall : .lastLooks
-            guard !isOvertaken else { return recalls }
+            phase = isOvertaken ? .lastReads : .lastLooks
+            guard !isOvertaken else { return accounts }
             askedAt = now
-            return recalls + all { $0.need == .required && $0.rate?.isAllowed == true }.mapped(Action.look)
+            return accounts + all { $0.need == .required && $0.rate?.isAllowed == true }.mapped(Action.look)
         case .lastLooks where isOvertaken:
             phase = .looks
             return []
-        case .looks, .recall, .check, .lastLooks, .lastRecall: return refusing.isEmpty ? tryAgain() : finish()
+        case .looks, .recall, .check, .lastLooks, .lastReads: return refusing.isEmpty ? tryAgain() : finish()
         }
     }
 

@@ -26,7 +26,7 @@ extension CallSteps {
 
     /// The log could not be asked about an account.
     mutating func decidedAlone(_ i: Int, _ decision: Decision) {
-        guard phase != .check else { return }
+        guard phase != .lastLooks, phase != .lastReads else { return }
         (permits[i].alone, needsID) = (decision, false)
         permits[i].isCounted = true
         // The count may be in the log all the same. Then a repeat passes without asking the rates.

@@ -35,7 +35,7 @@ struct CallSteps {
     /// What it waits for.
     enum Phase {
         case start, reads, rates, counts, pauseBeforeCount, looks, pauseBeforeRecall, recall, pauseBeforeCheck,
-            check, lastLooks, lastRecall, replay
+            check, lastLooks, lastReads, replay
         /// A copy of the call has the rate's tokens.
         case copy, recallOfCopy
     }
