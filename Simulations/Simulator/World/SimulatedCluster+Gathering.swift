@@ -159,7 +159,9 @@ extension SimulatedCluster {
             if trace.keeps { trace.annotate("give-back", at: time, chargeFields(known, cost: cost, asked: time)) }
             request = Call(taking: cost, from: known.bucket, key: known.bytes).request
             books.tokensComeBack(to: known.bucket.id)
-            for invariant in ofAdmissions { invariant.callerGivesBack(request.time!, to: known.bucket.id, self) }
+            // All of them count, since the rule may get a larger burst while the request waits.
+            let span: Int64 = known.terms.time(ofCharge: -cost) ?? request.time!
+            for invariant in ofAdmissions { invariant.callerGivesBack(span, to: known.bucket.id, self) }
         } else {
             let call = Call(charging: cost, to: known.bucket, key: known.bytes)
             guard case .pending(let owed) = submit(call, to: process.store, now: now) else {
