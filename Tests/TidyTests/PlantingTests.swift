@@ -57,6 +57,14 @@ import Testing
         #expect(try #require(planting.problems.first).contains("Replace only the value"))
     }
 
+    /// The copy would not compile.
+    @Test(arguments: [("time", 1), ("quest.time", 1), ("request.ti", 1), ("request.time", 0), ("last", 0)])
+    func aNameIsReplacedWhole(original: String, problems: Int) {
+        let edit = Edit.expression(original, becomes: "0", in: "A.swift")
+        let planting = Planting([Mutant("some.bug", "", edit)]) { _ in "wait(request.time, in: 0...last)" }
+        #expect(planting.problems.count == problems)
+    }
+
     @Test func aMissingFileAndOverlappingBugsAreReported() {
         #expect(planting(.remove("x", in: "Sources/Gone.swift")).problems.first?.contains("no file") == true)
         let overlapping = planting(

@@ -260,8 +260,8 @@ extension Mutant {
             "coordination.ignores-costs",
             "Every request costs one token (section 5).",
             .expression(
-                "request.time ?? 0",
-                becomes: "request.bucket.time(of: min(1, request.cost)) ?? 0", in: reports)),
+                "waiting.request.time ?? 0",
+                becomes: "waiting.request.bucket.time(of: min(1, waiting.request.cost)) ?? 0", in: reports)),
         Mutant(
             "coordination.admits-when-isolated",
             "An isolated node admits requests although the rule says `onIsolation: deny` (section 5).",

@@ -46,6 +46,9 @@ package struct Planting {
         }
         let places = source.places(of: edit.original, within: part)
         guard places.count == 1 else { return report(edit.original, of: bug, in: edit.file, places.count) }
+        if edit.kind != .insertion, source.splitsName(places[0]) {
+            problems.append("\(bug.name): '\(edit.original)' begins or ends inside a name. Replace the whole name.")
+        }
         let place = edit.kind == .insertion ? places[0].lowerBound..<places[0].lowerBound : places[0]
         changes[edit.file, default: []].append(Change(bug: number, edit: edit, place: place))
     }

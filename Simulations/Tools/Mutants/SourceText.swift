@@ -15,6 +15,17 @@ struct SourceText {
 
     subscript(range: Range<Int>) -> String { String(decoding: bytes[range], as: UTF8.self) }
 
+    /// Whether a place begins or ends inside a name, such as `b.c` in `a.b.c`.
+    func splitsName(_ place: Range<Int>) -> Bool {
+        func isLetter(_ i: Int) -> Bool {
+            bytes.indices.contains(i) && Character(Unicode.Scalar(bytes[i])).isLetter
+        }
+        let (start, end): (Int, Int) = (place.lowerBound, place.upperBound)
+        let isMember: Bool =
+            start >= 2 && bytes[start - 1] == UInt8(ascii: ".") && bytes[start - 2] != UInt8(ascii: ".")
+        return isLetter(start) && (isLetter(start - 1) || isMember) || isLetter(end - 1) && isLetter(end)
+    }
+
     /// Where a piece of code occurs, within a part of the text.
     func places(of code: String, within part: Range<Int>? = nil) -> [Range<Int>] {
         let wanted = code.utf8.filter { !SourceText.isSpace($0) }
