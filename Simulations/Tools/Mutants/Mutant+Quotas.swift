@@ -104,12 +104,6 @@ extension Mutant {
             .insert(
                 "if case .plan = item.action { _ = reset(customer, by: limits) }", before: "updateBooks(of: customer)",
                 in: accountChanges)),
-        Mutant(
-            "model.lock-out-forgotten",
-            "A refusal says that the key is blocked, but the log does not store the block.",
-            .remove(
-                "ruling.block = Block(until: clock.time + blockFor, limit: LimitNumber(request.limits), isLockOut: knowsCalls)",
-                in: ruling)),
     ]
 
     // MARK: - What a key loses

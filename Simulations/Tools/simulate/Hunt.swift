@@ -12,12 +12,27 @@ enum Hunt {
     }
 
     static func start(_ bug: String, seeds: UInt64, in build: MutantBuild) async throws -> Outcome {
+        let planted: [String: String] = MutantBuild.environment(turningOn: bug)!
+        guard let text = try await failure(of: ["--bug", bug, "--seeds", "\(seeds)"], planted, in: build) else {
+            return Outcome(isFound: false, text: "NOT FOUND in \(seeds) seeds")
+        }
+        // Tests replay the saved schedules.
+        guard let number = text.prefixMatch(of: #/(?:seed|script) (\d+)/#).map({ String($0.1) }),
+            try await failure(of: ["--bug", bug, "--first", number, "--seeds", number], [:], in: build) != nil
+        else { return Outcome(isFound: true, text: text) }
+        return Outcome(isFound: false, text: "FAILS WITHOUT THE BUG TOO: \(text)")
+    }
+
+    /// Runs ``HuntCommand``, and returns which try has failed.
+    private static func failure(
+        of arguments: [String], _ environment: [String: String], in build: MutantBuild
+    ) async throws -> String? {
         let process = Process()
         process.executableURL = build.executable
-        process.arguments = ["hunt", "--bug", bug, "--seeds", "\(seeds)"]
+        process.arguments = ["hunt"] + arguments
         // The backtrace of a trap takes seconds and is useless here.
         process.environment = ProcessInfo.processInfo.environment.merging(["SWIFT_BACKTRACE": "enable=no"]) { $1 }
-            .merging(MutantBuild.environment(turningOn: bug)!) { $1 }
+            .merging(environment) { $1 }
         let output = Pipe()
         process.standardOutput = output
         process.standardError = FileHandle.nullDevice
@@ -26,9 +41,8 @@ enum Hunt {
         process.waitUntilExit()
         let lines = String(decoding: data, as: UTF8.self).split(separator: "\n")
         let last = lines.last.map(String.init) ?? ""
-        if process.terminationReason == .uncaughtSignal { return Outcome(isFound: true, text: "\(last): a trap") }
-        return process.terminationStatus == 1
-            ? Outcome(isFound: true, text: last) : Outcome(isFound: false, text: "NOT FOUND in \(seeds) seeds")
+        if process.terminationReason == .uncaughtSignal { return "\(last): a trap" }
+        return process.terminationStatus == 1 ? last : nil
     }
 
     /// The schedule of the n-th try. Profiles take turns, and the load is what the bug's group needs.
@@ -68,13 +82,14 @@ struct HuntCommand: AsyncParsableCommand {
 
     @Option(name: [.long, .customLong("mutant")]) var bug: String
     @Option var seeds: UInt64
+    @Option var first: UInt64 = 1
 
     func run() async throws {
-        if let file = Mutant.all.first(where: { $0.name == bug })?.regression {
+        if first == 1, let file = Mutant.all.first(where: { $0.name == bug })?.regression {
             let path = try MutantBuild.repository().appending(path: "Simulations/Regressions/\(file)").path
             try attempt(ScheduleFile.read(path), named: file)
         }
-        for number in 1...seeds {
+        for number in stride(from: max(1, first), through: seeds, by: 1) {
             if bug.hasPrefix("model.") {
                 say("script \(number)")
                 if ModelRun.report(seed: number, steps: 50, shrinks: false) != nil { throw ExitCode(1) }

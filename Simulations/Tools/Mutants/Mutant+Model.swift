@@ -1,0 +1,97 @@
+extension Mutant {
+    private static let accountCalls: String = "Sources/Core/Accounts/AccountTable+Calls.swift"
+    private static let callActions: String = "Sources/Cluster/Holders/Calls/CallSteps+Actions.swift"
+    private static let counterTerms: String = "Sources/Core/Accounts/CounterTerms.swift"
+    private static let permit: String = "Sources/Cluster/Holders/Calls/PermitProgress.swift"
+    private static let ruling: String = "Sources/Core/Accounts/AccountTable+Ruling.swift"
+
+    /// Bugs against the statements of docs/internals/model.md. They show that the judge allows too much, if it does.
+    static let model: [Mutant] = refusals + windowsAndRates + calls
+
+    // MARK: - Refusals and blocks
+
+    private static let refusals: [Mutant] = [
+        Mutant(
+            "model.refusal-keeps-tokens",
+            "A refused call does not return the tokens of its other rates (statement 1).",
+            .expression("$0.taken != nil || $0.isCounted", becomes: "$0.isCounted", in: callActions)),
+        Mutant(
+            "model.names-the-shorter-wait",
+            "A refusal by a quota or a block ignores the longer wait of the rate (statement 1).",
+            .remove("decision.wait(atLeast: rate.retryAfter)", in: permit)),
+        Mutant(
+            "model.invalid-call-blocks",
+            "A call that can never pass blocks a key that is over its rate (statement 1).",
+            .expression("isValid && permit.deservesBlock", becomes: "permit.deservesBlock", in: callActions)),
+        Mutant(
+            "model.lock-out-forgotten",
+            "A refusal says that the key is blocked, but the log does not store the block (statement 2).",
+            .remove(
+                """
+                ruling.block = Block(
+                    until: clock.time + blockFor, limit: LimitNumber(request.limits), isLockOut: knowsCalls)
+                """, in: ruling)),
+        Mutant(
+            "model.crash-blocks",
+            "What a crash has cost a key counts towards its block (statement 2).",
+            .expression("isOverRate && !isDoubtful", becomes: "isOverRate", in: permit)),
+        Mutant(
+            "model.held-tokens-refuse",
+            "A refusal stands although the call that held the tokens has returned them (statement 2).",
+            .expression(
+                "hasFallen || judged.retryAfter > refusal.retryAfter", becomes: "false",
+                in: "Sources/Cluster/Holders/Calls/CallSteps+Answers.swift")),
+    ]
+
+    // MARK: - Windows and rates
+
+    private static let windowsAndRates: [Mutant] = [
+        Mutant(
+            "model.calendar-moves-the-end",
+            "Another calendar moves the end of an open window (statement 3).",
+            .expression("!keepsEnds", becomes: "true", in: counterTerms)),
+        Mutant(
+            "model.short-window-is-full",
+            "A window that begins late has the tokens of a whole one (statement 3).",
+            .remove("shorten(&new, toBeginAt: known.end)", in: counterTerms)),
+        Mutant(
+            "model.plan-waits-for-a-request",
+            "A stored plan changes the rate only at the key's next request (statement 4).",
+            .remove(
+                "owner.follow(plan, of: account.id, in: account.range, state: state, now: now)",
+                in: "Sources/Cluster/NodeRuntime/NodeRuntime+KeyRequests.swift")),
+        Mutant(
+            "model.follows-any-leap",
+            "The cluster follows wall clocks that leap a year ahead (statement 7).",
+            .expression(
+                "reading.wall - running > ClusterClock.longestLeap", becomes: "false",
+                in: "Sources/Core/Accounts/ClusterClock.swift")),
+    ]
+
+    // MARK: - Reservations, ids and credits
+
+    private static let calls: [Mutant] = [
+        Mutant(
+            "model.rest-goes-to-any-window",
+            "A reservation's rest goes back to the window that is open at its end (statement 5).",
+            .expression("part.time", becomes: "clock.time", within: "countedAt: part.time", in: accountCalls)),
+        Mutant(
+            "model.rest-keeps-credits",
+            "A reservation's rest does not bring back the credits that paid for it (statement 5).",
+            .remove("books.addCredits(credits, to: part.account)", in: accountCalls)),
+        Mutant(
+            "model.permits-forget-their-id",
+            "The log does not keep the idempotency key of a call for several permits (statement 8).",
+            .remove("for case .request(let request) in operations { remember(request) }", in: accountCalls)),
+        Mutant(
+            "model.grant-forgets-its-id",
+            "The log does not keep the idempotency key of a change (statement 8).",
+            .remove(
+                "remember(call, in: first, rule: rule, result: 0, isGrant: isGrant)",
+                in: "Sources/Core/Accounts/AccountTable+Changes.swift")),
+        Mutant(
+            "model.loser-stays-counted",
+            "A call that the log refuses for one quota stays counted in its others (statement 1).",
+            .remove("store(counter, as: id)", in: accountCalls)),
+    ]
+}
