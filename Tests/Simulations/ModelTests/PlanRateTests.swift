@@ -217,4 +217,18 @@ struct PlanRateTests {
         let lacking = 16 - (run.now - start) / 6
         #expect(run.take(1, plan: "slow").retryAfter / 4_320 > lacking - 0.02)
     }
+
+    /// So soon after a crash, the next owner does not know that the earlier usage is spent.
+    @Test func aTurnComesBackUnderASlowerRateAfterACrash() {
+        let run = ModelRun(seed: 286)
+        var rule = Model.Rule("r", rate: daily(100), plans: ["fast": Model.Plan(rate: .init(100, per: 60))])
+        (rule.rate!.burst, rule.delay) = (3, hour)
+        run.perform(.crash([0, 1, 2]))
+        run.call(.put(rule))
+        run.take(100, plan: "fast")
+        run.perform(.restart([0, 1, 2]))
+        #expect([run.take(100, plan: "fast").status, run.take(2, at: 1).status] == [.ok, .refused])
+        run.perform(.restart([0, 1, 2]))
+        #expect(run.take(1, at: 2).retryAfter < day && run.disagreement == nil)
+    }
 }

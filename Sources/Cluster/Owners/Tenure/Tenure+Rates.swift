@@ -89,12 +89,15 @@ extension Tenure {
         var new = BucketRecord(tat: lent.end, loweredAt: old.loweredAt)
         (new.carriedOver, new.mayFall) = (old.carriedOver, true)
         let start: AxisTime = usage(of: bucket, at: tag, axis: axis).start
-        let spent: AxisTime = start + tags[old.tag].convert(spentTime(of: bucket, axis: axis), to: tag)
+        // This tenure's turns count as spent from now on, whatever is known of the usage before them.
+        let waiting: Int64 = turns[bucket.id].reduce(0) { $0 + ($1.lag == 0 && $1.due > axis ? $1.end - $1.start : 0) }
+        let spent: AxisTime = start + tags[old.tag].convert(spentTime(of: bucket, axis: axis) + waiting, to: tag)
         let isKnown: Bool = !old.isEstimate || loans.short.until > .never
         (new.spentStart, new.spentEnd) = (start, isKnown ? lent.start : min(spent, lent.start))
         new.isEstimate = old.isEstimate && axis < crashedUntil && !old.hasLent
         if inherited[bucket.id] != nil {
-            inherited[bucket.id] = new.spentEnd - tags[old.tag].convert(ownSpentTime(of: bucket, axis: axis), to: tag)
+            let own: Int64 = ownSpentTime(of: bucket, axis: axis) + waiting
+            inherited[bucket.id] = new.spentEnd - tags[old.tag].convert(own, to: tag)
         }
         crashCosts.move(of: bucket.id, to: AxisSpan(start: start, end: lent.end))
         // A crash's cost stays in a bucket until all that was in it has drained.
