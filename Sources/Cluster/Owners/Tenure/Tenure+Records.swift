@@ -85,7 +85,7 @@ extension Tenure {
         noteActivity(of: bucket, from: before, axis: axis)
     }
 
-    private func hasWaiters(_ id: BucketID) -> Bool { waiting.contains { $0.hasAsked && $0.bucket.key?.id == id } }
+    func hasWaiters(_ id: BucketID) -> Bool { waiting.contains { $0.hasAsked && $0.bucket.key?.id == id } }
 
     /// Creates the record of a key without a bound, which has yet to pass its slack; nil if there is no room.
     private mutating func add(
@@ -196,6 +196,9 @@ extension Tenure {
     /// Lets the records in the next `steps` cells give up what a note cannot say. They then wait for the log more
     /// often, and fewer of their tokens may come back.
     mutating func simplifyRecords(_ steps: Int, log: borrowing RangeState, axis: AxisTime) {
+        // A record from an earlier tenure's bound is a margin beyond it. Until the axis has gained as much on that
+        // tenure's last cover, such a bound would lengthen the pause of an empty bucket.
+        guard axis >= log.floor - parameters.horizon + parameters.margin else { return }
         var ids: [BucketID] = []
         let awaited: Set<BucketID> = Set(waiting.compactMap { recordID(of: $0.bucket) })
         // What a crash has cost drains by itself. As a bound, it would pause its key after the next one.
@@ -209,7 +212,6 @@ extension Tenure {
             record.lendingPause = 0
             if record.hearsOfSpending { record.loans = .something }
             if record.spentEnd != record.tat { (record.spentStart, record.spentEnd) = (.never, .never) }
-            // A record from an earlier tenure's bound is a margin beyond it.
             if !(0...Tenure.negligibleLookAhead).contains(record.proposed - record.tat) { lowerBound(of: id, &record) }
             buckets[at] = record
         }
