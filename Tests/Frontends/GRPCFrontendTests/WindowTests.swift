@@ -1,6 +1,7 @@
 import FrontendTestSupport
 import GRPCMessages
 import LimiterCore
+import RuleFiles
 import SwiftProtobuf
 import TestSupport
 import Testing
@@ -56,6 +57,20 @@ import Testing
                 _ = try await client.ask(4 * i + 3, report(cost, "budget=a"))
             }
             #expect(passed == (cost == 600 ? 2 : 1))
+        }
+    }
+
+    @Test func aCheckWithoutHitsNamesTheEndOfABlock() async throws {
+        try await run { server, client in
+            guard case .domain(_, let rules) = try RuleFile.contents(Self.domain, file: "test") else {
+                Issue.record("The file has no domain.")
+                return
+            }
+            try server.handler.put(rules.map { try $0.with(quotas: $0.quotas, blockFor: 3_600 * Self.second) })
+            #expect(try await client.ask(1, RateLimitRequest(["user=1"], hits: 3)).overallCode == .ok)
+            #expect(try await client.ask(3, RateLimitRequest(["user=1"])).overallCode == .overLimit)
+            let status = try await client.ask(5, report(0, "user=1")).statuses[0]
+            #expect(status.code == .overLimit && status.durationUntilReset.seconds == 3_600)
         }
     }
 

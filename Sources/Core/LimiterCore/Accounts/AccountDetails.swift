@@ -33,6 +33,9 @@ public final class AccountDetails: Equatable, Sendable {
         (self.limits, self.blockedUntil, self.tokens, self.view) = (limits, blockedUntil, tokens, view)
     }
 
+    /// How long the key's block lasted when its account was read, in nanoseconds; 0 if that is not known.
+    package var blockedFor: Int64 { view.map { max(0, $0.answer.blockedUntil - $0.answer.time) } ?? 0 }
+
     /// The nanoseconds after which equal parts of a sliding quota's earlier usage come back; none for other quotas.
     package func returnTimes(ofQuota index: Int, parts most: Int) -> [Int64] {
         guard let answer = view?.answer, let slide = answer.particulars?[index].slide else { return [] }
