@@ -26,8 +26,8 @@ struct Tenure: ~Copyable {
         var hasAsked = false
         /// They cannot pass before the log has taken this many of the tenure's bounds; 0 if that is not known.
         var neededBounds: UInt64 = 0
-        /// For a reset or a return that was carried out: the used virtual time that its verdict shows, and the number of
-        /// bounds that make it last.
+        /// For a reset or a return that was carried out: the used virtual time that its verdict shows, and the number
+        /// of bounds that make it last.
         var lowering: (used: Int64, bounds: UInt64)?
 
         /// The name of its `k`-th request's admission.
