@@ -47,16 +47,16 @@ extension Owner {
         let axis: AxisTime = tenures[range].axis(at: now)
         var waiter: Tenure.Waiter = waiter
         let used: Int64 = max(0, tenures[range].shownTat(of: bucket, axis: axis) - axis)
-        waiter.lowering = (used, tenures[range].reset(&bucket, named: waiter.bucket, log: state[range], axis: axis))
+        waiter.reset = (used, tenures[range].reset(&bucket, named: waiter.bucket, log: state[range], axis: axis))
         if isTracing { resets.append(bucket.id) }
-        confirmLowering(waiter, in: range, state: state, now: now)
+        confirmReset(waiter, in: range, state: state, now: now)
     }
 
-    /// Answers a reset or a return, or lets it wait until the log has its key's lowered bound.
-    mutating func confirmLowering(
+    /// Answers a reset with the key's state before it, or lets it wait for the log.
+    mutating func confirmReset(
         _ waiter: Tenure.Waiter, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime
     ) {
-        guard let (used, bounds) = waiter.lowering, bounds <= state[range].appliedBounds else {
+        guard let (used, bounds) = waiter.reset, bounds <= state[range].appliedBounds else {
             enqueue(waiter, in: range, now: now)
             return
         }
