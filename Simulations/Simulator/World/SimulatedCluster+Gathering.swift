@@ -160,7 +160,7 @@ extension SimulatedCluster {
             request = Call(taking: cost, from: known.bucket, key: known.bytes).request
             books.tokensComeBack(to: known.bucket.id)
             // All of them count, since the rule may get a larger burst while the request waits.
-            let span: Int64 = known.terms.time(ofCharge: -cost) ?? request.time!
+            let span: Int64 = known.terms.time(ofCharge: request.cost) ?? request.time!
             for invariant in ofAdmissions { invariant.callerGivesBack(span, to: known.bucket.id, self) }
         } else {
             let call = Call(charging: cost, to: known.bucket, key: known.bytes)
