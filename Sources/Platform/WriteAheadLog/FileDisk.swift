@@ -188,6 +188,8 @@ public final class FileDisk: Disk {
             for descriptor in state.reserve { _ = Glibc.close(descriptor) }
             state.open = [:]
             state.reserve = []
+            // A child process that is just being started has a copy of the descriptor, which would keep the lock.
+            _ = flock(state.directory, LOCK_UN)
             _ = Glibc.close(state.directory)
             state.directory = -1
         }

@@ -83,6 +83,23 @@ import WriteAheadLog
         }
     }
 
+    /// A child process has such copies until it has started.
+    @Test func aCopyOfItsDescriptorDoesNotKeepAClosedFolderLocked() throws {
+        try Self.withFolder { path in
+            let disk = try FileDisk(path: path)
+            var folder = stat()
+            try #require(stat(path, &folder) == 0)
+            let descriptor = (0..<CInt(sysconf(CInt(_SC_OPEN_MAX)))).first { descriptor in
+                var file = stat()
+                return fstat(descriptor, &file) == 0 && (file.st_dev, file.st_ino) == (folder.st_dev, folder.st_ino)
+            }
+            let copy = fcntl(try #require(descriptor), F_DUPFD_CLOEXEC, 0)
+            defer { close(copy) }
+            disk.close()
+            #expect(throws: Never.self) { try FileDisk(path: path).close() }
+        }
+    }
+
     @Test func aRefusedFolderIsUnlocked() throws {
         try Self.withFolder { path in
             try Self.open(path).log.close()
