@@ -67,6 +67,25 @@ struct CrossingCallTests {
         }
     }
 
+    /// Only one of the two calls passes. With the tokens of both, the charge would exceed the maximum debt.
+    @Test(arguments: [false, true], [false, true])
+    func aChargeIsNotRefusedForTokensThatOthersHold(isJoint: Bool, isShadow: Bool) throws {
+        var rule = Model.Rule("r", rate: daily(10), quotas: monthly(6))
+        rule.isShadow = isShadow
+        let run = ModelRun(rule, Model.Rule("s", quotas: monthly(40)))
+        for node in run.cluster.nodes { node.stall = 5_000_000 }
+        for key in 0..<12 {
+            let permits = [Model.Permit("r", "\(key)", cost: 5), Model.Permit("s", "\(key)")]
+            for other in 1...2 {
+                try run.begin(.acquire(isJoint ? permits : [permits[0]]), as: other, at: (key + other) % 3)
+            }
+            run.cluster.run(for: Int64(key) * 2_000_000)
+            try run.begin(.charge(Model.Permit("r", "\(key)", cost: 12)), as: 0, at: key % 3)
+            let charge = run.decisions(3)[0]
+            #expect(charge.isAllowed && !charge.isShadowed, "key \(key)")
+        }
+    }
+
     /// The first spans of a full bucket are short, and nobody reports that they were spent.
     @Test(arguments: 0..<3)
     func aRefusalDoesNotAwaitTheShortSpansOfABurst(node: Int) throws {

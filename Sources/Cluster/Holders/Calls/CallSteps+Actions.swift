@@ -129,9 +129,11 @@ extension CallSteps {
         return returns + looks.mapped(Action.look) + stale.mapped(Action.read)
     }
 
-    /// Refusals that would block a key, lengthen the wait or hit a copy, and that other calls may have caused.
+    /// Refusals that would block a key, lengthen the wait, or hit a copy or a charge, and that other calls may have
+    /// caused.
     private var suspects: ShortList<Int> {
-        guard !isShadowed else { return [] }
+        let charges: ShortList<Int> = all { $0.request.purpose == .charge && $0.hasAccount && $0.isOverRate }
+        guard charges.isEmpty, !isShadowed else { return charges }
         // The number of such calls that the quotas have room for. Further ones hold their rates in vain.
         let room: Int64? = permits.compactMap { permit in
             permit.takes ? permit.account.map { $0.view.remaining(after: $0.spent) / permit.request.cost } : nil

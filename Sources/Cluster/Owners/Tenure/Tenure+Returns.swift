@@ -43,7 +43,7 @@ extension Tenure {
             earlierLoans.isEmpty || earlierLoans[bucket.id] == nil || waited >= Owner.longestPostponement
             ? 0 : lentTime(of: bucket.id, axis: axis)
         let returning: Int64 = lent + heldTime(of: bucket.id, for: group, waited: waited, axis: axis)
-        guard returning > 0, group.purpose == .take else { return false }
+        guard returning > 0 else { return false }
         let allowed: AxisTime = allowedEnd(
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
         let room: Int64 = allowed - max(shownTat(of: bucket, axis: axis), axis)
@@ -55,7 +55,8 @@ extension Tenure {
     /// What undecided calls hold of a bucket, if they came before a request that has `waited`. A plain look counts it
     /// as used. So does a permit whose call holds other tokens, since two such calls would wait for each other.
     func heldTime(of id: BucketID, for group: WaitingGroup, waited: Int64 = 0, axis: AxisTime) -> Int64 {
-        guard group.awaitsCalls || group.purpose == .take && group.time > 0 && !group.gathers else { return 0 }
+        let spends: Bool = (group.purpose == .take || group.purpose == .charge) && group.time > 0
+        guard group.awaitsCalls || spends && !group.gathers else { return 0 }
         return undecided.time(of: id, waited: waited, axis: axis)
     }
 
