@@ -3,9 +3,10 @@ import LimiterModel
 import ModelRuns
 import NodeRuntime
 import Raft
-import Simulator
 import TestSupport
 import Testing
+
+@testable import Simulator
 
 /// A call that has got 503 does not come back later.
 struct LateCallTests {
@@ -106,6 +107,23 @@ struct LateCallTests {
             run.cluster.run(for: 100_000_000)
         }
         #expect(run.take(1, at: leader).status == .ok)
+    }
+
+    @Test(arguments: Tier.sample(0..<3))
+    func noneGets503AtANodeThatIsReadyAgain(node: Int) throws {
+        let run = ModelRun(rule)
+        let others = [(node + 1) % 3, (node + 2) % 3]
+        run.reserve(5, as: 1)
+        for other in others { run.cluster.crash(other, parts: 3) }
+        for _ in 0..<3 { #expect(run.answers(to: .commit(id: 1, actual: 1), at: node)[0].status == .unavailable) }
+        for other in others { run.cluster.start(other) }
+        func isReady() -> Bool {
+            let now = run.cluster.nodes[node].clock(at: run.cluster.time)
+            return run.cluster.nodes[node].process!.runtime.notReadyReason(now: now) == nil
+        }
+        for _ in 0..<10_000 where !isReady() { run.cluster.run(for: 1_000_000) }
+        try #require(isReady())
+        #expect(run.answers(to: .acquire([Model.Permit("r", "k")]), at: node)[0].status == .ok)
     }
 
     @Test func aRepeatCountsOnceUnderARuleWithOnlyARate() {

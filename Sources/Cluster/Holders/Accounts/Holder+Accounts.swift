@@ -40,7 +40,8 @@ extension Holder {
         return view(of: bucket, asked: bucket, key: key, policy, answer, now: now)
     }
 
-    func reachesLog(now: ClockTime) -> Bool { now - (accounts.unansweredSince ?? now) <= isolationAfter }
+    /// False once the log has left a request unanswered for longer than a failover takes.
+    package func reachesLog(now: ClockTime) -> Bool { now - (accounts.unansweredSince ?? now) <= isolationAfter }
 
     /// Whether ``serveAccounts(store:now:)`` has something to do.
     package var hasAccountWork: Bool { !accounts.due.isEmpty || !accounts.unused.isEmpty || !calls.ready.isEmpty }

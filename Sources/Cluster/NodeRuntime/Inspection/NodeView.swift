@@ -113,6 +113,7 @@ extension NodeRuntime {
         }
         if ownerless > 0 { return "\(ownerless) of \(RangeID.count) key ranges have no owner yet" }
         if isolated > 0 { return "the owners of \(isolated) key ranges do not answer" }
+        if !holder.reachesLog(now: now) { return "the log does not answer the calls of this node" }
         return leftovers.batches.isEmpty ? nil : "this node has yet to return the tokens that it held when it stopped"
     }
 }
