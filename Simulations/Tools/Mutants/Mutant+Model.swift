@@ -3,7 +3,6 @@ extension Mutant {
     private static let callActions: String = "Sources/Cluster/Holders/Calls/CallSteps+Actions.swift"
     private static let counterTerms: String = "Sources/Core/Accounts/CounterTerms.swift"
     private static let permit: String = "Sources/Cluster/Holders/Calls/PermitProgress.swift"
-    private static let ruling: String = "Sources/Core/Accounts/AccountTable+Ruling.swift"
 
     /// Bugs against the statements of docs/internals/model.md. They show that the judge allows too much, if it does.
     static let model: [Mutant] = refusals + windowsAndRates + calls
@@ -40,7 +39,7 @@ extension Mutant {
             "A refusal stands although the call that held the tokens has returned them (statement 2).",
             .expression(
                 "hasFallen || judged.retryAfter > refusal.retryAfter", becomes: "false",
-                in: "Sources/Cluster/Holders/Calls/CallSteps+Answers.swift")),
+                in: callAnswers)),
     ]
 
     // MARK: - Windows and rates

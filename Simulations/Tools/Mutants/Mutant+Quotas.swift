@@ -3,11 +3,11 @@ extension Mutant {
     private static let accountChanges = "Sources/Core/Accounts/AccountTable+Changes.swift"
     private static let accountImage = "Sources/Core/Accounts/AccountImage.swift"
     private static let accountLoans = "Sources/Cluster/Holders/Accounts/Holder+AccountLoans.swift"
-    private static let callAnswers = "Sources/Cluster/Holders/Calls/CallSteps+Answers.swift"
+    static let callAnswers: String = "Sources/Cluster/Holders/Calls/CallSteps+Answers.swift"
     private static let accountTable = "Sources/Core/Accounts/AccountTable.swift"
     private static let clusterClock = "Sources/Core/Accounts/ClusterClock.swift"
     private static let nodeAccounts = "Sources/Cluster/NodeRuntime/NodeRuntime+Accounts.swift"
-    private static let ruling = "Sources/Core/Accounts/AccountTable+Ruling.swift"
+    static let ruling: String = "Sources/Core/Accounts/AccountTable+Ruling.swift"
     private static let windows = "Sources/Core/Accounts/AccountTable+Windows.swift"
     private static let wallClocks = "Sources/Core/Accounts/WallClocks.swift"
 
