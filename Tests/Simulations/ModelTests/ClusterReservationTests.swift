@@ -107,6 +107,31 @@ struct ClusterReservationTests {
         #expect(run.look()?.rateRemaining == 999)
     }
 
+    @Test(arguments: [false, true], 0..<3)
+    func aCrashRightAfterItsEndDoesNotUndoThat(isExact: Bool, node: Int) {
+        var rule = Model.Rule("r", rate: daily(50))
+        rule.otherFields = isExact ? ["exact: true"] : []
+        let run = ModelRun(rule)
+        run.reserve(20, as: 1)
+        run.cluster.run(for: 6_000_000_000)
+        #expect(run.answers(to: .commit(id: 1, actual: 1), at: node)[0].status == .ok)
+        run.crashAtOnce()
+        #expect(run.answers(to: .key(rule: "r", key: "k", .look), at: 0)[0].state?.rateRemaining == 49)
+    }
+
+    @Test(arguments: 0..<3)
+    func aCrashRightAfterANegativeQuantityDoesNotUndoThat(node: Int) {
+        let run = ModelRun()
+        func throttle(_ cost: Int) -> Model.Answer.Status {
+            run.answers(to: .throttle(key: "k", daily(50), cost: cost), at: node)[0].status
+        }
+        #expect(throttle(20) == .ok)
+        run.cluster.run(for: 6_000_000_000)
+        #expect(throttle(-19) == .ok)
+        run.crashAtOnce()
+        #expect([throttle(48), throttle(2)] == [.ok, .refused])
+    }
+
     @Test func itsRestGoesToTheWindowThatItWasTakenFrom() {
         let run = ModelRun(Model.Rule("r", quotas: [Model.Quota(100, per: .calendar(.minute))]))
         run.reserve(60, as: 1)

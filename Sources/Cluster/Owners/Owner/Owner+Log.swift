@@ -277,7 +277,11 @@ extension Owner {
         }
         chunks[count - 1].handover = tenures[range].handover(at: axis)
         tellAxis(of: range, state: state, now: now)
-        for waiter in tenures[range].waiting { give(Verdict(.notOwner, for: waiter.group), to: waiter.conversation) }
+        for waiter in tenures[range].waiting {
+            // The release has what it has lowered.
+            let verdict = waiter.isReturned ? waiter.confirmation(at: axis) : Verdict(.notOwner, for: waiter.group)
+            give(verdict, to: waiter.conversation)
+        }
         waitingCount -= tenures[range].waiting.count
         tenures[range].waiting = []
         releases[range] = Release(epoch: tenures[range].epoch, chunks: chunks, proposedAt: now)

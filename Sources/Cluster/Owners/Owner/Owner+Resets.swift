@@ -47,20 +47,19 @@ extension Owner {
         let axis: AxisTime = tenures[range].axis(at: now)
         var waiter: Tenure.Waiter = waiter
         let used: Int64 = max(0, tenures[range].shownTat(of: bucket, axis: axis) - axis)
-        waiter.reset = (used, tenures[range].reset(&bucket, named: waiter.bucket, log: state[range], axis: axis))
+        waiter.lowering = (used, tenures[range].reset(&bucket, named: waiter.bucket, log: state[range], axis: axis))
         if isTracing { resets.append(bucket.id) }
-        confirmReset(waiter, in: range, state: state, now: now)
+        confirmLowering(waiter, in: range, state: state, now: now)
     }
 
-    /// Answers a reset with the key's state before it, or lets it wait for the log.
-    mutating func confirmReset(
+    /// Answers a reset or a return, or lets it wait until the log has its key's lowered bound.
+    mutating func confirmLowering(
         _ waiter: Tenure.Waiter, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime
     ) {
-        guard let (used, bounds) = waiter.reset, bounds <= state[range].appliedBounds else {
+        guard let lowering = waiter.lowering, lowering.bounds <= state[range].appliedBounds else {
             enqueue(waiter, in: range, now: now)
             return
         }
-        let axis: AxisTime = tenures[range].axis(at: now)
-        give(Verdict(looking: waiter.group, at: axis, tat: axis + used), to: waiter.conversation)
+        give(waiter.confirmation(at: tenures[range].axis(at: now)), to: waiter.conversation)
     }
 }

@@ -46,6 +46,7 @@ extension Owner {
             {
                 item.settlement = nil
             }
+            if !item.refunds.isEmpty { confirmRefunds(of: &item, to: report.conversation, state: state, now: now) }
             if item.used > 0 {
                 let axis: AxisTime = tenures[item.range].axis(at: now)
                 tenures[item.range].noteReported(item.used, of: NamedBucket(item), axis: axis)
@@ -61,17 +62,6 @@ extension Owner {
             }
         }
         return conversations.answer(report, readings: readings, items: items)
-    }
-
-    private mutating func take(_ refund: Refund, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime) {
-        guard isServing(range), !tenures[range].isLegacy else { return }
-        let axis: AxisTime = tenures[range].axis(at: now)
-        guard let (time, terms) = tenures[range].take(refund, log: state[range], axis: axis), time > 0 else { return }
-        let group = WaitingGroup(firstTicket: 0, count: 1, purpose: .giveBack, time: time, maximumWait: 0)
-        trace(-time, group, of: NamedBucket(id: refund.bucket, terms: terms), shown: axis, in: range, at: now)
-        guard isTracing else { return }
-        admissions[admissions.count - 1].name = AdmissionID(value: refund.reservation)
-        admissions[admissions.count - 1].isProvisional = !tenures[range].isCovered
     }
 
     /// Decides what one bucket's waiting requests get, and its holder's allowance.
@@ -157,6 +147,13 @@ extension Owner {
             }
             let taken = tenures[range].takeBack(min(given, bucket.terms.tolerance), to: &bucket, axis: axis)
             if taken > 0 { trace(-taken, waiter.group, of: waiter.bucket, shown: axis, in: range, at: now) }
+            tenures[range].lowerAfterReturn(&bucket, axis: axis)
+            if bucket.record.loweredAt > state[range].appliedBounds {
+                var waiter: Tenure.Waiter = waiter
+                waiter.lowering = (tenures[range].shownTat(of: bucket, axis: axis) - axis, bucket.record.loweredAt)
+                confirmLowering(waiter, in: range, state: state, now: now)
+                return false
+            }
         }
         guard waiter.group.time > 0, waiter.group.purpose != .giveBack else {  // read-only
             if tenures[range].heldTime(of: bucket.id, for: waiter.group, waited: waited, axis: axis) > 0,
@@ -381,7 +378,7 @@ extension Owner {
     mutating func decideAgain(
         _ waiter: Tenure.Waiter, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime
     ) {
-        if waiter.reset != nil { return confirmReset(waiter, in: range, state: state, now: now) }
+        if waiter.lowering != nil { return confirmLowering(waiter, in: range, state: state, now: now) }
         let axis = tenures[range].axis(at: now)
         guard isCurrent(waiter.bucket, in: range, state: state) else {
             return dismiss(waiter, .notOwner, in: range, now: now)

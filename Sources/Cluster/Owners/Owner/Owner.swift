@@ -312,7 +312,9 @@ public struct Owner: ~Copyable {
         guard tenures[range].phase != .none else { return }
         // The release was applied, or an assignment came first. Either way there is nothing left to give back.
         releases[range] = nil
-        for waiter in tenures[range].waiting { give(Verdict(.notOwner, for: waiter.group), to: waiter.conversation) }
+        for waiter in tenures[range].waiting {
+            give(Verdict(waiter.isReturned ? .unknown : .notOwner, for: waiter.group), to: waiter.conversation)
+        }
         waitingCount -= tenures[range].waiting.count
         tenures[range] = Tenure()
         stopServing(range)

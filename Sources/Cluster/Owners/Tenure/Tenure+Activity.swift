@@ -93,6 +93,16 @@ extension Tenure {
         }
     }
 
+    /// Lowers a bound without waiting for the review, because a caller is about to hear that tokens are back. Requests
+    /// that wait for the bound come first, or a stream of returns would starve them.
+    mutating func lowerAfterReturn(_ bucket: inout OwnedBucket, axis: AxisTime) {
+        guard !isLegacy, hasRoomForBounds,
+            bucket.record.isCoveredTooFar(spending: spending(of: bucket.id, at: axis), axis: axis),
+            !hasWaiters(bucket.id)
+        else { return }
+        lowerBound(of: bucket.id, &bucket.record)
+    }
+
     /// Whether holders will soon return allowances or gathered spans. A later tenure could not take them back.
     func awaitsReturns(at axis: AxisTime) -> Bool {
         var awaits: Bool = axis - gatheredAt < Tenure.gatheringTime

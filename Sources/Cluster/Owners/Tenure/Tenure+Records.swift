@@ -85,7 +85,7 @@ extension Tenure {
         noteActivity(of: bucket, from: before, axis: axis)
     }
 
-    private func hasWaiters(_ id: BucketID) -> Bool { waiting.contains { $0.hasAsked && $0.bucket.key?.id == id } }
+    func hasWaiters(_ id: BucketID) -> Bool { waiting.contains { $0.hasAsked && $0.bucket.key?.id == id } }
 
     /// Creates the record of a key without a bound, which has yet to pass its slack; nil if there is no room.
     private mutating func add(

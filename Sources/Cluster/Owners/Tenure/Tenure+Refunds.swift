@@ -39,6 +39,7 @@ extension Tenure {
         if freed > own, let end = inherited[bucket.id] { inherited[bucket.id] = end - (freed - own) }
         if known == nil { reserved.advance(of: refund.key, by: freed, takenAt: refund.takenAt) }
         keepSpent(of: bucket.id, in: &bucket.record, axis: axis)
+        if refund.reservation != 0 { lowerAfterReturn(&bucket, axis: axis) }
         update(bucket, axis: axis)
         return (freed, bucket.terms)
     }

@@ -26,9 +26,17 @@ struct Tenure: ~Copyable {
         var hasAsked = false
         /// They cannot pass before the log has taken this many of the tenure's bounds; 0 if that is not known.
         var neededBounds: UInt64 = 0
-        /// For a reset that was carried out: the virtual time that the key had used, and the number of bounds that make
-        /// the reset last.
-        var reset: (used: Int64, bounds: UInt64)?
+        /// For a reset or a return that was carried out: the used virtual time that its verdict shows, and the number
+        /// of bounds that make it last.
+        var lowering: (used: Int64, bounds: UInt64)?
+
+        /// Whether its tokens are back already. The next owner must not be asked, or they would count twice.
+        var isReturned: Bool { lowering != nil && group.purpose != .reset }
+
+        /// The verdict about a reset or a return that lasts.
+        func confirmation(at axis: AxisTime) -> Verdict {
+            Verdict(looking: group, at: axis, tat: axis + (lowering?.used ?? 0))
+        }
 
         /// The name of its `k`-th request's admission.
         func admission(_ k: Int, axis: AxisTime) -> AdmissionID {
