@@ -167,6 +167,17 @@ struct AssignerTests {
         #expect(!leader.tick().handOvers.isEmpty)
     }
 
+    @Test func theRangesOfALostNodeGoToOneThatHasKeptUp() {
+        var leader = Leader()
+        leader.lagging = [NodeID(3)]
+        leader.index += 1
+        for _ in 0..<40 { _ = leader.tick() }
+        (leader.lagging, leader.silent) = ([], [NodeID(2)])
+        leader.statuses[NodeID(3)]!.served = 0
+        for _ in 0..<20 { _ = leader.tick() }
+        #expect(leader.counts == [64, 0, 0])
+    }
+
     @Test("Load balancing waits for a node that lags, but not for a silent one")
     func noMovesWhileANodeLags() {
         var leader = Leader()

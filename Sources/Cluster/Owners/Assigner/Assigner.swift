@@ -60,7 +60,7 @@ public struct Assigner: Sendable {
     private var lastHandOver: UInt64 = 0
     private var soleOwner: SoleOwner
 
-    /// How long a node is left out of load balancing after a silence or a lag, in detection times.
+    /// How long other nodes get ranges first after a node's silence or lag, in detection times.
     static let detectionsUntilSteady: UInt64 = 5
     /// The maximum number of ranges that one owner gives up at a time to balance the load.
     static let maximumMoves = 4
@@ -280,6 +280,9 @@ public struct Assigner: Sendable {
             if members[owner.node]?.status?.incarnation != owner.incarnation { witnesses[owner.node] = nil }
         }
         var loads = witnesses.entries.isEmpty ? load : witnesses
+        if loads.entries.contains(where: { isSteady($0.key) }) {
+            for node in voters where !isSteady(node) { loads[node] = nil }
+        }
         pending = pending.filter { tick < $0.value.since + detection && state.epoch(of: $0.key) == $0.value.replaces }
         for range in orphans where pending[range] == nil {
             guard let target = heir(among: loads, lastOwner: state.owner(of: range)?.node),
