@@ -9,14 +9,19 @@ extension Holder {
 
     /// Whether a crash may have caused a refusal by a rate.
     func doubts(_ refusal: Decision, in range: RangeID, of step: OpenCalls.Step) -> Bool {
-        step.crashCost == .tokens || step.crashCost == .time && doubts(refusal, in: range, askedAt: step.since)
+        guard step.crashCost == .time else { return step.crashCost == .tokens }
+        return doubts(refusal, in: range, askedAt: step.since, axis: step.axis)
     }
 
-    /// The same without a word from the owner, for a request that was made at this time.
-    package func doubts(_ refusal: Decision, in range: RangeID, askedAt time: ClockTime) -> Bool {
+    /// The same without a word from the owner, for a request that was made at this time. A verdict may come before
+    /// the first bracket: then its `axis` counts, and without one the crash may have just happened.
+    package func doubts(_ refusal: Decision, in range: RangeID, askedAt time: ClockTime, axis: AxisTime = .never)
+        -> Bool
+    {
         guard !role.isClient else { return time <= doubtUntil[range.index] }
-        guard floors[range.index] != .never, let bracket = bracket(of: range) else { return false }
-        let age: Int64 = AxisTime(ns: bracket.base + drift.longest(time.ns)) - floors[range.index]
+        guard case let floor = floors[range.index], floor != .never else { return false }
+        let age: Int64 =
+            (bracket(of: range).map { AxisTime(ns: $0.base + drift.longest(time.ns)) } ?? max(axis, floor)) - floor
         // The cost stays in a bucket until all that was in it has drained.
         return age <= Holder.crashCost || age <= refusal.resetAfter && refusal.retryAfter <= Holder.crashCost
     }

@@ -6,6 +6,16 @@ import Testing
 struct BlockTests {
     private let one = Model.Call.acquire([Model.Permit("r", "k")])
 
+    /// The refusal is the first that its node hears from the new owner.
+    @Test(arguments: 0..<3)
+    func theFirstCallAfterACrashIsNotBlockedForItsCost(node: Int) {
+        let run = ModelRun(Model.Rule("r", rate: Model.Rate(1, per: 1, burst: 20), blockFor: hour))
+        let calls = (0..<8).map { Model.Call.acquire([Model.Permit("r", "\($0)", cost: 10)]) }
+        for call in calls { _ = run.answers(to: call, at: node) }
+        run.perform(.crash([0, 1, 2]))
+        #expect(calls.allSatisfy { !run.answers(to: $0, at: node)[0].blocked.contains(true) })
+    }
+
     @Test func requestsThatTheRateRefusesNeverFillTheQuota() {
         let run = ModelRun(Model.Rule("r", rate: .init(2, per: 1), quotas: quota(10, in: 30 * day)))
         let answers = run.perform(.call(one, times: 14))
