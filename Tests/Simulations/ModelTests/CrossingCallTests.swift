@@ -68,22 +68,33 @@ struct CrossingCallTests {
     }
 
     /// Only one of the two calls passes. With the tokens of both, the charge would exceed the maximum debt.
-    @Test(arguments: [false, true], [false, true])
-    func aChargeIsNotRefusedForTokensThatOthersHold(isJoint: Bool, isShadow: Bool) throws {
-        var rule = Model.Rule("r", rate: daily(10), quotas: monthly(6))
+    @Test(arguments: [(false, nil), (true, nil), (false, "b"), (true, "b")] as [(Bool, String?)], [false, true])
+    func aChargeIsNotRefusedForTokensThatOthersHold(others: (isJoint: Bool, plan: String?), isShadow: Bool) throws {
+        var rule = Model.Rule("r", rate: daily(10), quotas: monthly(6), plans: ["b": Model.Plan(rate: daily(99))])
         rule.isShadow = isShadow
         let run = ModelRun(rule, Model.Rule("s", quotas: monthly(40)))
         for node in run.cluster.nodes { node.stall = 5_000_000 }
         for key in 0..<12 {
-            let permits = [Model.Permit("r", "\(key)", cost: 5), Model.Permit("s", "\(key)")]
+            let permits = [Model.Permit("r", "\(key)", cost: 5, plan: others.plan), Model.Permit("s", "\(key)")]
             for other in 1...2 {
-                try run.begin(.acquire(isJoint ? permits : [permits[0]]), as: other, at: (key + other) % 3)
+                try run.begin(.acquire(others.isJoint ? permits : [permits[0]]), as: other, at: (key + other) % 3)
             }
             run.cluster.run(for: Int64(key) * 2_000_000)
             try run.begin(.charge(Model.Permit("r", "\(key)", cost: 12)), as: 0, at: key % 3)
             let charge = run.decisions(3)[0]
             #expect(charge.isAllowed && !charge.isShadowed, "key \(key)")
         }
+    }
+
+    /// The rate has turns for eight of them, and the quota room for four.
+    @Test(arguments: 0..<3)
+    func aRefusalDoesNotNameTheWaitForTurnsThatTheQuotaRefuses(node: Int) {
+        var rule = Model.Rule("r", rate: Model.Rate(3, per: 60, burst: 10), quotas: quota(20, in: 20))
+        rule.delay = 600
+        let run = ModelRun(rule)
+        let answers = run.perform(.call(.acquire([Model.Permit("r", "k", cost: 5)]), node: node, times: 30))
+        #expect(
+            answers.filter { $0.status == .refused }.map { $0.retryAfter.rounded() } == Array(repeating: 20, count: 26))
     }
 
     /// The first spans of a full bucket are short, and nobody reports that they were spent.

@@ -141,8 +141,7 @@ extension CallSteps {
         let hasOthers: Bool = refusing.count > 1
         return all { permit in
             guard permit.isOverRate, permit.account?.isRefused != true else { return false }
-            return permit.deservesBlock || hasOthers || hasID
-                || room ?? .max <= permit.rate!.limit / permit.request.cost
+            return permit.deservesBlock || hasOthers || hasID || room ?? .max <= permit.callsAtOnce
         }
     }
 

@@ -70,6 +70,12 @@ struct PermitProgress {
         return rate.retryAfter >= 0 && !rate.hasNoRoom
     }
 
+    /// How many such requests can have its rate's tokens or a turn at once. Its rate must have answered.
+    var callsAtOnce: Int64 {
+        let turns: Int64 = bucket?.terms.tokens(in: min(request.maximumWait, Rule.maximumDelay)) ?? 0
+        return (Amount(rate!.limit) + turns).value / request.cost
+    }
+
     /// Whether its refusal blocks its key.
     var deservesBlock: Bool {
         guard takes, blockFor != nil, let answer = account?.view.answer, answer.blockedUntil == 0 else { return false }

@@ -83,8 +83,9 @@ extension Owner {
         }
         var settled: [SettledSpan] = item.settlement?.spans ?? []
         if !settled.isEmpty {
+            if let id = tenures[range].recordID(of: named) { tenures[range].undecided.settle(settled, of: id) }
             settled = tenures[range].takeBackEarlier(settled, of: named, axis: axis)
-            settled = tenures[range].takeBackPermits(settled, of: named, axis: axis)
+            settled = tenures[range].takeBackPermits(settled, of: named, log: state[range], axis: axis)
         }
         let isChange = item.waiting.contains { $0.time > 0 || $0.purpose == .reset }
         let intent: Tenure.Intent = isChange ? .change : item.want > 0 ? .borrow : .look
@@ -95,7 +96,6 @@ extension Owner {
         }
         // If the rate has changed and changed back, these places belong to other tokens.
         for span in settled where hasKeptRate { tenures[range].takeBack(span, to: &bucket, axis: axis) }
-        tenures[range].undecided.settle(settled, of: bucket.id)
         // They come first, or a stream of calls that are refused elsewhere would keep taking the tokens.
         if !settled.isEmpty { servePostponed(for: named, in: range, &bucket, state: state, now: now) }
         var turn = tenures[range].shares.begin(item, of: bucket.id, for: conversation, now: now)

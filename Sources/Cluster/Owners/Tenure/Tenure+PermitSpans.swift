@@ -70,11 +70,13 @@ extension Tenure {
     }
 
     /// Takes back what is left of permits' spans from before a conversion. Returns the spans that are none of those.
-    mutating func takeBackPermits(_ spans: [SettledSpan], of named: NamedBucket, axis: AxisTime) -> [SettledSpan] {
+    mutating func takeBackPermits(
+        _ spans: [SettledSpan], of named: NamedBucket, log: borrowing RangeState, axis: AxisTime
+    ) -> [SettledSpan] {
         guard !permitSpans.byKey.isEmpty, let id = recordID(of: named),
             case let rate = LimitTag(rule: 0, terms: named.terms),
             let held = permitSpans.byKey[id]?.first(where: { $0.rate.hasSameRate(as: rate) }),
-            let since = held.drainsSince, var bucket = storedBucket(id)
+            let since = held.drainsSince, var bucket = bucket(of: id, log: log, axis: axis)
         else { return spans }
         var (others, unused): ([SettledSpan], Amount) = ([], .zero)
         for span in spans {

@@ -105,7 +105,7 @@ extension Tenure {
         if mayHaveCost, lent.end > old.tat { crashCosts.noteTokens(of: bucket.id, until: lent.end) }
         reserveTurns(of: bucket.id, axis: axis) { _ in true }
         reserved.convert(of: bucket.id, from: tags[old.tag], to: tag, axis: axis)
-        undecided.forget(bucket.id)
+        undecided.convert(of: bucket.id, from: tags[old.tag], to: tag)
         permitSpans.convert(of: bucket.id, from: tags[old.tag], to: tag, hasLent: old.hasLent, axis: axis)
         conversions.append((bucket.id, tag))
         awaitLoans(loans, of: bucket.id, axis: axis)

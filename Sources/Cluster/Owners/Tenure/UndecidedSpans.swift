@@ -1,3 +1,4 @@
+import ClusterState
 import Holders
 import LimiterCore
 
@@ -6,6 +7,8 @@ struct UndecidedSpans {
     private struct Held {
         var span: AxisSpan
         /// How much of it is not settled.
+        var unsettled: Int64
+        /// The same at the rate in force.
         var time: Int64
         /// When its request reached the owner.
         var askedAt: AxisTime
@@ -29,7 +32,8 @@ struct UndecidedSpans {
         func add(_ span: AxisSpan, for life: Int64) {
             guard span.length > 0 else { return }
             if byKey[key]?.count == Self.maximumSpans { byKey[key]!.removeFirst() }
-            let held = Held(span: span, time: span.length, askedAt: axis - waited, until: axis + life)
+            let held = Held(
+                span: span, unsettled: span.length, time: span.length, askedAt: axis - waited, until: axis + life)
             byKey[key, default: []].append(held)
         }
         let short: Int64 = min(max(0, axis + Self.settlingTime + HeldSpan.longLife - all.start), all.length)
@@ -43,10 +47,19 @@ struct UndecidedSpans {
         for span in spans {
             for i in list.indices {
                 let overlap: Int64 = min(span.end, list[i].span.end) - max(span.start, list[i].span.start)
-                list[i].time -= min(max(0, overlap), list[i].time)
+                guard case let settled = min(overlap, list[i].unsettled), settled > 0 else { continue }
+                list[i].time -= Amount(list[i].time).share(settled, of: list[i].unsettled)
+                list[i].unsettled -= settled
             }
         }
         byKey[key] = list.filter { $0.time > 0 }
+    }
+
+    /// The spans keep their places, since their holders settle them by those.
+    mutating func convert(of key: BucketID, from old: LimitTag, to new: LimitTag) {
+        guard !byKey.isEmpty, var list = byKey.removeValue(forKey: key) else { return }
+        for i in list.indices { list[i].time = min(old.convert(list[i].time, to: new), Limit.maximumTolerance) }
+        byKey[key] = list
     }
 
     /// How much a request should wait for that has `waited` already. Later calls must not keep it waiting, and
