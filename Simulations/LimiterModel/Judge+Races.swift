@@ -12,17 +12,27 @@ extension Judge {
 
     /// The judges for one more call of a race; none if its answer is wrong here.
     func after(_ call: Histories.Concurrent, at time: Double) -> [Judge] {
+        ([self] + (pendingCharges.isEmpty ? [] : [afterPendingCharges()])).flatMap { $0.next(call, at: time) }
+    }
+
+    private func next(_ call: Histories.Concurrent, at time: Double) -> [Judge] {
         guard let answer = call.answer else {
+            // It may have reached only some of its keys' owners.
             return afterUnanswered(call.call).flatMap { [$0, $0.afterLostRace(call.call)] }
+                + call.call.permits.map { afterLostRace(call.call, taking: $0.name) }
         }
         var judge: Judge = self
         // A refusal looks for its id before it is counted, so another call may get that id in between.
         let unnamed: [Judge] =
             answer.status != .ok && hasNewRival(call.call)
-            ? after(Histories.Concurrent(call.call.plain, answer: answer, metFault: call.metFault), at: time) : []
+            ? next(Histories.Concurrent(call.call.plain, answer: answer, metFault: call.metFault), at: time) : []
         guard judge.check(call.call, [answer], isAlone: false, at: time) == nil else { return unnamed }
         guard answer.status == .refused else {
-            return [judge] + unnamed + (hasNewRival(call.call) ? [judge.afterLostRace(call.call)] : [])
+            // A shadow rule does not say whether it has lost a race.
+            let mayHaveLost: Bool =
+                hasNewRival(call.call) || call.call.permits.contains { model.rules[$0.rule]?.isShadow == true }
+            return [judge] + unnamed + (mayHaveLost ? [judge.afterLostRace(call.call)] : [])
+                + judge.beforeCount(of: call.call, since: self)
         }
         // A refusal does not wait until the log has its block. So others may pass or put plans in force after it.
         var (early, pending): (Judge, Judge) = (judge, judge)
@@ -34,6 +44,26 @@ extension Judge {
         }
         return [judge, early, pending, judge.afterLostRace(call.call)]
             + (call.metFault ? afterUnanswered(call.call) : [])
+    }
+
+    /// The judge for a charge that has reached its rate, but not yet its quotas; none for other calls.
+    private func beforeCount(of call: Model.Call, since earlier: Judge) -> [Judge] {
+        guard case .charge(let permit) = call.plain, case let old = earlier.model[permit.name],
+            model[permit.name].windows != old.windows
+        else { return [] }
+        var judge: Judge = self
+        (judge.model[permit.name].windows, judge.model[permit.name].credits) = (old.windows, old.credits)
+        judge.pendingCharges.append(permit)
+        return [judge]
+    }
+
+    private func afterPendingCharges() -> Judge {
+        var judge: Judge = self
+        for permit in pendingCharges {
+            judge.model.count(permit.cost, for: permit.name, model.limits(of: permit.name, plan: permit.plan)!)
+        }
+        judge.pendingCharges = []
+        return judge
     }
 
     /// Whether a different call of this race has passed with the call's id.
@@ -107,7 +137,7 @@ extension Judge {
 
     /// The judges for the end of a race: the tokens of its unanswered calls have stayed, or have come back since.
     func afterLateReturns() -> [Judge] {
-        var kept: Judge = self
+        var kept: Judge = afterPendingCharges()
         (kept.lateReturns, kept.pendingBlocks) = ([], [:])
         for (name, end) in pendingBlocks { kept.model[name].blockedUntil = end }
         var returned: Judge = kept
@@ -119,10 +149,11 @@ extension Judge {
         return lateReturns.isEmpty ? [kept] : [kept, returned]
     }
 
-    /// The judge for a call that has taken its rates, and lost a race for a quota or its id. Its plans are in force.
-    private func afterLostRace(_ call: Model.Call) -> Judge {
+    /// The judge for a call that has taken its rates or that of one key, and lost a race for a quota or its id. Its
+    /// plans are in force there.
+    private func afterLostRace(_ call: Model.Call, taking name: Model.Name? = nil) -> Judge {
         var judge: Judge = self
-        for permit in call.permits {
+        for permit in call.permits where name == nil || permit.name == name {
             guard let limits = model.limits(of: permit.name, plan: permit.plan),
                 !limits.quotas.isEmpty || call.permits.count > 1
             else { continue }
@@ -137,6 +168,7 @@ extension Judge {
         guard model.reservations.mapValues(\.callers) == other.model.reservations.mapValues(\.callers),
             model.reservations.mapValues(\.credits) == other.model.reservations.mapValues(\.credits),
             lateReturns == other.lateReturns, pendingBlocks == other.pendingBlocks,
+            pendingCharges == other.pendingCharges,
             Set(model.keys.keys).union(other.model.keys.keys).allSatisfy({ model[$0] == other.model[$0] })
         else { return false }
         doubts.merge(other.doubts) {

@@ -23,6 +23,8 @@ package struct Judge {
     var lateReturns: Set<LateReturn> = []
     /// The ends of the blocks that reach the log after the other calls of their race.
     var pendingBlocks: [Model.Name: Double] = [:]
+    /// The charges of a race that their quotas have yet to count.
+    var pendingCharges: [Model.Permit] = []
     /// From which of the next call's answers on it takes the second count that explains them.
     private var otherCountFrom: Int = .max
     /// Whether the next call's refusal leaves each key's rate in force.

@@ -116,7 +116,7 @@ extension Model {
 
     /// Counts tokens in the periods of all plans, unless the key's plan has no quota. Returns the windows.
     @discardableResult
-    private mutating func count(_ cost: Int, for name: Name, _ limits: Limits) -> [Period.Counter: Double] {
+    mutating func count(_ cost: Int, for name: Name, _ limits: Limits) -> [Period.Counter: Double] {
         var opened: [Period.Counter: Double] = [:]
         for (period, tokens) in limits.periods where !limits.quotas.isEmpty {
             var window: Window = window(of: name, period, tokens: tokens)
