@@ -6,11 +6,11 @@ package struct ScriptGenerator {
     private var random: SplitMix64
     /// Whether time cannot be skipped, and wall clocks cannot be moved.
     private let isInRealTime: Bool
-    private var rules: [String: Model.Rule] = [:]
+    var rules: [String: Model.Rule] = [:]
     private var reservations: [(id: Int, cost: Int)] = []
-    private var lastReservation: Int = 0
+    var lastReservation: Int = 0
     /// The calls that had an idempotency key.
-    private var repeatable: [(id: String, call: Model.Call)] = []
+    var repeatable: [(id: String, call: Model.Call)] = []
     /// Most of a script's quotas have this unit, so that their calendars meet.
     private var unit: Model.Unit = .month
 
@@ -37,124 +37,8 @@ package struct ScriptGenerator {
             if chance(8) { return queue() }
             return chance(18) ? rush() : chance(6) ? slowDown() : echo(around: pick(kinds))
         }
-        return first + middle + looks
-    }
-
-    /// A call, another one, and the first again, without pauses. What its node has kept of the answer may be stale.
-    private mutating func echo(around kind: Kind) -> [ScriptStep] {
-        let (outer, inner) = (step(kind == .callersLimit ? kind : .acquire), step(kind))
-        guard case .call(let call, let node, _) = outer, case .call(let other, let otherNode, 1) = inner else {
-            return [outer, inner]
-        }
-        return [.hurriedCall(call, node: node), .hurriedCall(other, node: otherNode), outer]
-    }
-
-    /// Calls that come to wait for their turn, and then disconnect or meet a stop.
-    private mutating func queue() -> [ScriptStep] {
-        let (name, node): (String, Int) = (pick(["r", "s"]), pick([0, 1, 2]))
-        var rule: Model.Rule = rules[name]!
-        (rule.delay, rule.criticalPercent, rule.isShadow) = (pick([2, 600, 3_600]), 0, false)
-        guard rule.isValid else { return [] }
-        rules[name] = rule
-        var asked: Model.Permit = permit(name)
-        asked.cost = max(1, (rule.limits(of: asked.key, plan: asked.plan).rate?.burst ?? 0) / pick([1, 2, 3]))
-        var choices: [Model.Call] = [.acquire([asked])]
-        for _ in 0..<pick([0, 2, 3]) {
-            choices.append(.once(id: "id\(repeatable.count)", choices[0]))
-            repeatable.append(("id\(repeatable.count)", choices[0]))
-        }
-        let calls: [ScriptStep] = (0..<3 + choices.count).map { _ in
-            .hurriedCall(pick(choices), node: pick([node, 0, 1, 2]))
-        }
-        let meanwhile: [ScriptStep] =
-            (chance(30) ? [.call(choices[0], node: node, times: 3)] : [])
-            + (chance(30) ? [step(pick([.plan, .change, .rule, .restart, .shortWait]))] : [])
-            + (chance(30) ? [.hangUp(node: pick([0, 1, 2]))] : [])
-        let end: ScriptStep = pick([.restart([node]), .restart([0, 1, 2]), .shutDown(last: node), .hangUp(node: node)])
-        let look: ScriptStep = .call(.key(rule: name, key: asked.key, plan: asked.plan, .look))
-        return [.call(.put(rule))] + calls + meanwhile + [end, look] + (chance(50) ? [.call(choices.last!), look] : [])
-    }
-
-    /// Calls that make a node borrow tokens, and then one that needs about all that is left.
-    private mutating func rush() -> [ScriptStep] {
-        let (name, times): (String, Int) = (pick(["r", "s"]), pick([7, 15, 22]))
-        var rule: Model.Rule = rules[name]!
-        // No answer of a shadow rule says whether borrowed tokens were missing.
-        rule.isShadow = false
-        // Small limits lend nothing.
-        if chance(70) {
-            rule.rate?.burst = 100
-            for i in rule.quotas.indices where !rule.quotas[i].period.slides {
-                rule.quotas[i].tokens = pick([100, 500])
-            }
-        }
-        rules[name] = rule
-        let small = Model.Permit(name, pick(["k", "busy"]), plan: permit(name).plan)
-        let limits: Model.Limits = rule.limits(of: small.key, plan: small.plan)
-        var large: Model.Permit = small
-        large.cost = max(1, (limits.rate?.burst ?? limits.quotas.first?.tokens ?? 0) - times + pick([0, 0, 0, 2]))
-        let others: [Model.Permit] = chance(60) ? [] : [permit(name == "r" ? "s" : "r")]
-        let node: Int = pick([0, 1, 2])
-        let start: [ScriptStep] = [.call(.put(rule)), .hurriedCall(.acquire([small]), node: node, times: times)]
-        guard chance(60) else { return start + detour(from: rule, with: small, at: node) }
-        return start + [perhapsInHandover(.acquire([large] + others), at: pick([node, 0, 1, 2]))]
-    }
-
-    /// Calls at all nodes under a fast rate, and then a slow one: by the rule, a stored plan or a request's plan.
-    private mutating func slowDown() -> [ScriptStep] {
-        var rule: Model.Rule = rules[pick(["r", "s"])]!
-        (rule.isShadow, rule.rate) = (false, Model.Rate(pick([100, 1_000]), per: 1))
-        rule.plans["b"] = Model.Plan(rate: Model.Rate(pick([100, 500]), per: 86_400), quotas: rule.plans["b"]?.quotas)
-        var slow: Model.Rule = rule
-        slow.rate = rule.plans["b"]!.rate
-        guard rule.isValid, slow.isValid else { return [] }
-        let key: String = pick(["k", "busy"])
-        let change: Model.Call = pick([
-            .put(slow), .key(rule: rule.name, key: key, .plan("b")),
-            .acquire([Model.Permit(rule.name, key, plan: "b")]),
-        ])
-        rules[rule.name] = change == .put(slow) ? slow : rule
-        let calls: [ScriptStep] = (0..<3).map {
-            .hurriedCall(.acquire([Model.Permit(rule.name, key)]), node: $0, times: 12)
-        }
-        let look: Model.Call = .key(rule: rule.name, key: key, plan: "b", .look)
-        return [.call(.put(rule))] + calls + [perhapsInHandover(change, at: pick([0, 1, 2])), .call(look)]
-    }
-
-    private mutating func perhapsInHandover(_ call: Model.Call, at node: Int) -> ScriptStep {
-        guard chance(30) else { return .call(call, node: node) }
-        return .handover(from: [(node + pick([1, 2])) % 3], milliseconds: pick([2, 10, 20, 60]), call, node: node)
-    }
-
-    /// Replaces or deletes a rule while its tokens are borrowed, and brings it back.
-    private mutating func detour(from rule: Model.Rule, with permit: Model.Permit, at node: Int) -> [ScriptStep] {
-        var (other, last): (Model.Rule, Model.Rule) = (rule, rule)
-        if chance(50) { (other.rate, other.delay, other.criticalPercent) = (nil, nil, 0) }
-        other.quotas = [Model.Quota(500, per: .calendar(pick([.day, .week, .month])))]
-        if chance(50) { last.rememberIdsFor = 600 }
-        rules[rule.name] = last
-        let away: [ScriptStep] =
-            other.isValid && chance(80)
-            ? [
-                .hurriedCall(.put(other), node: node),
-                .hurriedCall(.acquire([permit]), node: node, times: pick([1, 22])),
-            ]
-            : [.hurriedCall(.delete(rule: rule.name), node: node)]
-        return away + [.call(.put(last)), .call(.key(rule: rule.name, key: permit.key, plan: permit.plan, .look))]
-    }
-
-    /// Calls at all nodes that each need most of the same two rates.
-    private mutating func contest() -> [ScriptStep] {
-        let permits: [Model.Permit] = ["r", "s"].map {
-            Model.Permit($0, "k", cost: (rules[$0]!.limits(of: "k", plan: nil).rate?.burst ?? 0) / 2 + 1)
-        }
-        let calls: [Model.Call] = (0..<3).map { _ in
-            let call: Model.Call = .acquire(chance(50) ? permits : permits.reversed())
-            guard chance(40) else { return call }
-            repeatable.append(("id\(repeatable.count)", call))
-            return .once(id: repeatable.last!.id, call)
-        }
-        return permits.map { .call(.key(rule: $0.rule, key: $0.key, .reset)) } + [.race(calls, nil)]
+        guard !isInRealTime, chance(50) else { return first + middle + looks }
+        return first + middle + looks + (chance(75) ? lastWord() : lastTokens()) + looks
     }
 
     private mutating func race() -> ScriptStep {
@@ -181,7 +65,7 @@ package struct ScriptGenerator {
         return .race(calls, chance(65) ? fault : nil)
     }
 
-    private enum Kind: CaseIterable {
+    enum Kind: CaseIterable {
         case acquire, permits, burst, reservation, charge, look, plan, change, rule, callersLimit
         case once, again, credits, terms, export
         case shortWait, longWait, restart, crash, clocks
@@ -197,7 +81,7 @@ package struct ScriptGenerator {
         }
     }
 
-    private mutating func step(_ kind: Kind) -> ScriptStep {
+    mutating func step(_ kind: Kind) -> ScriptStep {
         let (node, asked) = (pick([0, 1, 2]), permit(pick(["r", "r", "r", "s"])))
         func call(_ call: Model.Call) -> ScriptStep { .call(call, node: node) }
         func make(_ change: Model.Change) -> ScriptStep {
@@ -277,7 +161,7 @@ package struct ScriptGenerator {
         return .commit(id: id, actual: pick([0, 0, 1, cost / 2, cost, cost + 1]))
     }
 
-    private mutating func permit(_ rule: String) -> Model.Permit {
+    mutating func permit(_ rule: String) -> Model.Permit {
         let plans: [String] = chance(3) ? ["b"] : rules[rule]?.plans.keys.sorted() ?? []
         return Model.Permit(
             rule, chance(85) ? "k" : "10.0.0.1", cost: pick([1, 1, 2, 3, 5, 8, 10, 25]),
@@ -320,7 +204,7 @@ package struct ScriptGenerator {
         return plan
     }
 
-    private mutating func rate() -> Model.Rate {
+    mutating func rate() -> Model.Rate {
         Model.Rate(
             tokens(), per: pick([1, 10, 60, 900, 86_400, 86_400, 30 * 86_400]), burst: chance(30) ? tokens() : nil)
     }
@@ -342,8 +226,8 @@ package struct ScriptGenerator {
     }
 
     private mutating func tokens() -> Int { pick([3, 10, 10, 20, 40, 100]) }
-    private mutating func chance(_ percent: Int) -> Bool { random.next(below: 100) < percent }
-    private mutating func pick<Value>(_ values: [Value]) -> Value {
+    mutating func chance(_ percent: Int) -> Bool { random.next(below: 100) < percent }
+    mutating func pick<Value>(_ values: [Value]) -> Value {
         values[Int(random.next(below: UInt64(values.count)))]
     }
 }

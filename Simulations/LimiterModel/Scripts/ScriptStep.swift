@@ -15,6 +15,8 @@ package enum ScriptStep: Hashable, Sendable {
     case hangUp(node: Int)
     /// Kills nodes, and starts them again.
     case crash([Int])
+    /// The same, as soon as a call has been answered.
+    case crashAfter(Model.Call, node: Int, killed: [Int])
     /// Moves all wall clocks by so many days for three seconds.
     case wrongClocks(days: Int)
     /// Makes a call at each node at the same time, and lets a fault strike while they are under way.
@@ -52,6 +54,8 @@ extension ScriptStep: CustomStringConvertible {
         case .shutDown(let last): "stop the nodes one by one, node \(last + 1) last, and start them"
         case .hangUp(let node): "those who wait at node \(node + 1) disconnect"
         case .crash(let nodes): "kill and start node \(names(nodes))"
+        case .crashAfter(let call, let node, let killed):
+            "node \(node + 1), and then at once kill and start node \(names(killed)): \(call)"
         case .wrongClocks(let days): "move all wall clocks by \(days) days for 3s"
         }
     }

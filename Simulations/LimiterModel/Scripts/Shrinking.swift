@@ -37,7 +37,7 @@ extension ScriptStep {
                 + calls.indices.filter { _ in calls.count > 1 }.map {
                     .race(Array(calls[..<$0] + calls[($0 + 1)...]), fault)
                 }
-        case .hurriedCall(let call, let node, _): [.call(call, node: node)]
+        case .hurriedCall(let call, let node, _), .crashAfter(let call, let node, _): [.call(call, node: node)]
         case .handover(_, _, let call, let node): [.call(call, node: node)]
         case .crash(let nodes): [.restart(nodes)]
         case .shutDown: [.restart([0, 1, 2])]

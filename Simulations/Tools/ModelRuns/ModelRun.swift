@@ -80,7 +80,8 @@ package final class ModelRun {
     package func perform(_ step: ScriptStep) -> [Model.Answer] {
         switch step {
         case .call(let call, _, _) where endsUnconfirmed(call),
-            .handover(_, _, let call, _) where endsUnconfirmed(call):
+            .handover(_, _, let call, _) where endsUnconfirmed(call),
+            .crashAfter(let call, _, _) where endsUnconfirmed(call):
             break
         case .race(let calls, let fault) where judge.areFew: race(calls, fault)
         case .race(let calls, _): for (node, call) in calls.enumerated() { perform(.call(call, node: node)) }
@@ -116,13 +117,21 @@ package final class ModelRun {
         case .hangUp(let node): hangUp(at: node)
         case .crash(let nodes):
             catchUp()
-            for node in nodes { cluster.crash(node, parts: 3) }
-            start(nodes, afterCrash: true)
+            crash(nodes)
+        case .crashAfter(let call, let node, let killed):
+            catchUp()
+            defer { crash(killed) }
+            return judged(call, at: node, times: 1)
         case .wrongClocks(let days):
+            catchUp()
             for sign: Int64 in [1, -1] {
-                for node in 0..<3 { cluster.jumpWallClock(of: node, by: sign * Int64(days) * 86_400 * ModelRun.second) }
+                for node in 0..<3 {
+                    cluster.jumpWallClock(of: node, by: sign * Int64(days) * 86_400 * ModelRun.second)
+                    // So does a real node, since its monotonic clock may be the one that is wrong.
+                    cluster.distrustClock(of: node)
+                }
+                start([], afterCrash: true)
                 // A call makes the cluster read the clocks.
-                cluster.run(for: ModelRun.second / 5)
                 _ = answers(to: .key(rule: "r", key: "other", .look), at: 0, times: 1)
                 cluster.run(for: 3 * ModelRun.second)
             }
@@ -157,6 +166,11 @@ package final class ModelRun {
 
     func waitUntilStopped(_ nodes: [Int]) {
         _ = cluster.run(atMost: 5 * ModelRun.second) { cluster in nodes.allSatisfy { !cluster.living.contains($0) } }
+    }
+
+    private func crash(_ nodes: [Int]) {
+        for node in nodes { cluster.crash(node, parts: 3) }
+        start(nodes, afterCrash: true)
     }
 
     private func startWhenStopped(_ nodes: [Int]) {

@@ -38,8 +38,7 @@ extension Mutant {
             "model.held-tokens-refuse",
             "A refusal stands although the call that held the tokens has returned them (statement 2).",
             .expression(
-                "hasFallen || judged.retryAfter > refusal.retryAfter", becomes: "false",
-                in: callAnswers)),
+                "hasFallen || judged.retryAfter > refusal.retryAfter", becomes: "false", in: callAnswers)),
     ]
 
     // MARK: - Windows and rates
@@ -70,6 +69,12 @@ extension Mutant {
     // MARK: - Reservations, ids and credits
 
     private static let calls: [Mutant] = [
+        Mutant(
+            "model.crash-undoes-return",
+            "A reservation's end is confirmed before the log has its rate's lower bound (statement 5).",
+            .remove(
+                "if refund.reservation != 0 { lowerAfterReturn(&bucket, axis: axis) }",
+                in: "Sources/Cluster/Owners/Tenure/Tenure+Refunds.swift")),
         Mutant(
             "model.rest-goes-to-any-window",
             "A reservation's rest goes back to the window that is open at its end (statement 5).",

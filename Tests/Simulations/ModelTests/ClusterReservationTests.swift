@@ -114,22 +114,18 @@ struct ClusterReservationTests {
         let run = ModelRun(rule)
         run.reserve(20, as: 1)
         run.cluster.run(for: 6_000_000_000)
-        #expect(run.answers(to: .commit(id: 1, actual: 1), at: node)[0].status == .ok)
-        run.crashAtOnce()
+        #expect(run.perform(.crashAfter(.commit(id: 1, actual: 1), node: node, killed: [0, 1, 2]))[0].status == .ok)
         #expect(run.answers(to: .key(rule: "r", key: "k", .look), at: 0)[0].state?.rateRemaining == 49)
     }
 
     @Test(arguments: 0..<3)
     func aCrashRightAfterANegativeQuantityDoesNotUndoThat(node: Int) {
         let run = ModelRun()
-        func throttle(_ cost: Int) -> Model.Answer.Status {
-            run.answers(to: .throttle(key: "k", daily(50), cost: cost), at: node)[0].status
-        }
-        #expect(throttle(20) == .ok)
+        func throttle(_ cost: Int) -> Model.Call { .throttle(key: "k", daily(50), cost: cost) }
+        #expect(run.call(throttle(20), at: node).status == .ok)
         run.cluster.run(for: 6_000_000_000)
-        #expect(throttle(-19) == .ok)
-        run.crashAtOnce()
-        #expect([throttle(48), throttle(2)] == [.ok, .refused])
+        #expect(run.perform(.crashAfter(throttle(-19), node: node, killed: [0, 1, 2]))[0].status == .ok)
+        #expect([48, 2].map { run.call(throttle($0), at: node).status } == [.ok, .refused])
     }
 
     @Test func itsRestGoesToTheWindowThatItWasTakenFrom() {

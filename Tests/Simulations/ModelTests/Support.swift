@@ -56,12 +56,6 @@ extension ModelRun {
         return node
     }
 
-    /// Kills all nodes before any more time passes, and starts them again.
-    func crashAtOnce() {
-        for node in 0..<3 { cluster.crash(node, parts: 3) }
-        start([0, 1, 2], afterCrash: true)
-    }
-
     func look(plan: String? = nil) -> Model.State? { change(.look, plan: plan).state }
 }
 

@@ -1,0 +1,151 @@
+// Steps that follow each other too rarely if each is drawn by itself.
+
+extension ScriptGenerator {
+    /// A caller that stays within its rate, and asks for all that is left just after a crash.
+    mutating func lastTokens() -> [ScriptStep] {
+        var rule: Model.Rule = rules[pick(["r", "s"])]!
+        (rule.rate, rule.blockFor, rule.isShadow) = (Model.Rate(1, per: pick([1, 5]), burst: 20), 3_600, false)
+        guard rule.isValid else { return [] }
+        rules[rule.name] = rule
+        let first: Int = pick([1, 10])
+        let calls: [Model.Call] = [first, 20 - first].map { .acquire([Model.Permit(rule.name, "last", cost: $0)]) }
+        let crash: ScriptStep = .crashAfter(calls[0], node: pick([0, 1, 2]), killed: [0, 1, 2])
+        return [.call(.put(rule)), crash, .call(calls[1], node: pick([0, 1, 2]))]
+    }
+
+    /// A call whose answer must hold although its nodes crash at once. Most return tokens that the log has covered.
+    mutating func lastWord() -> [ScriptStep] {
+        var taken: Model.Permit = permit(pick(["r", "s"]))
+        taken.cost = max(1, (rules[taken.rule]!.limits(of: taken.key, plan: taken.plan).rate?.burst ?? 0) / 2)
+        let (own, look): (Model.Rate, Model.Call) = (rate(), .key(rule: taken.rule, key: taken.key, .look))
+        lastReservation += 1
+        var calls: [Model.Call] = pick([
+            [
+                .reserve(id: lastReservation, taken, life: 3_600), .commit(id: lastReservation, actual: pick([0, 1])),
+                look,
+            ],
+            [own.burst / 2, -own.burst / 2, own.burst].map { .throttle(key: "last", own, cost: $0) },
+        ])
+        if chance(30), case .call(let other, _, _) = step(pick(Kind.allCases)) { calls[1] = other }
+        let node: Int = pick([0, 1, 2])
+        let crash: ScriptStep = .crashAfter(calls[1], node: node, killed: pick([[node], [0, 1, 2], [0, 1, 2]]))
+        return [.call(calls[0], node: pick([0, 1, 2])), .wait(seconds: 6), crash, .wait(seconds: 20), .call(calls[2])]
+    }
+
+    /// A call, another one, and the first again, without pauses. What its node has kept of the answer may be stale.
+    mutating func echo(around kind: Kind) -> [ScriptStep] {
+        let (outer, inner) = (step(kind == .callersLimit ? kind : .acquire), step(kind))
+        guard case .call(let call, let node, _) = outer, case .call(let other, let otherNode, 1) = inner else {
+            return [outer, inner]
+        }
+        return [.hurriedCall(call, node: node), .hurriedCall(other, node: otherNode), outer]
+    }
+
+    /// Calls that come to wait for their turn, and then disconnect or meet a stop.
+    mutating func queue() -> [ScriptStep] {
+        let (name, node): (String, Int) = (pick(["r", "s"]), pick([0, 1, 2]))
+        var rule: Model.Rule = rules[name]!
+        (rule.delay, rule.criticalPercent, rule.isShadow) = (pick([2, 600, 3_600]), 0, false)
+        guard rule.isValid else { return [] }
+        rules[name] = rule
+        var asked: Model.Permit = permit(name)
+        asked.cost = max(1, (rule.limits(of: asked.key, plan: asked.plan).rate?.burst ?? 0) / pick([1, 2, 3]))
+        var choices: [Model.Call] = [.acquire([asked])]
+        for _ in 0..<pick([0, 2, 3]) {
+            choices.append(.once(id: "id\(repeatable.count)", choices[0]))
+            repeatable.append(("id\(repeatable.count)", choices[0]))
+        }
+        let calls: [ScriptStep] = (0..<3 + choices.count).map { _ in
+            .hurriedCall(pick(choices), node: pick([node, 0, 1, 2]))
+        }
+        let meanwhile: [ScriptStep] =
+            (chance(30) ? [.call(choices[0], node: node, times: 3)] : [])
+            + (chance(30) ? [step(pick([.plan, .change, .rule, .restart, .shortWait]))] : [])
+            + (chance(30) ? [.hangUp(node: pick([0, 1, 2]))] : [])
+        let end: ScriptStep = pick([.restart([node]), .restart([0, 1, 2]), .shutDown(last: node), .hangUp(node: node)])
+        let look: ScriptStep = .call(.key(rule: name, key: asked.key, plan: asked.plan, .look))
+        return [.call(.put(rule))] + calls + meanwhile + [end, look] + (chance(50) ? [.call(choices.last!), look] : [])
+    }
+
+    /// Calls that make a node borrow tokens, and then one that needs about all that is left.
+    mutating func rush() -> [ScriptStep] {
+        let (name, times): (String, Int) = (pick(["r", "s"]), pick([7, 15, 22]))
+        var rule: Model.Rule = rules[name]!
+        // No answer of a shadow rule says whether borrowed tokens were missing.
+        rule.isShadow = false
+        // Small limits lend nothing.
+        if chance(70) {
+            rule.rate?.burst = 100
+            for i in rule.quotas.indices where !rule.quotas[i].period.slides {
+                rule.quotas[i].tokens = pick([100, 500])
+            }
+        }
+        rules[name] = rule
+        let small = Model.Permit(name, pick(["k", "busy"]), plan: permit(name).plan)
+        let limits: Model.Limits = rule.limits(of: small.key, plan: small.plan)
+        var large: Model.Permit = small
+        large.cost = max(1, (limits.rate?.burst ?? limits.quotas.first?.tokens ?? 0) - times + pick([0, 0, 0, 2]))
+        let others: [Model.Permit] = chance(60) ? [] : [permit(name == "r" ? "s" : "r")]
+        let node: Int = pick([0, 1, 2])
+        let start: [ScriptStep] = [.call(.put(rule)), .hurriedCall(.acquire([small]), node: node, times: times)]
+        guard chance(60) else { return start + detour(from: rule, with: small, at: node) }
+        return start + [perhapsInHandover(.acquire([large] + others), at: pick([node, 0, 1, 2]))]
+    }
+
+    /// Calls at all nodes under a fast rate, and then a slow one: by the rule, a stored plan or a request's plan.
+    mutating func slowDown() -> [ScriptStep] {
+        var rule: Model.Rule = rules[pick(["r", "s"])]!
+        (rule.isShadow, rule.rate) = (false, Model.Rate(pick([100, 1_000]), per: 1))
+        rule.plans["b"] = Model.Plan(rate: Model.Rate(pick([100, 500]), per: 86_400), quotas: rule.plans["b"]?.quotas)
+        var slow: Model.Rule = rule
+        slow.rate = rule.plans["b"]!.rate
+        guard rule.isValid, slow.isValid else { return [] }
+        let key: String = pick(["k", "busy"])
+        let change: Model.Call = pick([
+            .put(slow), .key(rule: rule.name, key: key, .plan("b")),
+            .acquire([Model.Permit(rule.name, key, plan: "b")]),
+        ])
+        rules[rule.name] = change == .put(slow) ? slow : rule
+        let calls: [ScriptStep] = (0..<3).map {
+            .hurriedCall(.acquire([Model.Permit(rule.name, key)]), node: $0, times: 12)
+        }
+        let look: Model.Call = .key(rule: rule.name, key: key, plan: "b", .look)
+        return [.call(.put(rule))] + calls + [perhapsInHandover(change, at: pick([0, 1, 2])), .call(look)]
+    }
+
+    mutating func perhapsInHandover(_ call: Model.Call, at node: Int) -> ScriptStep {
+        guard chance(30) else { return .call(call, node: node) }
+        return .handover(from: [(node + pick([1, 2])) % 3], milliseconds: pick([2, 10, 20, 60]), call, node: node)
+    }
+
+    /// Replaces or deletes a rule while its tokens are borrowed, and brings it back.
+    private mutating func detour(from rule: Model.Rule, with permit: Model.Permit, at node: Int) -> [ScriptStep] {
+        var (other, last): (Model.Rule, Model.Rule) = (rule, rule)
+        if chance(50) { (other.rate, other.delay, other.criticalPercent) = (nil, nil, 0) }
+        other.quotas = [Model.Quota(500, per: .calendar(pick([.day, .week, .month])))]
+        if chance(50) { last.rememberIdsFor = 600 }
+        rules[rule.name] = last
+        let away: [ScriptStep] =
+            other.isValid && chance(80)
+            ? [
+                .hurriedCall(.put(other), node: node),
+                .hurriedCall(.acquire([permit]), node: node, times: pick([1, 22])),
+            ]
+            : [.hurriedCall(.delete(rule: rule.name), node: node)]
+        return away + [.call(.put(last)), .call(.key(rule: rule.name, key: permit.key, plan: permit.plan, .look))]
+    }
+
+    /// Calls at all nodes that each need most of the same two rates.
+    mutating func contest() -> [ScriptStep] {
+        let permits: [Model.Permit] = ["r", "s"].map {
+            Model.Permit($0, "k", cost: (rules[$0]!.limits(of: "k", plan: nil).rate?.burst ?? 0) / 2 + 1)
+        }
+        let calls: [Model.Call] = (0..<3).map { _ in
+            let call: Model.Call = .acquire(chance(50) ? permits : permits.reversed())
+            guard chance(40) else { return call }
+            repeatable.append(("id\(repeatable.count)", call))
+            return .once(id: repeatable.last!.id, call)
+        }
+        return permits.map { .call(.key(rule: $0.rule, key: $0.key, .reset)) } + [.race(calls, nil)]
+    }
+}
