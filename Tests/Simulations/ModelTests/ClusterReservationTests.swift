@@ -128,6 +128,16 @@ struct ClusterReservationTests {
         #expect([48, 2].map { run.call(throttle($0), at: node).status } == [.ok, .refused])
     }
 
+    @Test(arguments: [Model.Permit("r", "k", cost: 30), Model.Permit("s", "k", cost: 2)], 0..<3)
+    func aCrashRightAfterARefusalDoesNotCostItsTokens(second: Model.Permit, node: Int) {
+        let run = ModelRun(Model.Rule("r", rate: daily(50)), Model.Rule("s", rate: daily(2)))
+        run.call(.acquire(["r", "s"].map { Model.Permit($0, "k") }))
+        run.cluster.run(for: 6_000_000_000)
+        let call = Model.Call.acquire([Model.Permit("r", "k", cost: 20), second])
+        #expect(run.perform(.crashAfter(call, node: node, killed: [0, 1, 2]))[0].status == .refused)
+        #expect(run.look()?.rateRemaining == 49)
+    }
+
     @Test func itsRestGoesToTheWindowThatItWasTakenFrom() {
         let run = ModelRun(Model.Rule("r", quotas: [Model.Quota(100, per: .calendar(.minute))]))
         run.reserve(60, as: 1)

@@ -24,12 +24,30 @@ extension Owner {
         guard let bounds = tenures[item.range].storedBucket(item.id)?.record.loweredAt,
             bounds > state[item.range].appliedBounds
         else { return }
-        func isLook(_ group: WaitingGroup) -> Bool { group.time == 0 && group.purpose == .take }
-        for group in item.waiting where isLook(group) {
+        for group in item.waiting where group.isLook {
             var waiter = Tenure.Waiter(conversation: conversation, bucket: NamedBucket(item), group: group, since: now)
             waiter.lowering = (0, bounds)
             confirmLowering(waiter, in: item.range, state: state, now: now)
         }
-        item.waiting = ShortList(item.waiting.filter { !isLook($0) })
+        item.waiting = ShortList(item.waiting.filter { !$0.isLook })
     }
+
+    /// Lets a look that comes with a return wait for the lowered bound: a refused call ends with such a look. Returns
+    /// false if the requests can be decided now.
+    mutating func awaitLowering(
+        _ waiter: Tenure.Waiter, in range: RangeID, _ bucket: inout OwnedBucket, state: borrowing ReplicatedState,
+        now: ClockTime
+    ) -> Bool {
+        guard waiter.group.isLook, !hasLostTheLog(at: now) else { return false }
+        tenures[range].lowerAfterReturn(&bucket, axis: tenures[range].axis(at: now))
+        guard bucket.record.loweredAt > state[range].appliedBounds else { return false }
+        var waiter: Tenure.Waiter = waiter
+        waiter.neededBounds = bucket.record.loweredAt
+        enqueue(waiter, in: range, now: now)
+        return true
+    }
+}
+
+extension WaitingGroup {
+    var isLook: Bool { time == 0 && purpose == .take }
 }

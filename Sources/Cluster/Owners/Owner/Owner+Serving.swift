@@ -25,9 +25,13 @@ extension Owner {
         var seenRanges: UInt64 = 0
         var items: [AnswerItem] = []
         items.reserveCapacity(report.items.count)
+        var refunded: Set<BucketID> = []
         for i in report.items.indices {
             prefetch(report.items[i].key?.id ?? report.items[i].id, in: report.items[i].range, state: state)
-            for refund in report.items[i].refunds { take(refund, in: report.items[i].range, state: state, now: now) }
+            for refund in report.items[i].refunds {
+                take(refund, in: report.items[i].range, state: state, now: now)
+                if refund.unused > 0 { refunded.insert(refund.key) }
+            }
         }
         for var item in report.items {
             guard tenures[item.range].phase == .serving else {
@@ -57,25 +61,26 @@ extension Owner {
                 guard item.settlement != nil else { continue }
                 (item.waiting, item.want, item.refused, item.predecessors) = ([], 0, 0, [])
             }
-            if let served = serve(item, conversation: report.conversation, state: state, now: now) {
+            if let served = serve(item, conversation: report.conversation, refunded: refunded, state: state, now: now) {
                 items.append(served)
             }
         }
         return conversations.answer(report, readings: readings, items: items)
     }
 
-    /// Decides what one bucket's waiting requests get, and its holder's allowance.
+    /// Decides what one bucket's waiting requests get, and its holder's allowance. The same report has brought
+    /// refunds for the `refunded` keys.
     private mutating func serve(
-        _ item: ReportItem, conversation: UInt64, state: borrowing ReplicatedState, now: ClockTime
+        _ item: ReportItem, conversation: UInt64, refunded: Set<BucketID>, state: borrowing ReplicatedState,
+        now: ClockTime
     ) -> AnswerItem? {
         let (range, named) = (item.range, NamedBucket(item))
         let axis = tenures[range].axis(at: now)
         func waiter(_ group: WaitingGroup) -> Tenure.Waiter {
             Tenure.Waiter(conversation: conversation, bucket: named, group: group, since: now)
         }
-        if isTracing, item.settlement?.spans.contains(where: { $0.used < $0.end - $0.start }) == true {
-            returnedTo.append(item.id)
-        }
+        let hasUnused: Bool = item.settlement?.spans.contains { $0.used < $0.end - $0.start } == true
+        if isTracing, hasUnused { returnedTo.append(item.id) }
         let hasKeptRate: Bool = item.settlement == nil || item.key.map(rules.hasKeptRate) != false
         // Loans of an earlier rate come back only to a converted key.
         if !hasKeptRate, let id = item.key?.id {
@@ -101,7 +106,9 @@ extension Owner {
         var turn = tenures[range].shares.begin(item, of: bucket.id, for: conversation, now: now)
         let closed = turn.share.closed
         let before = tenures[range].shownTat(of: bucket, axis: axis)
+        let hasReturn: Bool = hasUnused || !refunded.isEmpty && refunded.contains(bucket.id)
         for group in item.waiting {
+            if hasReturn, awaitLowering(waiter(group), in: range, &bucket, state: state, now: now) { continue }
             let isAnyRefused = decide(waiter(group), in: range, &bucket, closed: closed, state: state, now: now)
             if isAnyRefused, !tenures[range].mayHaveRoom(for: group, in: bucket, axis: axis) { turn.isRefused = true }
         }
@@ -383,7 +390,7 @@ extension Owner {
         guard isCurrent(waiter.bucket, in: range, state: state) else {
             return dismiss(waiter, .notOwner, in: range, now: now)
         }
-        let intent: Tenure.Intent = waiter.group.awaitsCalls && waiter.group.time == 0 ? .look : .change
+        let intent: Tenure.Intent = waiter.group.isLook ? .look : .change
         let opening = open(waiter.bucket, in: range, to: intent, state: state, axis: axis)
         guard case .open(var bucket)? = opening else { return turnAway(waiter, opening, in: range, now: now) }
         _ = decide(waiter, in: range, &bucket, closed: 0, state: state, now: now)
