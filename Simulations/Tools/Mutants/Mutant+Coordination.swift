@@ -122,7 +122,7 @@ extension Mutant {
         Mutant(
             "coordination.distrust-keeps-anchors",
             "Anchors stay although the clock is no longer trusted (section 4).",
-            .remove("anchors.forgetAll()", in: owner)),
+            .remove("anchors.distrustClock(since: trusted, now: now, drift: drift)", in: owner)),
         Mutant(
             "coordination.distrust-keeps-tenures",
             "Tenures go on although the clock is no longer trusted (section 4).",

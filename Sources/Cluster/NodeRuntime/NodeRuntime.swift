@@ -396,7 +396,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// Says that the clock may have stopped or jumped. This ends all tenures and drops all allowances and brackets.
     public mutating func distrustClock(now: ClockTime) {
         outage = nil
-        owner.distrustClock()
+        owner.distrustClock(since: ownWallClock?.readAt, now: now)
         holder.distrustClock(store: store)
         slotBatcher.distrustClock(now: now)
         accountBatcher.distrustClock()

@@ -100,12 +100,13 @@ struct AnchorsTests {
         #expect(anchors.axis(of: Self.range, stamp: axis(100), at: at(30), drift: Self.drift) == axis(100) + elapsed(2))
     }
 
-    @Test("After a clock has stood still or jumped, only the log counts")
-    func forgotten() {
+    @Test("After a clock has jumped, only the time until its last trusted reading counts", arguments: [nil, 15, 24])
+    func distrusted(trusted: Int64?) {
         var anchors = Anchors()
         anchors.covered(Self.range, epoch: 5, stamp: axis(100), clock: at(20), drift: .standard)
-        anchors.forgetAll()
-        #expect(anchors.axis(of: Self.range, stamp: axis(100), at: at(30), drift: Self.drift) == axis(100))
+        anchors.distrustClock(since: trusted.map(at), now: at(30), drift: Self.drift)
+        let kept = trusted == 24 ? elapsed(4) + elapsed(0) : 0
+        #expect(anchors.axis(of: Self.range, stamp: axis(100), at: at(30), drift: Self.drift) == axis(100) + kept)
     }
 
     @Test("Whatever the order of owners, snapshots and silences, no anchor gets ahead of the true axis")

@@ -19,6 +19,14 @@ struct WrongClockTests {
         #expect(run.look() == before && run.offset == 0)
     }
 
+    @Test(arguments: [3, -1])
+    func aJumpAtAllNodesKeepsTheRefillBeforeIt(days: Int) {
+        let run = ModelRun(Model.Rule("r", rate: Model.Rate(1, per: 10, burst: 20)))
+        run.take(20)
+        for step in [.wait(seconds: 50), ScriptStep.wrongClocks(days: days)] { run.perform(step) }
+        #expect(run.take(4).status == .ok)
+    }
+
     @Test func durationsKeepRunningAfterTheWallClocksWereAhead() {
         let run = ModelRun(Model.Rule("r", quotas: quota(1, in: 10)))
         for step in [hour, -hour] { run.moveWallClocks(by: step) }

@@ -62,8 +62,15 @@ struct Anchors {
         changes += 1
     }
 
-    /// Forgets all anchors, because the clock cannot be trusted. Only what the log says still counts.
-    mutating func forgetAll() { (anchors, changes) = (Array(repeating: nil, count: RangeID.count), changes + 1) }
+    /// The clock may have stopped or jumped since `trusted`. Only the time until then counts; without it, none does.
+    mutating func distrustClock(since trusted: ClockTime?, now: ClockTime, drift: DriftBound) {
+        anchors = anchors.map { anchor in
+            guard let anchor, let trusted else { return nil }
+            let stamp: AxisTime = anchor.stamp + drift.shortest(max(0, trusted - anchor.clock))
+            return Anchor(epoch: anchor.epoch, stamp: stamp, clock: now)
+        }
+        changes += 1
+    }
 
     /// The epoch of the range's anchor: the last one in which this process saw a cover applied, or an outage measured.
     func epoch(of range: RangeID) -> UInt64? { anchors[range.index]?.epoch }

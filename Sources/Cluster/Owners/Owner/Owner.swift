@@ -283,9 +283,12 @@ public struct Owner: ~Copyable {
     }
 
     /// The clock may have stopped or jumped. This discards everything that was computed with it.
-    public mutating func distrustClock() {
+    public mutating func distrustClock() { distrustClock(since: nil, now: .distantPast) }
+
+    /// The same, but the axes keep the time until the clock's last `trusted` reading.
+    package mutating func distrustClock(since trusted: ClockTime?, now: ClockTime) {
         for range in RangeID.all where tenures[range].phase == .serving { end(range) }
-        anchors.forgetAll()
+        anchors.distrustClock(since: trusted, now: now, drift: drift)
         brackets = TakeoverBrackets()
     }
 
